@@ -5,13 +5,9 @@ use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_model::RegionId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::Arc;
 
 /// A set of RDATA.
 pub(super) type Values = BTreeSet<Vec<u8>>;
-
-/// For each region, the fraction of its records that it no longer serves. `None` stands for records of no region.
-pub(super) type Fractions = Arc<[(Option<RegionId>, f64)]>;
 
 /// The possible records of one name and type.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -55,8 +51,9 @@ impl Data {
         new.reserved().filter(|_| self.reserved().is_none())
     }
 
-    /// Returns the harmless difference from this data to `new`, if there is one.
-    pub(super) fn difference(&self, new: &Self) -> Option<(AnswerEffect, Option<Fractions>)> {
+    /// Returns the harmless difference from this data to `new`, if there is one. If only some records are replaced,
+    /// also returns the fraction of the first region's records that is replaced.
+    pub(super) fn difference(&self, new: &Self) -> Option<(AnswerEffect, Option<f64>)> {
         let (before, after) = (self.served_values(), new.served_values());
         // Compare each region with itself, so that addresses that swap regions count as changed.
         let fraction = |(region, values): (&Option<RegionId>, &Values)| {
@@ -65,18 +62,14 @@ impl Data {
                 Some(own) => !own.contains(*value),
                 None => !after.contains(value),
             };
-            (region.clone(), values.iter().filter(is_gone).count() as f64 / values.len() as f64)
+            values.iter().filter(is_gone).count() as f64 / values.len() as f64
         };
-        let fractions: Fractions = self.served.iter().map(fraction).collect();
-        if fractions.iter().any(|(_, gone)| *gone > 0.0) {
-            let is_whole = fractions.iter().all(|(_, gone)| *gone >= 1.0);
-            return Some(match is_whole {
-                true => (AnswerEffect::Replaced, None),
-                false => (AnswerEffect::Changed, Some(fractions)),
-            });
+        let fractions = Vec::from_iter(self.served.iter().map(fraction));
+        if !fractions.is_empty() && fractions.iter().all(|gone| *gone >= 1.0) {
+            return Some((AnswerEffect::Replaced, None));
         }
-        if !self.restricted.is_subset(&new.restricted) {
-            return Some((AnswerEffect::Changed, Some(fractions)));
+        if fractions.iter().any(|gone| *gone > 0.0) || !self.restricted.is_subset(&new.restricted) {
+            return Some((AnswerEffect::Changed, fractions.first().copied()));
         }
         if before != after
             || self.restricted != new.restricted

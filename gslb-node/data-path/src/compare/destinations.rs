@@ -1,15 +1,17 @@
 //! Follows clients to the addresses that they end up with, and finds the dead ends that a change sends them to.
 
 use super::affected::Affected;
-use super::answers::{Answers, Failure};
+use super::answers::{ADDRESSES, Answers, Failure};
 use super::judge::is_service_name;
 use super::pointers::Pointers;
-use super::view::View;
-use crate::compile::Group;
+use super::view::{Found, View};
 use crate::compile::pool_view::Kind;
+use crate::compile::{Group, Steered};
+use crate::demand::Tally;
 use crate::outlook::{AnswerQuality, CHAIN_MAX, ClientClass, Outlook, Outlooks, SampleClient};
+use gslb_model::endpoint::ProbeHost;
 use gslb_model::host_name::HostName;
-use gslb_model::{Client, DnsName, Target};
+use gslb_model::{Client, DnsName, Endpoint, Target};
 use gslb_state::addresses::Exclusion;
 use gslb_state::{CheckResult, Checks, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,7 +30,7 @@ pub enum Destination {
     Failing(Target),
     /// A name in the cluster's zones that does not exist.
     Missing(DnsName),
-    /// A name outside the cluster's zones for which the nodes have found no address.
+    /// A name that has only records of other types, or for which the nodes' lookups have found no address.
     Unresolved(DnsName),
     Loop,
 }
@@ -59,16 +61,56 @@ pub fn final_shares(
     client: Client<'_>,
     family: Kind,
 ) -> FinalShares {
-    let (failing, mut shares) = (failing_addresses([state; 2]), FinalShares::new());
+    let failing = failing_addresses([state; 2]);
     let mut resolver = Resolver::new(state, &failing);
     let start = resolver.start(name);
-    start.fixed_shares(family, 1.0, &mut shares);
     let is_public =
         state.config.names.get(name).is_none_or(|it| it.public_pools().next().is_some());
-    if let Some(outlook) = resolver.outlooks(&start).first().filter(|_| is_public) {
-        resolver.follow(outlook, &outlook.ranks(client), family, 1.0, &mut shares);
+    let outlooks = if is_public { resolver.outlooks(&start) } else { Vec::new() };
+    resolver.shares(&start, &outlooks, client, family)
+}
+
+/// For A and AAAA, the share of the answers that get other addresses. A type without addresses has no entry.
+type Moved = Vec<(u16, f64)>;
+
+/// Compares the destinations of each client in `tally`, for the names that lead to a steered name with clients.
+pub(super) fn moved_shares(
+    states @ [old, _]: [&State; 2],
+    names: &BTreeSet<DnsName>,
+    tally: &Tally,
+) -> Vec<(DnsName, Moved)> {
+    let (failing, mut known, mut lines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+    tally.lines().for_each(|line| lines.entry(line.0).or_insert_with(Vec::new).push(line));
+    let [mut before, mut after] = states.map(|state| Resolver::new(state, &failing));
+    let of_name = |name: &DnsName| {
+        let HostName::Steered(steered) = host_name(old, name) else { return None };
+        let (key, lines) = lines.get_key_value(&Steered::key_of(steered.wire()))?;
+        let entry = known.entry((*key, before.start(name), after.start(name)));
+        let moved: &mut Moved = entry.or_insert_with_key(|(_, old, new)| {
+            let outlooks = [before.outlooks(old), after.outlooks(new)];
+            let of_family = |(record_type, family)| {
+                let (mut all, mut moved) = (0.0, 0.0);
+                for (_, client, rate) in lines {
+                    let later = after.shares(new, &outlooks[1], *client, family);
+                    for (end, share) in before.shares(old, &outlooks[0], *client, family) {
+                        all += rate * share;
+                        moved += rate * (share - later.get(&end).unwrap_or(&0.0)).max(0.0);
+                    }
+                }
+                (all > 0.0).then(|| (record_type, moved / all))
+            };
+            ADDRESSES.into_iter().zip(FAMILIES).filter_map(of_family).collect()
+        });
+        Some((name.clone(), moved.clone()))
+    };
+    names.iter().filter_map(of_name).collect()
+}
+
+fn host_name(state: &State, name: &DnsName) -> HostName {
+    match state.config.names.contains_key(name) {
+        true => HostName::Steered(name.clone()),
+        false => state.host_name(name),
     }
-    shares
 }
 
 /// Returns the dead ends that get more clients in `new` than in `old`, each with the names that lead there.
@@ -94,8 +136,12 @@ pub fn new_dead_ends(old: &State, new: &State) -> BTreeMap<Destination, BTreeSet
                 .or_insert_with_key(|starts| grown_dead_ends([&mut before, &mut after], starts));
             for end in &*grown {
                 worse.insert(name.clone());
-                // The removal of a name is intended, and names such as `_acme-challenge` have no clients.
-                if *end != Destination::Missing(name.clone()) && !is_service_name(name) {
+                // A name itself may be removed or have no address, and names such as `_acme-challenge` have no clients.
+                let is_own = matches!(end, Destination::Missing(at) | Destination::Unresolved(at) if at == name);
+                // A DNAME record repeats every name below its target, including those that need no address.
+                let is_repeated = matches!(after.view.lookup(name).found, Found::Redirected(..))
+                    && (found.contains_key(end) || matches!(end, Destination::Unresolved(_)));
+                if !(is_own || is_repeated || is_service_name(name)) {
                     found.entry(end.clone()).or_default().insert(name.clone());
                 }
             }
@@ -131,9 +177,16 @@ fn grown_dead_ends<'s>(
     ends.into_keys().collect()
 }
 
-/// Returns the addresses that fail a health check in one of the states, and pass none in the second.
+/// Returns whether the probes of an endpoint go to another host than its address.
+fn has_separate_probe(endpoint: &Endpoint) -> bool {
+    let Target::Address(own) = endpoint.target else { return false };
+    endpoint.probe.as_ref().is_some_and(|probe| probe.address != ProbeHost::Address(own))
+}
+
+/// Returns the addresses that fail a health check in one of the states, and pass none in the second. A separate probe
+/// cannot overrule a check of the address itself.
 fn failing_addresses(states @ [_, new]: [&State; 2]) -> BTreeSet<IpAddr> {
-    let mut failing = BTreeSet::new();
+    let (mut failing, mut indirect) = (BTreeSet::new(), BTreeSet::new());
     let checks = states.map(Checks::from_state);
     for (state, checks) in states.iter().zip(&checks) {
         let endpoints = checks.failing().filter_map(|id| state.config.endpoint(id));
@@ -141,22 +194,25 @@ fn failing_addresses(states @ [_, new]: [&State; 2]) -> BTreeSet<IpAddr> {
             endpoints.filter(|(pool, it)| state.nested_failure(pool, it).is_none())
         {
             let fails = checks.result(pool, endpoint) == CheckResult::Failing;
-            failing
-                .extend(state.answer_addresses(endpoint).filter(|_| fails).into_iter().flatten());
+            let set = if has_separate_probe(endpoint) { &mut indirect } else { &mut failing };
+            set.extend(state.answer_addresses(endpoint).filter(|_| fails).into_iter().flatten());
         }
     }
     let [_, checks] = &checks;
     for (pool, endpoint) in new.config.endpoints() {
-        if failing.is_empty() {
+        if failing.is_empty() && indirect.is_empty() {
             break;
         }
         if let Target::Address(address) = &endpoint.target
-            && failing.contains(address)
             && checks.result(pool, endpoint) == CheckResult::Passing
         {
-            failing.remove(address);
+            indirect.remove(address);
+            if !has_separate_probe(endpoint) {
+                failing.remove(address);
+            }
         }
     }
+    failing.append(&mut indirect);
     let excluded = states.iter().flat_map(|state| state.excluded_addresses.values().flatten());
     failing.extend(
         excluded.filter(|(_, cause)| **cause == Exclusion::Down).map(|(address, _)| *address),
@@ -206,11 +262,7 @@ impl<'s> Resolver<'s> {
 
     fn start(&self, name: &DnsName) -> Start<'s> {
         let state = self.view.state;
-        let host = match state.config.names.contains_key(name) {
-            true => HostName::Steered(name.clone()),
-            false => state.host_name(name),
-        };
-        Start::Fixed(match host {
+        Start::Fixed(match host_name(state, name) {
             HostName::Steered(steered) => {
                 let steered = state.config.names.get(&steered).into_iter();
                 let groups =
@@ -229,8 +281,12 @@ impl<'s> Resolver<'s> {
                 all.into_iter().map(|it| self.address(it)).collect()
             }
             HostName::Own(_) | HostName::Foreign(_) => {
-                let failures = Answers::of(&self.view, name).failures.into_iter();
-                let ends = failures.filter_map(|(failure, at)| match failure {
+                let answers = Answers::of(&self.view, name);
+                if answers.failures.is_empty() && !answers.has_address() {
+                    let target = answers.alias.unwrap_or_else(|| name.clone());
+                    return Start::Fixed(vec![Destination::Unresolved(target)]);
+                }
+                let ends = answers.failures.into_iter().filter_map(|(failure, at)| match failure {
                     Failure::Missing => Some(Destination::Missing(at)),
                     Failure::Loop => Some(Destination::Loop),
                     Failure::Servfail | Failure::Empty => None,
@@ -265,6 +321,16 @@ impl<'s> Resolver<'s> {
     fn outlooks(&mut self, start: &Start<'s>) -> Vec<Outlook> {
         let Start::Steered(groups) = start else { return Vec::new() };
         groups.iter().filter_map(|group| self.outlooks.create(*group)).collect()
+    }
+
+    /// Returns the destinations of one client in the first of the outlooks of a name.
+    fn shares(&self, at: &Start<'s>, all: &[Outlook], of: Client<'_>, kind: Kind) -> FinalShares {
+        let mut shares = FinalShares::new();
+        at.fixed_shares(kind, 1.0, &mut shares);
+        if let Some(outlook) = all.first() {
+            self.follow(outlook, &outlook.ranks(of), kind, 1.0, &mut shares);
+        }
+        shares
     }
 
     /// Returns the shares of the dead ends, summed over both address families.
@@ -326,7 +392,7 @@ impl<'s> Resolver<'s> {
                         (target, AnswerQuality::Failing) => {
                             Start::Fixed(vec![Destination::Failing(target.clone())])
                         }
-                        (target, AnswerQuality::Healthy) => {
+                        (target, AnswerQuality::Healthy) if !has_separate_probe(endpoint) => {
                             Start::Fixed(vec![Destination::Working(target.clone())])
                         }
                         (Target::Address(address), _) => Start::Fixed(vec![self.address(*address)]),
@@ -341,9 +407,11 @@ impl<'s> Resolver<'s> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{set_health, two_regions, with_override};
+    use crate::compare::compare_all_answers;
+    use crate::demand::Sample;
+    use crate::tests::{sampled_a_query, set_health, two_regions, with_override};
     use gslb_model::document;
-    use gslb_state::command::PutConfig;
+    use gslb_state::command::{PutConfig, ShiftPool, ShiftTo};
     use gslb_state::{Command, Generation, OverrideKind};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
@@ -399,6 +467,9 @@ mod tests {
         for (records, expected) in [
             ("spare 60 A 192.0.2.1", None),
             ("spare 60 A 192.0.2.2", Some(failing())),
+            ("spare 60 AAAA 2001:db8::1", None),
+            ("spare 60 TXT x", Some(Destination::Unresolved("spare.g.example".parse().unwrap()))),
+            ("spare 60 A 192.0.2.2\ndn 60 DNAME g.example.", Some(failing())),
             ("spare 60 CNAME old\nold 60 A 192.0.2.2\nold 60 AAAA 2001:db8::1", Some(failing())),
         ] {
             let now = state(file(records));
@@ -426,6 +497,11 @@ mod tests {
         let now = state(file(&format!("{records}host 60 A 192.0.2.1")));
         for (changed, expected) in [
             ("host 60 A 192.0.2.3\n_acme-challenge 60 CNAME later", None),
+            ("host 60 A 192.0.2.1\nnew 60 TXT x", None),
+            (
+                "host 60 TXT x",
+                Some((Destination::Unresolved("host.g.example".parse().unwrap()), "api")),
+            ),
             ("host 60 A 192.0.2.2", Some((failing(), "api host"))),
             ("", Some((missing("host"), "api"))),
             ("host 60 CNAME typo", Some((missing("typo"), "api host"))),
@@ -434,6 +510,66 @@ mod tests {
             let after = applied(&now, file(&format!("{records}{changed}")));
             let expected = Vec::from_iter(expected.map(|(end, names)| (end, names.to_owned())));
             assert_eq!(dead_ends(&now, &after), expected, "{changed}");
+        }
+    }
+
+    #[test]
+    fn separate_probe_does_not_overrule_a_check_of_the_address() {
+        let with = |address: &str, probe: &str| {
+            let mut file = file("spare 60 A 192.0.2.1");
+            file.pool("blue").monitor("m");
+            file.endpoint("b1", "fra").address(address).probe(probe);
+            file.name("blue.g.example", "blue");
+            file
+        };
+        let now = state(with("192.0.2.7", "192.0.2.8"));
+        for (probe, expected) in
+            [("192.0.2.8", vec![(failing(), "blue".to_owned())]), ("192.0.2.2", vec![])]
+        {
+            let mut after = applied(&now, with("192.0.2.2", probe));
+            set_health(&mut after, &["b1"], true);
+            assert_eq!(dead_ends(&now, &after), expected, "{probe}");
+        }
+    }
+
+    #[test]
+    fn shift_reports_the_weighted_share_of_the_name_and_of_nested_names() {
+        let mut file = file("spare 60 A 192.0.2.1");
+        for (pool, address) in [("stable", "198.51.100.1"), ("canary", "198.51.100.2")] {
+            file.pool(pool);
+            file.endpoint(format!("{pool}-1"), "fra").address(address);
+        }
+        file.pool("nest");
+        file.endpoint("to-can", "fra").alias("can.g.example");
+        file.name("nest.g.example", "nest");
+        file.raw(
+            "[[names]]\nname = \"can.g.example\"\n\
+             pools = [{ pool = \"stable\", weight = 90 }, { pool = \"canary\", weight = 10 }]\n",
+        );
+        let (declared, mut sample) = (state(file), Sample::default());
+        let key = |text| Steered::key_of(&crate::tests::name(text));
+        sample.add(
+            1,
+            2,
+            &["can.g.example", "nest.g.example"].map(|it| sampled_a_query(key(it), "10.1.0.1")),
+        );
+        let tally = Tally::new(&sample, &geo::PlaceTable::empty());
+        let shifted = |per_mille| {
+            let (name, pool) = ("can.g.example".parse().unwrap(), "canary".parse().unwrap());
+            let to = ShiftTo::Share { per_mille, for_ms: None };
+            declared
+                .dry_run(Command::ShiftPool(ShiftPool { name, pool, to, reason: String::new() }))
+                .unwrap()
+        };
+        for (from, to, percent) in [(100, 0, 10), (100, 500, 40), (100, 1_000, 90), (0, 500, 50)] {
+            let (old, new) = (shifted(from), shifted(to));
+            let changes = compare_all_answers(&old, &new).with_demand(&tally, [&old, &new]);
+            let found = changes
+                .worst
+                .iter()
+                .map(|it| (&*it.name, it.share.map(|it| (it * 100.0).round() as u8)));
+            let expected = ["can.g.example.", "nest.g.example."].map(|name| (name, Some(percent)));
+            assert_eq!(Vec::from_iter(found), expected, "{from} to {to}: {changes}");
         }
     }
 

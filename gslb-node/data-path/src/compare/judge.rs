@@ -1,7 +1,7 @@
 //! Classifies the differences between the old and the new answers of one name.
 
 use super::answers::{ADDRESSES, Answers, Failure, Rrset};
-use super::data::{Data, Fractions};
+use super::data::Data;
 use super::sources;
 use super::targets::{is_missing, targets};
 use super::view::View;
@@ -35,8 +35,8 @@ pub(super) struct Finding {
     pub(super) is_incidental: bool,
     /// Whether the name, or the wildcard or zone cut that answered for it, is removed.
     pub(super) is_removal: bool,
-    /// The fractions of the records that are replaced, and the steered name whose regions they refer to.
-    pub(super) replaced: Option<(Fractions, Option<DnsName>)>,
+    /// The share of the queries that get other records, if it is known.
+    pub(super) share: Option<f64>,
     /// If only some resolvers are affected: their prefix in `sources`, and the affected parts of it.
     pub(super) sources: Option<(Prefix, Vec<SourceRange>)>,
 }
@@ -52,13 +52,13 @@ impl Finding {
         Self { cause, ..Self::new(AnswerEffect::Private, Some(address)) }
     }
 
-    fn plain(effect: AnswerEffect) -> Self {
+    pub(super) fn plain(effect: AnswerEffect) -> Self {
         Self { effect, ..Self::default() }
     }
 }
 
 /// The differences between two sets of records: a new private address, and the harmless difference.
-type Difference = (Option<IpAddr>, Option<(AnswerEffect, Option<Fractions>)>);
+type Difference = (Option<IpAddr>, Option<(AnswerEffect, Option<f64>)>);
 
 pub(super) struct Judge<'v, 's> {
     old: &'v View<'s>,
@@ -253,12 +253,13 @@ impl<'v, 's> Judge<'v, 's> {
         if let Some(address) = private {
             return Some(Finding::private(address));
         }
-        let Some((effect, fractions)) = harmless else {
+        let Some((effect, fraction)) = harmless else {
             let ttl = || Some(format!("{} s instead of {} s", new.ttl, old.ttl));
             return (old.ttl != new.ttl).then(|| Finding::new(AnswerEffect::Ttl, ttl()));
         };
-        let replaced = fractions.map(|fractions| (fractions, old.steered.clone()));
-        Some(Finding { replaced, ..Finding::new(effect, pair.new_source()) })
+        // The share of steered answers depends on the clients.
+        let share = fraction.filter(|_| old.steered.is_none());
+        Some(Finding { share, ..Finding::new(effect, pair.new_source()) })
     }
 
     /// Judges a type that no longer has records in the cluster's zones.

@@ -13,7 +13,6 @@ use gslb_model::record::rtype;
 use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use gslb_state::safety::{LossCause, LostAnswer, LostAnswers};
-use std::collections::HashMap;
 
 impl Comparison {
     /// Returns the losses of answers in use, most queried first. `old` is the first of the compared states. `include`
@@ -45,7 +44,7 @@ impl Comparison {
                 (None, AnswerEffect::Hidden) => LossCause::Hidden,
                 _ => LossCause::Unanswered,
             },
-            description: finding.describe(name, queries, &HashMap::new()).to_string(),
+            description: finding.describe(name, queries).to_string(),
         };
         let listed = all.into_iter().take(AnswerChanges::LISTED_MAX).map(record).collect();
         LostAnswers { listed, unlisted }

@@ -54,6 +54,8 @@ use view::{Found, View};
 #[derive(Clone, Debug, Default)]
 pub struct Comparison {
     findings: BTreeMap<DnsName, Vec<Finding>>,
+    /// The names whose shares of addresses may differ even without a finding. `None` if only losses were searched.
+    compared: Option<BTreeSet<DnsName>>,
     removed_names: Vec<(DnsName, DnsName)>,
     unnamed_nodes: BTreeMap<DnsName, Vec<Host>>,
 }
@@ -135,7 +137,7 @@ fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
                 continue;
             }
             let findings = judge.name(name);
-            if findings.iter().any(|one| follow == Follow::AllChanges || one.effect.is_loss()) {
+            if follow == Follow::AllChanges || findings.iter().any(|one| one.effect.is_loss()) {
                 changed.insert(name.clone());
             }
             if !findings.is_empty() {
@@ -150,7 +152,7 @@ fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
         next.retain(|name| !judged.contains(name));
         changed.clear();
     }
-    comparison
+    Comparison { compared: (follow == Follow::AllChanges).then_some(judged), ..comparison }
 }
 
 impl Comparison {

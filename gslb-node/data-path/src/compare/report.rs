@@ -2,19 +2,20 @@
 
 use super::Comparison;
 use super::answers::Answers;
+use super::destinations::moved_shares;
 use super::judge::Finding;
 use super::view::View;
-use crate::demand::{QueryRates, RegionShares, Tally, measured_name_shares};
+use crate::demand::{QueryRates, Tally};
 use gslb_api::{AnswerChange, AnswerChanges, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
 use gslb_model::small_code::OrderBy;
 use gslb_model::zone::type_mnemonic;
 use gslb_state::State;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-/// Each region's share of the load of each steered name.
-type NameLoads<'s> = HashMap<&'s DnsName, RegionShares>;
+/// Smallest share that does not round to 0 %.
+const SHARE_MIN: f64 = 0.005;
 
 /// The effects, worst first.
 const ORDER: [AnswerEffect; 13] = [
@@ -47,21 +48,38 @@ pub struct ZoneUsage {
 }
 
 impl Comparison {
+    /// Like `with_rates`, but also predicts the shares of steered answers for the recent clients, and adds the names
+    /// that keep their addresses in other proportions. Takes the states of [`super::compare_all_answers`].
+    pub fn with_demand(&self, tally: &Tally, states: [&State; 2]) -> AnswerChanges {
+        use AnswerEffect::{Added, Changed, Standby, Ttl};
+        let (mut all, rates) = (self.clone(), tally.query_rates());
+        let found = self.compared.as_ref().map(|names| moved_shares(states, names, tally));
+        for (name, moved) in found.into_iter().flatten() {
+            let findings = all.findings.entry(name.clone()).or_default();
+            let is_new = |of| !findings.iter().any(|it| it.effect != Ttl && it.covers(of));
+            let unlisted = moved.iter().filter(|(of, share)| *share >= SHARE_MIN && is_new(*of));
+            let types = Vec::from_iter(unlisted.map(|(of, _)| *of));
+            let is_all = types.len() == moved.len();
+            let added = Finding { types, is_all, is_incidental: true, ..Finding::plain(Changed) };
+            findings.extend(Some(added).filter(|it| !it.types.is_empty()));
+            for finding in findings.iter_mut().filter(|it| it.sources.is_none()) {
+                let own = moved.iter().filter(|(of, _)| finding.covers(*of));
+                // Without queries for the name itself, the types count equally.
+                let own = own.map(|(of, share)| (rates.rate(&name, *of).max(f64::EPSILON), share));
+                let (queries, part) =
+                    own.fold((0.0, 0.0), |sum, (rate, share)| (sum.0 + rate, sum.1 + rate * share));
+                let is_moved =
+                    matches!(finding.effect, Added | Standby) && part >= queries * SHARE_MIN;
+                if queries > 0.0 && (finding.effect == Changed || is_moved) {
+                    (finding.effect, finding.share) = (Changed, Some(part / queries));
+                }
+            }
+        }
+        all.with_rates(&rates)
+    }
+
     /// Returns the changes with their query rates, worst first. Only static records get a share.
     pub fn with_rates(&self, rates: &QueryRates) -> AnswerChanges {
-        self.report(rates, &HashMap::new())
-    }
-
-    /// Like `with_rates`, but also estimates the shares of steered answers from the locations of recent clients. `old`
-    /// is the first of the compared states.
-    pub fn with_demand(&self, tally: &Tally, old: &State) -> AnswerChanges {
-        let mut findings = self.findings.values().flatten();
-        let has_regions = findings.any(|finding| matches!(finding.replaced, Some((_, Some(_)))));
-        let loads = if has_regions { measured_name_shares(tally, old) } else { HashMap::new() };
-        self.report(&tally.query_rates(), &loads)
-    }
-
-    fn report(&self, rates: &QueryRates, loads: &NameLoads<'_>) -> AnswerChanges {
         let (mut changes, mut all) = (AnswerChanges::default(), Vec::new());
         for (name, findings) in &self.findings {
             let mut lost = 0.0;
@@ -95,8 +113,7 @@ impl Comparison {
             has_room
         });
         let listed = listed.take(AnswerChanges::LISTED_MAX);
-        changes.worst =
-            listed.map(|(_, queries, name, one)| one.describe(name, queries, loads)).collect();
+        changes.worst = listed.map(|(_, queries, name, one)| one.describe(name, queries)).collect();
         changes
     }
 
@@ -121,8 +138,7 @@ impl Comparison {
                     false => rates.rate(&name, *record_type),
                 };
                 let covers = |loss: &Finding| {
-                    loss.effect.is_loss()
-                        && (is_foreign || loss.types.is_empty() || loss.types.contains(record_type))
+                    loss.effect.is_loss() && (is_foreign || loss.covers(*record_type))
                 };
                 if queries > 0.0 {
                     usage.in_use += 1;
@@ -151,30 +167,12 @@ impl Finding {
         self.types.iter().map(|record_type| rates.rate(name, *record_type)).sum::<f64>().min(all)
     }
 
-    /// Returns the share of the queries that get other records, or `None` if the load of the regions is unknown.
-    fn share(&self, loads: &NameLoads<'_>) -> Option<f64> {
-        let (fractions, steered) = self.replaced.as_ref()?;
-        if let [(_, only)] = &**fractions {
-            return Some(*only);
-        }
-        let loads = loads.get(steered.as_ref()?)?;
-        let (mut replaced, mut all) = (0.0, 0.0);
-        for (region, fraction) in fractions.iter() {
-            let load = region.as_ref().and_then(|id| loads.get(id)).copied().unwrap_or(0.0);
-            replaced += load * fraction;
-            all += load;
-        }
-        (all > 0.0).then(|| replaced / all)
+    fn covers(&self, record_type: u16) -> bool {
+        self.types.is_empty() || self.types.contains(&record_type)
     }
 
-    pub(super) fn describe(
-        &self,
-        name: &DnsName,
-        queries: f64,
-        loads: &NameLoads<'_>,
-    ) -> AnswerChange {
-        let share = self.share(loads);
-        let is_whole = share.is_some_and(|share| share >= 1.0);
+    pub(super) fn describe(&self, name: &DnsName, queries: f64) -> AnswerChange {
+        let is_whole = self.share.is_some_and(|share| share >= 1.0 - SHARE_MIN);
         // "All answers" reads as addresses, so name the types if there are others, or if they become empty.
         let has_only_addresses = self.types.iter().all(|t| [rtype::A, rtype::AAAA].contains(t));
         let name_stays = matches!(self.effect, AnswerEffect::Empty | AnswerEffect::Hidden);
@@ -188,7 +186,7 @@ impl Finding {
             sources: self.sources.as_ref().map(|(prefix, _)| prefix.to_string()),
             is_removal: self.is_removal,
             queries,
-            share: share.filter(|_| !is_whole),
+            share: self.share.filter(|_| !is_whole),
         }
     }
 }

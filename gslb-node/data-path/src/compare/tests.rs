@@ -258,7 +258,8 @@ fn share_follows_recent_clients() {
     let clients = ["10.1.0.1", "10.1.0.2", "10.1.0.3", "10.2.0.1"];
     let mut sample = Sample::default();
     sample.add(1, 4, &clients.map(|client| sampled_a_query(key, client)));
-    let changes = compare_answers(&old, &new).with_demand(&Tally::new(&sample, &geoip), &old);
+    let changes =
+        compare_all_answers(&old, &new).with_demand(&Tally::new(&sample, &geoip), [&old, &new]);
     let text = changes.to_string();
     assert!(text.starts_with("about 25 % of the answers of near.g.example get other"), "{text}");
     assert!(text.contains("some answers of rule.g.example get other addresses"), "{text}");

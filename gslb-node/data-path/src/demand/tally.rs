@@ -217,7 +217,7 @@ impl Tally {
     }
 
     /// Returns each entry of the tally as a name key, a client and its queries per second.
-    pub(super) fn lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
         self.lines.iter().map(|line| {
             let client = Client { network: line.network, ..Client::from(&line.place) };
             (line.name, client, line.queries)

@@ -141,7 +141,7 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
         let describe =
             |_| removal(&old.with_secondary_zones(), &new.with_secondary_zones(), removed, &rates);
         let (answers, removal) =
-            (comparison.with_demand(&tally, &old), removed.first().map(describe));
+            (comparison.with_demand(&tally, [&old, &new]), removed.first().map(describe));
         Impact { comparison, rates, answers, removal }
     };
     case.compute(rate).await

@@ -1,9 +1,13 @@
 //! Warns that a change sends clients to an address that fails, or to a name that does not exist. The warning refuses
 //! nothing, and a reply computes it after the commit.
 
+use crate::capacity::projection::settled;
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::compare::{Destination, new_dead_ends};
+use gslb_model::record::rtype;
+use gslb_state::Command;
+use std::sync::Arc;
 
 /// Maximum number of destinations that the warning lists.
 const LISTED_MAX: usize = 3;
@@ -11,8 +15,15 @@ const LISTED_MAX: usize = 3;
 /// Returns the slow work that finds the warning for a checked change.
 pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> {
     let states = case.settled();
+    // The checks do not apply a command that moves no traffic, so that its commit stays fast.
+    let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
+    let unapplied = (is_unapplied && may_change_addresses(&case.command))
+        .then(|| (Arc::clone(&case.before), case.proposal.clone()));
     move || {
-        let [before, after] = states?;
+        let [before, after] = states.or_else(|| {
+            let (before, proposal) = unapplied?;
+            Some(settled(&before, &before.dry_run(&proposal).ok()?, &proposal.command))
+        })?;
         let found = new_dead_ends(&before, &after);
         let mut parts = Vec::from_iter(found.iter().take(LISTED_MAX).map(|(end, names)| {
             format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
@@ -21,6 +32,13 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
         parts.extend((more > 0).then(|| format!("and {more} more")));
         (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
     }
+}
+
+/// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.
+fn may_change_addresses(command: &Command) -> bool {
+    let Command::UpdateRecords(update) = command else { return true };
+    let mut types = update.edits.iter().map(|edit| edit.rtype());
+    types.any(|it| matches!(it, None | Some(rtype::A | rtype::AAAA | rtype::CNAME)))
 }
 
 fn describe(end: &Destination) -> String {
@@ -82,5 +100,20 @@ mod tests {
         for path in ["/v1/plan", "/v1/changes"] {
             assert_starts_with(&node.request_ok("POST", path, &weight).await, "www");
         }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn replies_to_record_changes_start_with_the_dead_end() {
+        let node = TestNode::start().await;
+        node.request_ok("PUT", "/v1/config", &file("host")).await;
+        let set = |name, rtype, data| {
+            json!({ "record": { "name": name, "type": rtype, "data": [data] } }).to_string()
+        };
+        let alias = set("api", "CNAME", "typo.shop.example.");
+        assert_starts_with(&node.request_ok("POST", "/v1/changes", &alias).await, "api");
+        let repaired = node.request_ok("POST", "/v1/changes", &set("typo", "A", "192.0.2.2")).await;
+        assert!(repaired["harm"].is_null(), "{repaired}");
+        let remove = json!({ "remove_record": { "name": "typo" } }).to_string();
+        assert_starts_with(&node.request_ok("POST", "/v1/changes", &remove).await, "api");
     }
 }

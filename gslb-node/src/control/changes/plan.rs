@@ -164,7 +164,7 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
         }
         // Clients can get other addresses without changing their region.
         if has_same_config && plan.forecast.moved.is_empty() {
-            let answers = compare_all_answers(&now, &after).with_demand(&tally, &now);
+            let answers = compare_all_answers(&now, &after).with_demand(&tally, [&now, &after]);
             plan.answers = Some(answers).filter(|answers| !answers.is_empty());
         }
         plan.capacities = capacities(&after);
