@@ -93,7 +93,7 @@ fn founder_without_data_serves_nothing_until_it_is_readmitted() {
     readmit_first_node(&cluster);
 }
 
-/// A founder cannot tell a lost volume from its first start while all other members are down.
+/// A founder cannot distinguish a lost volume from its first start while all other members are down.
 #[test]
 fn lone_founder_serves_a_configuration_until_the_cluster_objects() {
     let mut cluster = traffic::cluster(3);

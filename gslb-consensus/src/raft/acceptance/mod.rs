@@ -45,7 +45,7 @@ impl Acceptance {
 /// The file in a retired data directory that holds its UUID, so that a restart without peers does not revive it.
 pub(super) const RETIRED_FILE: &str = "retired";
 
-/// What the other nodes have reported about this node's data directory.
+/// The other nodes' objections to this node's data directory.
 pub(crate) struct Objections {
     is_unexpected: AtomicBool,
     is_retired: AtomicBool,
