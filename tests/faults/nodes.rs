@@ -72,8 +72,7 @@ pub(crate) fn rolling_restart(scene: &mut Scene<'_>) {
 /// Restarts a node with an empty data directory. The node runs, but the cluster no longer accepts it as the same
 /// member.
 pub(crate) fn data_gone(scene: &mut Scene<'_>) {
-    // Do not pick the founding node, because it refuses to start without its data. It would otherwise found the cluster
-    // again, which is worse than staying down.
+    // Do not pick the founding node, which could start a cluster of its own. The end-to-end tests cover that.
     let (node, other) = match scene.followers() {
         (0, second) => (second, 0),
         others => others,
@@ -83,7 +82,7 @@ pub(crate) fn data_gone(scene: &mut Scene<'_>) {
     scene.cluster.nodes[node].start();
     scene.expect_warning(
         other,
-        &[&format!("node {name} has the wrong data directory"), "Put the old directory back"],
+        &[&format!("node {name} has the wrong data directory"), "Put the right directory back"],
     );
     scene.expect_warning(other, &["of 3 voters", &format!("stopped: {name}")]);
     saved.restore(scene, node);
