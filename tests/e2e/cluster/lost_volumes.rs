@@ -139,6 +139,29 @@ fn two_of_five_without_data_give_up_their_empty_cluster() {
 }
 
 #[test]
+fn two_of_five_with_a_configuration_of_their_own_stop_answering() {
+    let mut cluster = traffic::cluster(5);
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    for node in &mut cluster.nodes[..2] {
+        lose_volume(node);
+        node.start();
+    }
+    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    let file = cluster.write("two.toml", traffic::file(&[]));
+    let applied = only(&cluster, 0).retry("apply -f", &[&file]);
+    assert!((applied.out + &applied.err).contains("the cluster will not get this change"));
+    cluster.wait_for_answer(&[0, 1], &www(), |answer| answer.answers.len() == 1);
+    cluster.nodes[2..].iter_mut().for_each(Node::start);
+    for node in &cluster.nodes[..2] {
+        wait_until_closed(node, "has lost its data directory");
+    }
+    cluster.operator.retry("token add kept --role viewer", &[]);
+    only(&cluster, 2).wait_for("token list", "kept");
+    let status = cluster.operator.wait_for("status", "gslbctl node readmit n2");
+    assert!(!status.contains("split"), "{status}");
+}
+
+#[test]
 fn restarted_node_waits_while_only_its_peers_have_a_leader() {
     let mut cluster = traffic::cluster(3);
     // The node listens on another port, so the leader's requests go unanswered while its own requests pass.

@@ -10,6 +10,7 @@
 pub(super) mod hello;
 pub(super) mod readmit;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,8 +27,7 @@ use gslb_state::{KnownNode, State};
 pub enum Acceptance {
     /// No other node has objected.
     Accepted,
-    /// This node has founded a cluster that no other initial member has joined. The real cluster may exist
-    /// elsewhere.
+    /// No majority of the initial members has joined this cluster yet. The real cluster may exist elsewhere.
     Unconfirmed,
     /// The cluster expects another directory. The node waits for an admin to readmit it.
     Stranger,
@@ -68,21 +68,39 @@ impl Objections {
 
 impl Core {
     pub(super) fn acceptance(&self) -> Acceptance {
-        let (state, own) = (self.view.state(), self.identity.node_id);
-        let is_alone = || self.read_membership(|it| it.nodes().count() <= 1);
-        // A restore or a takeover starts another history.
-        let awaits = |other: &KnownNode| {
-            other.id != own && !state.has_removed(other.id) && state.history == 0
-        };
+        let state = self.view.state();
+        let is_minority = self.is_minority_of_initial_members(&state);
         if self.objections.is_retired.load(Ordering::Relaxed) {
             Acceptance::Retired
-        } else if self.has_unexpected_directory() && (state.config_index == 0 || is_alone()) {
+        } else if self.has_unexpected_directory()
+            && (state.config_index == 0 || is_minority || self.is_alone())
+        {
             Acceptance::Stranger
-        } else if self.identity.founders.iter().any(awaits) && is_alone() {
+        } else if is_minority {
             Acceptance::Unconfirmed
         } else {
             Acceptance::Accepted
         }
+    }
+
+    fn is_alone(&self) -> bool {
+        self.read_membership(|it| it.nodes().count() <= 1)
+    }
+
+    /// Returns whether the cluster consists of at most half of its initial members, and never had more.
+    fn is_minority_of_initial_members(&self, state: &State) -> bool {
+        // A restore or a takeover starts another history.
+        if state.history > 0 || !state.retired_directories.is_empty() {
+            return false;
+        }
+        let initial = self.identity.founders.iter().chain(&self.identity.members);
+        let initial =
+            BTreeSet::from_iter(initial.map(|it| it.id).filter(|id| !state.has_removed(*id)));
+        self.read_membership(|it| {
+            let joined = it.nodes().count();
+            let is_part = it.nodes().all(|(id, _)| initial.contains(id));
+            is_part && joined.max(1) * 2 <= initial.len() && (joined > 0 || self.identity.founder)
+        })
     }
 
     /// Returns whether the cluster has no configuration and still lacks an initial member. Its log may then be that of
@@ -144,7 +162,11 @@ impl Core {
         let (is_own, state) = (expected == self.data_uuid, self.view.state());
         let counts = match is_own {
             // Another node without data proves nothing.
-            true => state.config_index > 0 || state.history > 0,
+            true => {
+                state.history > 0
+                    || !self.has_unexpected_directory()
+                    || !self.acceptance().is_refused()
+            }
             // A member that lags behind a readmission still expects the lost directory.
             false => !state.has_retired(self.identity.node_id, expected),
         };
@@ -167,6 +189,8 @@ impl Cluster {
 
     /// Returns whether this node has founded a cluster that has neither another member nor a configuration yet.
     pub fn is_founding(&self) -> bool {
-        self.acceptance() == Acceptance::Unconfirmed && self.state().config_index == 0
+        self.acceptance() == Acceptance::Unconfirmed
+            && self.core.is_alone()
+            && self.state().config_index == 0
     }
 }

@@ -35,7 +35,7 @@ use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-const FOUNDER_NOTE: &str = "none of the other initial members has joined this node. If the cluster already existed, \
+const FOUNDER_NOTE: &str = "no majority of the initial members has joined this node. If the cluster already existed, \
     this node has lost its data, and the cluster will not get this change";
 
 #[derive(Clone, Copy)]
