@@ -320,10 +320,12 @@ impl Exchange<'_> {
         let was_connected = [age, core.quorum_age()]
             .iter()
             .all(|age| age.is_some_and(|age| age <= timers.heartbeat() * 2));
-        if !was_connected || self.unstable_at.elapsed() <= timers.election() + timers.ping_timeout()
-        {
+        let delay = timers.election() + timers.ping_timeout();
+        if !was_connected || self.unstable_at.elapsed() <= delay {
             kept.clear();
         }
+        // A short interruption can pass between two rounds, and still break the connections of the next polls.
+        kept.retain(|failover| Duration::from_millis(now_ms.abs_diff(failover.at_ms)) > delay);
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
         if !kept.is_empty() || !overruled.is_empty() {
