@@ -37,6 +37,18 @@ fn wait_until_closed(node: &Node, reason: &str) {
     wait::until_true("a closed DNS port", || TcpStream::connect(node.dns()).is_err());
 }
 
+/// Stops five nodes, and starts the first two without their data. They form an empty cluster.
+fn two_of_five_without_data() -> Cluster {
+    let mut cluster = traffic::cluster(5);
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    for node in &mut cluster.nodes[..2] {
+        lose_volume(node);
+        node.start();
+    }
+    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    cluster
+}
+
 fn readmit_first_node(cluster: &Cluster) {
     cluster.operator.wait_for("status", "gslbctl node readmit n1");
     cluster.operator.retry("node readmit n1 --plan", &[]);
@@ -117,13 +129,7 @@ fn lone_founder_serves_a_configuration_until_the_cluster_objects() {
 
 #[test]
 fn two_of_five_without_data_give_up_their_empty_cluster() {
-    let mut cluster = traffic::cluster(5);
-    cluster.nodes.iter_mut().for_each(Node::kill);
-    for node in &mut cluster.nodes[..2] {
-        lose_volume(node);
-        node.start();
-    }
-    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    let mut cluster = two_of_five_without_data();
     cluster.nodes[2..].iter_mut().for_each(Node::start);
     for node in &cluster.nodes[..2] {
         wait_until_closed(node, "has lost its data directory");
@@ -140,13 +146,7 @@ fn two_of_five_without_data_give_up_their_empty_cluster() {
 
 #[test]
 fn two_of_five_with_a_configuration_of_their_own_stop_answering() {
-    let mut cluster = traffic::cluster(5);
-    cluster.nodes.iter_mut().for_each(Node::kill);
-    for node in &mut cluster.nodes[..2] {
-        lose_volume(node);
-        node.start();
-    }
-    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    let mut cluster = two_of_five_without_data();
     let file = cluster.write("two.toml", traffic::file(&[]));
     let applied = only(&cluster, 0).retry("apply -f", &[&file]);
     assert!((applied.out + &applied.err).contains("the cluster will not get this change"));

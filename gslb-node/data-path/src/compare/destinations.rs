@@ -220,7 +220,7 @@ fn failing_addresses(states @ [_, new]: [&State; 2]) -> BTreeSet<IpAddr> {
     failing
 }
 
-/// What a name is, or what its static CNAME records lead to.
+/// The kind of a name, after following its static CNAME records.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Start<'s> {
     Steered(Vec<Group<'s>>),

@@ -56,7 +56,7 @@ fn loads(tally: &Tally, state: &State) -> [f64; 2] {
 fn followed_queries_move_with_the_outer_name_and_count_once() {
     let now = nested();
     let after = with_override(&now, "to-eu", OverrideKind::Drain);
-    // Of the queries for `www`, 30 are direct, and of those for `eu`, 20.
+    // `www` gets 30 direct queries, and `eu` gets 20.
     let tally = tally(&now, &[("top", USA, 70), ("www", USA, 100), ("eu", USA, 120)]);
     assert_eq!([loads(&tally, &now), loads(&tally, &after)], [[120.0, 0.0], [20.0, 100.0]]);
     let preview = forecast(&tally, &now, &after);
