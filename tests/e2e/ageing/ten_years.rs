@@ -160,6 +160,7 @@ fn gslbctl_reports_signatures_that_are_invalid_by_its_own_clock() {
     let invalid = "DNSSEC signatures are invalid by this machine's clock";
     operator.wait_for("status --check", &format!("CRITICAL - {invalid}"));
     assert_eq!(operator.json("status")["codes"][0], "invalid_signatures");
+    operator.wait_for("dnssec status", "are invalid at");
     let doctor = operator.attempt("doctor --no-delegation --json", &[]).json();
     let fault = find(&doctor["findings"], "level", "fault");
     assert!(fault["found"].as_str().is_some_and(|it| it.contains(invalid)), "{doctor}");

@@ -5,7 +5,7 @@ use crate::print::{Cell, Table, Tone, ago, now_ms, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{DnssecReply, SignedZoneLine, ZoneKeyLine};
+use gslb_api::{DnssecReply, SignedZoneLine, WarningCode, ZoneKeyLine};
 
 /// Show which zones are signed, and which DS records their parents should have.
 #[derive(Debug, Args)]
@@ -20,7 +20,9 @@ pub struct Status {
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: DnssecReply = session.client()?.get("/v1/dnssec", &self.read.params()).await?;
+        let (client, params) = (session.client()?, self.read.params());
+        let (reply, status) = tokio::join!(client.get("/v1/dnssec", &params), client.status());
+        let reply: DnssecReply = reply?;
         session.output.show(&reply, |o| {
             let has_plans = reply
                 .zones
@@ -46,6 +48,10 @@ impl Status {
                 table.cells(row);
             }
             o.table(&table);
+            let warnings = status.iter().flat_map(|it| it.codes.iter().zip(&it.warnings));
+            for (_, text) in warnings.filter(|(code, _)| **code == WarningCode::InvalidSignatures) {
+                o.styled_line(Tone::Bad, text);
+            }
             if reply.rollovers_paused {
                 let paused =
                     "key rollovers are paused since a takeover: see gslbctl cluster takeovers";
