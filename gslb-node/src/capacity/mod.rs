@@ -5,6 +5,7 @@
 //! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
+//! demand, own probes -> last_hour: by name and pool, in memory
 //! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
@@ -13,6 +14,7 @@ pub(crate) mod balancers;
 pub(crate) mod demand;
 pub(crate) mod history;
 mod history_files;
+pub(crate) mod last_hour;
 pub(crate) mod leader;
 pub(crate) mod loads;
 pub(crate) mod metrics;
@@ -26,7 +28,7 @@ use crate::dns::sampler::Sampler;
 use crate::geoip::Geoip;
 use crate::health::Probes;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 pub(crate) struct Capacity {
     context: Arc<Context>,
@@ -34,6 +36,7 @@ pub(crate) struct Capacity {
     geoip: Arc<Geoip>,
     probes: Arc<Probes>,
     history: history_files::LoadHistory,
+    last_hour: Mutex<last_hour::LastHour>,
     /// The last demand report of each member.
     member_demand: demand::MemberDemandCache,
     cached_demand: loads::DemandCache,
@@ -57,6 +60,7 @@ impl Capacity {
             geoip,
             probes,
             history: history_files::LoadHistory::new(&data.join("load")),
+            last_hour: Mutex::default(),
             member_demand: demand::MemberDemandCache::default(),
             cached_demand: loads::DemandCache::default(),
             cached_probes: balancers::ProbeCache::default(),

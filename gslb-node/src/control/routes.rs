@@ -129,6 +129,7 @@ fn traffic_routes(routes: Routes<'_>) -> Routes<'_> {
         .route("/v1/policies/{policy}", READ, get(export::policy))
         .route("/v1/traffic", READ, get(flows::traffic_flows))
         .route("/v1/load", READ, get(capacity::history::load))
+        .route("/v1/last-hour", READ, get(capacity::last_hour::routes::last_hour))
         .route("/v1/region-loss", READ, get(capacity::region_loss::report::region_loss))
         .route("/v1/openapi.json", READ, get(ready::openapi))
         .route("/v1/node", READ.and_observers().and_witnesses(), get(wait::node))
@@ -239,6 +240,7 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
             capacity::demand::PEER_PATH,
             get(async |capacity: Arc<Capacity>| capacity.encoded_demand_reports().await),
         )
+        .route(capacity::last_hour::routes::PEER_PATH, get(capacity::last_hour::routes::for_peer))
         .route(
             latency::rtt::PEER_PATH,
             get(async |tables: Arc<LatencyTables>| tables.encoded_samples()),

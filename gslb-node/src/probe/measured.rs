@@ -1,6 +1,6 @@
 //! Statistics about the probes of each target: response times, error rate and reported load.
 
-use gslb_api::BalancerLoad;
+use gslb_api::{BalancerLoad, ProbeDigest};
 use gslb_clock as clock;
 use gslb_model::EndpointId;
 use gslb_sync::IgnorePoison;
@@ -68,6 +68,8 @@ struct Window {
     failing_since_ms: Option<u64>,
     /// The time of the first bad probe that may lead to a degradation, and the number of probes at the last bad one.
     ailing: Option<(u64, u64)>,
+    /// The probes since the last call of [`Measures::take_summaries`].
+    summary: Option<ProbeDigest>,
     /// The latest values, except for those that are computed from `results` on demand.
     known: Measured,
 }
@@ -162,6 +164,13 @@ impl Measures {
             let window = targets.entry(target).or_default();
             window.record(observation, phase, flaps);
             window.known.slow_above_ms = slow_above_ms;
+            let rtt_us = u32::try_from(observation.took.as_micros()).unwrap_or(u32::MAX);
+            let latest = ProbeDigest {
+                rtt_us: if observation.ok { rtt_us } else { 0 },
+                slow_above_ms: slow_above_ms.map(|ms| ms.try_into().unwrap_or(u16::MAX)),
+                failed: !observation.ok,
+            };
+            window.summary = Some(latest.merged(window.summary));
         });
     }
 
@@ -207,6 +216,14 @@ impl Measures {
             }
             all
         })
+    }
+
+    /// Returns a summary of each target's probes since the last call.
+    pub(crate) fn take_summaries(&self) -> Vec<(EndpointId, ProbeDigest)> {
+        let take = |((subject, _), window): (&TaskId, &mut Window)| {
+            window.summary.take().map(|summary| (subject.endpoint.clone(), summary))
+        };
+        self.with(|targets| targets.iter_mut().filter_map(take).collect())
     }
 
     /// Returns the highest current error rate among some load balancers, or `None` if this node cannot read them all.

@@ -109,6 +109,10 @@ mod run_alone {
         scene.open("/paths");
         browser.wait_for("#paths-sin", "40 of 50 pass");
         assert_eq!(browser.texts("#paths tbody th").len(), 60);
+        scene.open("/names/www.shop.example");
+        browser.wait_for("#hour-gru", "failed probes in");
+        assert_eq!(browser.texts("#last-hour tbody a").len(), 8);
+        browser.wait_for("#last-hour", "Use the filter for 52 other regions");
         check_region_lists(&scene);
     }
 
@@ -162,6 +166,12 @@ mod run_alone {
         wait_for_texts(browser, LABELS, &["fra"]);
         wait::until_true("an arc", || !browser.texts("#map .arc.moved").is_empty());
         assert!((y("arn") - before).abs() < 5.0, "the map has moved");
+
+        scene.open("/names/www.shop.example");
+        browser.wait_for("#hour-fra", "failed probes in");
+        let fra = || browser.text("#hour-fra td");
+        wait::until_matches("no queries in fra", fra, |text| text.starts_with("0 queries/s now"));
+        assert!(!browser.text("#hour-ams td").starts_with("0 queries/s"));
 
         scene.open("/nodes");
         browser.click("#state a");

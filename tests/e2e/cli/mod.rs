@@ -6,6 +6,7 @@ mod compare;
 pub(crate) mod console;
 mod console_accessibility;
 mod console_apps;
+mod console_last_hour;
 mod console_names_and_zones;
 mod console_overview;
 mod console_proxy;

@@ -1,8 +1,8 @@
 //! JSON types that show where clients are routed, and why.
 //!
 //! The inputs of routing are `weights`, `geoip` and `latency`. `explanation` and `decision` trace the answer for one
-//! client. `clients`, `countries`, `load`, `names` and `queries` report the resulting traffic. `region_loss` forecasts
-//! the traffic after a failure.
+//! client. `clients`, `countries`, `load`, `last_hour`, `names` and `queries` report the resulting traffic.
+//! `region_loss` forecasts the traffic after a failure.
 
 mod clients;
 mod countries;
@@ -10,6 +10,7 @@ mod decision;
 mod emergency;
 mod explanation;
 mod geoip;
+mod last_hour;
 mod latency;
 mod load;
 mod names;
@@ -25,6 +26,7 @@ pub use decision::*;
 pub use emergency::*;
 pub use explanation::*;
 pub use geoip::*;
+pub use last_hour::*;
 pub use latency::*;
 pub use load::*;
 pub use names::*;

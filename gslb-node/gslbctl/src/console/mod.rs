@@ -10,6 +10,7 @@
 //! `pages/` and one in `templates/`, and uses only the public API. Templates escape every value; only the icons of
 //! [`widgets::mark`] are marked `safe`. All pages, links and forms work without JavaScript.
 
+mod cache;
 mod delta;
 mod filter;
 mod frame;

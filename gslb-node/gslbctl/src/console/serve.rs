@@ -1,5 +1,6 @@
 //! Starts the local console and defines its routes.
 
+use super::cache::Cache;
 use super::delta::{SentPages, send_differences};
 use super::frame::{Failure, retry_unreachable};
 use super::guard::{Guard, enter, guard as check};
@@ -8,7 +9,6 @@ use super::pages::apps;
 use super::pages::{
     audit, change, drills, emergency, explain, names, nodes, overview, paths, region, undo, zones,
 };
-use super::widgets::load::LastLoads;
 use crate::client::Client;
 use crate::{CtlError, Result};
 use axum::Router;
@@ -16,7 +16,10 @@ use axum::http::header::CONTENT_TYPE;
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
-use gslb_api::{EmergencyDelivery, WhoReply};
+use gslb_api::{
+    EmergencyDelivery, HealthParams, HealthReply, LastHourParams, LastHourReply, LoadParams,
+    LoadReply, WhoReply,
+};
 use gslb_state::Role;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -27,8 +30,9 @@ use tokio::net::TcpListener;
 pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
-    pub(super) last_loads: LastLoads,
-    pub(super) last_probes: paths::LastProbes,
+    pub(super) last_loads: Cache<LoadParams, LoadReply>,
+    pub(super) last_probes: Cache<HealthParams, HealthReply>,
+    pub(super) last_hours: Cache<LastHourParams, LastHourReply>,
     pub(super) polled: live::PolledStatus,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
@@ -39,8 +43,8 @@ pub(super) struct Console {
 
 impl Console {
     pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
-        let (last_loads, last_probes, polled, last_emergency) = Default::default();
-        Self { client, who, last_loads, last_probes, polled, last_emergency, until }
+        let (last_loads, last_probes, last_hours, polled, last_emergency) = Default::default();
+        Self { client, who, last_loads, last_probes, last_hours, polled, last_emergency, until }
     }
 
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.

@@ -5,6 +5,7 @@ use super::names::table;
 use crate::client::Client;
 use crate::console::filter::encode_query;
 use crate::console::frame::{Frame, Page, Visit, render};
+use crate::console::widgets::last_hour::LastHour;
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
@@ -15,8 +16,8 @@ use axum::extract::{Path, Query};
 use futures::future::join_all;
 use gslb_api::{
     AppLine, AppliedLine, AppsReply, EndpointHealth, HealthReply, HealthState, HistoryDiff,
-    HistoryDiffParams, HistoryReply, NameLine, NamesParams, NamesReply, ObjectChange, SettingKind,
-    SettingLine, SettingsParams, SettingsReply, StatusReply, SwitchWord,
+    HistoryDiffParams, HistoryReply, LastHourParams, NameLine, NamesParams, NamesReply,
+    ObjectChange, SettingKind, SettingLine, SettingsParams, SettingsReply, StatusReply, SwitchWord,
 };
 use gslb_model::AppId;
 use gslb_state::Grant;
@@ -51,6 +52,7 @@ struct AppPage<'s> {
     settings: Paged<SettingLine>,
     history: &'s HistoryReply,
     applies: Vec<(&'s AppliedLine, Option<Vec<ObjectChange>>)>,
+    last_hour: LastHour,
 }
 
 #[derive(Default)]
@@ -87,13 +89,14 @@ pub(in crate::console) async fn app(
     let (id, client, filter) = (parse_id::<AppId>("app", &id)?, visit.client(), &visit.filter);
     let of_app = SettingsParams { app: Some(id.clone()), ..SettingsParams::default() };
     let names = NamesParams { app: Some(id.clone()), ..NamesParams::default() };
-    let (status, own, reply, health, settings, history) = tokio::join!(
+    let (status, own, reply, health, settings, history, last_hour) = tokio::join!(
         visit.status(),
         client.get::<StatusReply>("/v1/status", &of_app),
         fetch_names(client, &names),
         client.get::<HealthReply>("/v1/health", &of_app),
         client.get::<SettingsReply>("/v1/settings", &of_app),
-        client.get::<HistoryReply>("/v1/history", &of_app)
+        client.get::<HistoryReply>("/v1/history", &of_app),
+        LastHour::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) })
     );
     // A new team signs in before its first apply.
     if own.as_ref().is_err_and(|error| error.is_not_found())
@@ -129,6 +132,7 @@ pub(in crate::console) async fn app(
         settings: Paged::new(settings?.settings, "settings", filter),
         history: &history,
         applies: history.applied.iter().zip(diffs).collect(),
+        last_hour,
     })
 }
 

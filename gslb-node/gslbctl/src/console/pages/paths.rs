@@ -1,25 +1,17 @@
 //! The paths page: a grid with the health checks from each probing site to each region.
 
 use crate::console::frame::{Frame, Page, Visit, render};
-use crate::console::serve::Console;
 use crate::console::widgets::condition::Condition;
 use crate::console::widgets::figures::response_time;
 use crate::console::widgets::mark::Mark;
 use askama::Template;
-use gslb_api::{
-    EndpointHealth, HealthParams, HealthReply, ProbeLine, StatusReply, VantageLine, VoteLine,
-};
+use gslb_api::{EndpointHealth, HealthParams, ProbeLine, StatusReply, VantageLine, VoteLine};
 use gslb_model::small_code::{CollectMap, OrderBy};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio::sync::Mutex;
+use std::time::Duration;
 
 /// How long the measurements are cached. The response has an entry for each pair of endpoint and node.
 const CACHE_TTL: Duration = Duration::from_secs(4);
-
-#[derive(Default)]
-pub(in crate::console) struct LastProbes(Mutex<Option<(Instant, Arc<HealthReply>)>>);
 
 #[derive(Template)]
 #[template(path = "paths.html")]
@@ -54,7 +46,9 @@ struct Check<'s> {
 }
 
 pub(in crate::console) async fn paths(visit: Visit) -> Page {
-    let (status, health) = tokio::join!(visit.status(), measurements(&visit.console));
+    let params = HealthParams { probes: true, ..HealthParams::default() };
+    let health = visit.console.last_probes.get(visit.client(), "/v1/health", params, CACHE_TTL);
+    let (status, health) = tokio::join!(visit.status(), health);
     let (status, health) = (status?, health?);
     let probers = Vec::from_iter(health.vantages.iter().map(|line| prober(line, &status)));
     let mut sites = BTreeSet::new();
@@ -76,17 +70,6 @@ pub(in crate::console) async fn paths(visit: Visit) -> Page {
         _ => format!("{working} of {probed} paths pass all checks"),
     };
     render(&PathsPage { frame: visit.frame("nodes", &status), headline, sites, rows })
-}
-
-async fn measurements(console: &Console) -> crate::Result<Arc<HealthReply>> {
-    let mut last = console.last_probes.0.lock().await;
-    if let Some((_, reply)) = last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_TTL) {
-        return Ok(Arc::clone(reply));
-    }
-    let params = HealthParams { probes: true, ..HealthParams::default() };
-    let reply = Arc::new(console.client.get::<HealthReply>("/v1/health", &params).await?);
-    *last = Some((Instant::now(), Arc::clone(&reply)));
-    Ok(reply)
 }
 
 /// Looks up the site of a node. A node without a `site` counts as a site of its own.

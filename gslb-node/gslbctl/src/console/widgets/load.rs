@@ -7,8 +7,7 @@ use crate::print::minute;
 use gslb_api::{LoadParams, LoadReply, PoolHistory, RegionHistory};
 use gslb_model::small_code::OrderBy;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio::sync::Mutex;
+use std::time::Duration;
 
 /// The request parameters for one week of load in ten-minute steps. The first day of the result is then the same
 /// weekday as today.
@@ -27,22 +26,11 @@ const WIDTH: f64 = 320.0;
 const HEIGHT: f64 = 40.0;
 const FULL_SCALE: f64 = 1.2;
 
-#[derive(Default)]
-pub(in crate::console) struct LastLoads(Mutex<Option<(Instant, Arc<LoadReply>)>>);
-
 impl Console {
     /// Returns the regions' load over the last week. The history is empty if the node is too old to record it.
     pub(in crate::console) async fn loads(&self) -> Loads {
-        let mut last = self.last_loads.0.lock().await;
-        if let Some((at, reply)) = last.as_ref()
-            && at.elapsed() < CACHE_TTL
-        {
-            return Loads(Arc::clone(reply));
-        }
-        let reply = self.client.get::<LoadReply>("/v1/load", &WEEK_PARAMS).await;
-        let reply = Arc::new(reply.unwrap_or_default());
-        *last = Some((Instant::now(), Arc::clone(&reply)));
-        Loads(reply)
+        let reply = self.last_loads.get(&self.client, "/v1/load", WEEK_PARAMS, CACHE_TTL).await;
+        Loads(reply.unwrap_or_default())
     }
 
     /// Returns a chart of the last day for up to `POOLS_MAX` pools of a region, busiest pool first. Omits pools with

@@ -6,6 +6,7 @@ pub(super) mod addresses;
 pub(super) mod bar;
 pub(super) mod condition;
 pub(super) mod figures;
+pub(super) mod last_hour;
 pub(super) mod link;
 pub(super) mod load;
 pub(super) mod map;

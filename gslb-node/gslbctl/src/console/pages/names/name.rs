@@ -4,12 +4,13 @@ use super::band::Band;
 use super::table::{self, Share};
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::pages::events::{Timeline, stored};
+use crate::console::widgets::last_hour::LastHour;
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
 use crate::show::names::{fetch_names, format_rate, format_rcodes};
 use askama::Template;
 use axum::extract::Path;
-use gslb_api::{NameLine, NamesParams, NamesReply};
+use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply};
 use gslb_model::small_code::OrderBy;
 use std::net::Ipv6Addr;
 
@@ -24,16 +25,19 @@ struct NamePage<'s> {
     /// The stored history of the name. `None` if the node has none, such as an observer.
     history: Option<&'s Timeline>,
     band: Option<Band<'s>>,
+    last_hour: LastHour,
 }
 
 pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> Page {
     let filter = &visit.filter;
     let name = parse_segment(&name)?;
     let params = NamesParams { contains: name.to_string(), ..NamesParams::default() };
-    let (status, reply, history) = tokio::join!(
+    let of_name = LastHourParams { name: Some(name.clone()), app: None };
+    let (status, reply, history, last_hour) = tokio::join!(
         visit.status(),
         fetch_names(visit.client(), &params),
-        stored(visit.client(), &name)
+        stored(visit.client(), &name),
+        LastHour::fetch(&visit, of_name)
     );
     let (status, reply) = (status?, reply?);
     let Some(line) = reply.names.iter().find(|line| line.name == name) else {
@@ -54,6 +58,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
         example_client: example_client(line),
         history: history.as_ref(),
         band: history.as_ref().and_then(|it| Band::new(it, status.now_ms)),
+        last_hour,
     })
 }
 

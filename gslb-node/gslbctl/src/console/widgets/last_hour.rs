@@ -1,0 +1,236 @@
+//! Charts of the last hour of a name or an app: for each region, its queries and its response times.
+//!
+//! A chart is one unit wide for each minute, and draws each minute as a step.
+
+use super::figures::{rate, response_time};
+use crate::console::filter::Filter;
+use crate::console::frame::Visit;
+use crate::print::{minute, plural};
+use gslb_api::{LastHourParams, LastHourReply, ProbeDigest, RegionHour};
+use gslb_model::RegionId;
+use gslb_model::small_code::OrderBy;
+use std::time::Duration;
+
+/// How long a response is cached. Each request involves all members.
+const CACHE_TTL: Duration = Duration::from_secs(4);
+const ROWS_MAX: usize = 8;
+const HEIGHT: f64 = 40.0;
+/// The top of a chart, relative to its highest value.
+const HEADROOM: f64 = 1.1;
+
+#[derive(Default)]
+pub(in crate::console) struct LastHour {
+    /// The sum of all regions, if there are several, followed by the regions that are shown.
+    pub(in crate::console) rows: Vec<Row>,
+    /// The minutes in which no queries were recorded, as an SVG path.
+    pub(in crate::console) gaps: String,
+    /// The times of day at the start and in the middle of the charts.
+    pub(in crate::console) ticks: [String; 2],
+    pub(in crate::console) notes: Vec<String>,
+}
+
+pub(in crate::console) struct Row {
+    /// `None` for the sum of all regions.
+    pub(in crate::console) region: Option<RegionId>,
+    pub(in crate::console) queries: Curve,
+    /// `None` without probes.
+    pub(in crate::console) times: Option<Times>,
+}
+
+/// A line and the area below it, as SVG paths, with a summary in words.
+pub(in crate::console) struct Curve {
+    pub(in crate::console) line: String,
+    pub(in crate::console) area: String,
+    pub(in crate::console) label: String,
+}
+
+/// The response times, their limit, and the minutes with slow and failed probes. Each has an SVG path.
+pub(in crate::console) struct Times {
+    pub(in crate::console) curve: Curve,
+    pub(in crate::console) limit: String,
+    pub(in crate::console) slow: Option<Minutes>,
+    pub(in crate::console) failed: Option<Minutes>,
+}
+
+pub(in crate::console) struct Minutes {
+    pub(in crate::console) area: String,
+    pub(in crate::console) label: String,
+}
+
+impl LastHour {
+    pub(in crate::console) async fn fetch(visit: &Visit, params: LastHourParams) -> Self {
+        let cache = &visit.console.last_hours;
+        match cache.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await {
+            Ok(reply) => Self::new(&reply, &visit.filter),
+            Err(error) => {
+                let note = format!("The contacted node sent no charts: {}", error.summary());
+                Self { notes: vec![note], ..Self::default() }
+            }
+        }
+    }
+
+    fn new(reply: &LastHourReply, filter: &Filter) -> Self {
+        let mut shown = Vec::from_iter(&reply.regions);
+        // A filter that selects the page by another field than a region keeps all regions.
+        if filter.matches(reply.regions.keys().map(RegionId::as_str)) {
+            shown.retain(|(region, _)| filter.matches([region.as_str()]));
+        }
+        let rank = |hour: &RegionHour| {
+            let bad = hour.probes.iter().flatten().filter(|it| it.failed || it.is_slow());
+            (bad.count(), peak(&hour.queries).to_bits())
+        };
+        shown.order_by(|a, b| rank(b.1).cmp(&rank(a.1)));
+        let omitted = shown.len().saturating_sub(ROWS_MAX);
+        shown.truncate(ROWS_MAX);
+        shown.order_by_key(|(region, _)| *region);
+
+        let mut sum = vec![0.0; reply.recorded.len()];
+        for hour in reply.regions.values() {
+            sum.iter_mut().zip(&hour.queries).for_each(|(sum, rate)| *sum += rate);
+        }
+        let all = Row { region: None, queries: queries(reply, &sum, peak(&sum)), times: None };
+        let top = shown.iter().map(|(_, hour)| peak(&hour.queries)).fold(0.0, f32::max);
+        let row = |(region, hour): (&RegionId, &RegionHour)| Row {
+            region: Some(region.clone()),
+            queries: queries(reply, &hour.queries, top),
+            times: times(&hour.probes),
+        };
+        let notes = [
+            reply.regions.is_empty().then(|| "No queries or probes were recorded.".to_owned()),
+            (omitted > 0).then(|| {
+                let more = plural(omitted, "other region");
+                format!("Regions with problems and the busiest ones are shown. Use the filter for {more}.")
+            }),
+            (!reply.complete).then(|| "The node had no room for some names or pools.".to_owned()),
+        ];
+        Self {
+            rows: (reply.regions.len() > 1)
+                .then_some(all)
+                .into_iter()
+                .chain(shown.into_iter().map(row))
+                .collect(),
+            gaps: bars(reply.recorded.iter().map(|it| !it), 1.0),
+            ticks: [0, 30].map(|offset| minute((reply.from_s + offset * 60) * 1_000)),
+            notes: notes.into_iter().flatten().collect(),
+        }
+    }
+}
+
+fn peak(rates: &[f32]) -> f32 {
+    rates.iter().copied().fold(0.0, f32::max)
+}
+
+fn queries(reply: &LastHourReply, rates: &[f32], top: f32) -> Curve {
+    let now = rate(rates.last().copied().unwrap_or_default().into());
+    let label = format!("{now} queries/s now, at most {}", rate(peak(rates).into()));
+    let values = rates.iter().zip(&reply.recorded).map(|(rate, is)| is.then_some(f64::from(*rate)));
+    let (line, area) = steps(values, f64::from(top) * HEADROOM);
+    Curve { line, area, label }
+}
+
+fn times(probes: &[Option<ProbeDigest>]) -> Option<Times> {
+    let latest = probes.iter().flatten().next_back()?;
+    let rtt_us = |it: &Option<ProbeDigest>| Some(it.as_ref()?.rtt_us).filter(|us| *us > 0);
+    let limit_us = |it: &Option<ProbeDigest>| Some(u32::from(it.as_ref()?.slow_above_ms?) * 1_000);
+    let slowest = probes.iter().filter_map(rtt_us).max();
+    let top = probes.iter().filter_map(limit_us).chain(slowest).max().unwrap_or(0);
+    let path = |us: fn(&Option<ProbeDigest>) -> Option<u32>| {
+        steps(probes.iter().map(|it| us(it).map(f64::from)), f64::from(top) * HEADROOM)
+    };
+    // The current minute may have no probe yet.
+    let now = probes.iter().rev().take(2).flatten().next().and_then(|it| rtt_us(&Some(*it)));
+    let parts = [
+        Some(now.map_or("No response now".to_owned(), |us| format!("{} now", response_time(us)))),
+        slowest.map(|us| format!("at most {}", response_time(us))),
+        Some(latest.slow_above_ms.map_or("no limit".to_owned(), |ms| format!("limit {ms} ms"))),
+    ];
+    let minutes = |what: &str, is: fn(ProbeDigest) -> bool, height| {
+        let marked = probes.iter().map(|it| it.is_some_and(is));
+        let count = marked.clone().filter(|it| *it).count();
+        let label = format!("{what} probes in {}", plural(count, "minute"));
+        (count > 0).then(|| Minutes { area: bars(marked, height), label })
+    };
+    let (line, area) = path(rtt_us);
+    Some(Times {
+        curve: Curve { line, area, label: Vec::from_iter(parts.into_iter().flatten()).join(", ") },
+        limit: path(limit_us).0,
+        slow: minutes("slow", ProbeDigest::is_slow, 1.0),
+        failed: minutes("failed", |it| it.failed, 0.15),
+    })
+}
+
+/// Returns the area of the marked minutes, which has `height` as a share of the chart's height.
+fn bars(marked: impl Iterator<Item = bool>, height: f64) -> String {
+    steps(marked.map(|is| is.then_some(height)), 1.0).1
+}
+
+/// Returns the SVG paths of a line with one step for each value, and of the area below it. `None` leaves a gap.
+fn steps(values: impl Iterator<Item = Option<f64>>, top: f64) -> (String, String) {
+    let heights =
+        values.map(|it| it.map(|value| HEIGHT * (1.0 - value / top.max(f64::MIN_POSITIVE))));
+    let heights = Vec::from_iter(heights);
+    let (mut line, mut area, mut x) = (String::new(), String::new(), 0);
+    for run in heights.chunk_by(|a, b| a.is_some() == b.is_some()) {
+        if let Some(Some(first)) = run.first() {
+            let rest = String::from_iter(run.iter().flatten().map(|y| format!("V{y:.1}h1")));
+            line += &format!("M{x},{first:.1}{rest}");
+            area += &format!("M{x},{HEIGHT}{rest}V{HEIGHT}z");
+        }
+        x += run.len();
+    }
+    (line, area)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn passed(ms: u32) -> Option<ProbeDigest> {
+        Some(ProbeDigest { rtt_us: ms * 1_000, slow_above_ms: Some(800), failed: false })
+    }
+
+    #[test]
+    fn missing_minutes_leave_gaps() {
+        let (line, area) = steps([Some(1.0), Some(2.0), None, Some(0.0)].into_iter(), 4.0);
+        assert_eq!(line, "M0,30.0V30.0h1V20.0h1M3,40.0V40.0h1");
+        assert_eq!(area, "M0,40V30.0h1V20.0h1V40zM3,40V40.0h1V40z");
+        assert_eq!(steps([Some(0.0)].into_iter(), 0.0).0, "M0,40.0V40.0h1");
+    }
+
+    #[test]
+    fn response_times_are_described_in_words() {
+        let failed = passed(0).map(|it| ProbeDigest { failed: true, ..it });
+        let chart = times(&[passed(1_000), failed, failed, passed(20), None]).unwrap();
+        assert_eq!(chart.curve.label, "20 ms now, at most 1000 ms, limit 800 ms");
+        assert_eq!(chart.limit, "M0,10.9V10.9h1V10.9h1V10.9h1V10.9h1");
+        assert_eq!(chart.slow.unwrap().label, "slow probes in 1 minute");
+        assert_eq!(chart.failed.unwrap().label, "failed probes in 2 minutes");
+        for probes in [[passed(20), None, None], [passed(20), passed(20), failed]] {
+            let label = times(&probes).unwrap().curve.label;
+            assert_eq!(label, "No response now, at most 20 ms, limit 800 ms");
+        }
+        assert!(times(&[None, None]).is_none());
+    }
+
+    #[test]
+    fn regions_with_problems_are_shown_before_busy_ones() {
+        let region = |number: u8| {
+            let probes = vec![passed(if number == 0 { 900 } else { 20 })];
+            (
+                format!("r{number}").parse().unwrap(),
+                RegionHour { queries: vec![number.into()], probes },
+            )
+        };
+        let regions = (0..10).map(region).collect();
+        let reply = LastHourReply { from_s: 0, complete: true, recorded: vec![true], regions };
+        let shown = |filter| {
+            let hour = LastHour::new(&reply, &Filter::new(filter));
+            assert_eq!(hour.rows[0].queries.label, "45 queries/s now, at most 45");
+            let ids = hour.rows.iter().flat_map(|row| row.region.as_ref().map(RegionId::as_str));
+            (Vec::from_iter(ids).join(" "), hour.notes.concat().contains("2 other regions"))
+        };
+        assert_eq!(shown(""), ("r0 r3 r4 r5 r6 r7 r8 r9".to_owned(), true));
+        assert_eq!(shown("www"), shown(""));
+        assert_eq!(shown("r1 r2"), ("r1 r2".to_owned(), false));
+    }
+}
