@@ -475,6 +475,23 @@ mod tests {
     }
 
     #[test]
+    fn summary_starts_with_the_regions_of_its_first_name() {
+        let mut file = TrafficFile::extending(traffic_file());
+        for region in ["syd", "sin"] {
+            file.region(region);
+        }
+        file.pool("far");
+        file.endpoint("far-syd", "syd").address("192.0.2.8");
+        file.endpoint("far-sin", "sin").address("192.0.2.9");
+        file.name("api.g.example", "far");
+        let state = declared(&file.finish()).dry_run_as("ann", set_weight("fra", 0)).unwrap();
+        let summary = summary_of(&state.dry_run_as("ann", set_weight("syd", 0)).unwrap(), &[]);
+        let expected =
+            "Clients of api.g.example and 1 more name get sin or iad instead of syd and fra";
+        assert!(summary.starts_with(expected), "{summary}");
+    }
+
+    #[test]
     fn summary_explains_zero_weight_and_load_shedding() {
         let state = state_with_down(&[]).dry_run_as("ann", set_weight("fra", 0)).unwrap();
         let summary = summary_of(&state, &[]);
