@@ -2,6 +2,7 @@
 
 use super::console::{Visitor, token};
 use gslb_tests::operator::Operator;
+use gslb_tests::wait;
 
 pub(super) const SHOP: &str = r#"
 pools = [{ id = "blue", endpoints = [
@@ -55,6 +56,10 @@ fn a_team_does_its_job_within_its_app() {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(!page.contains("<b>INC-1") && !page.contains("action=clear"), "{page}");
+    let history = || visitor.open("/apps/shop").split("id=\"history\"").nth(1).map(str::to_owned);
+    wait::until_matches("the admin's drain in the history", history, |history| {
+        history.as_ref().is_some_and(|it| it.contains("INC-1") && it.contains("--app shop"))
+    });
     assert_eq!(
         visitor.send("/change", &["action=unweight", "region=iad", "app=shop", "reason=x"]).0,
         200

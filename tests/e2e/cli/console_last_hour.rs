@@ -27,6 +27,18 @@ endpoints = [{{ id = "blue-fra", region = "fra", address = "192.0.2.1", probe = 
 id = "green"
 endpoints = [{{ id = "green-iad", region = "iad", address = "192.0.2.2" }}]
 
+[[pools]]
+id = "outer"
+endpoints = [{{ id = "outer-iad", region = "iad", alias = "inner.shop.example." }}]
+
+[[names]]
+name = "inner.shop.example"
+pool = "blue"
+
+[[names]]
+name = "outer.shop.example"
+pool = "outer"
+
 [[names]]
 name = "*.team.shop.example"
 pool = "blue"
@@ -58,7 +70,7 @@ fn charts_have_the_queries_and_probes_of_other_members() {
     let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
     visitor.request(&visitor.address, &[]);
     let open = |path| {
-        for name in ["a.team.shop.example.", "other.shop.example."] {
+        for name in ["a.team.shop.example.", "other.shop.example.", "outer.shop.example."] {
             Query::new(name, "A").send(cluster.nodes[1].dns()).unwrap();
         }
         visitor.open(path)
@@ -66,7 +78,7 @@ fn charts_have_the_queries_and_probes_of_other_members() {
     let has_queries = |row: &str| row.contains("queries/s now") && !row.contains(">0 queries/s");
     let is_complete = |page: &String| {
         let (fra, iad) = (row(page, "fra"), row(page, "iad"));
-        has_queries(&fra) && has_queries(&iad) && fra.contains("slow probes in")
+        has_queries(&fra) && has_queries(&iad) && fra.contains("slow probes at")
     };
     let app = wait::until_matches("the charts of the app", || open("/apps/shop"), is_complete);
     assert!(row(&app, "fra").contains("limit 50 ms") && app.contains("All regions"), "{app}");
@@ -76,4 +88,9 @@ fn charts_have_the_queries_and_probes_of_other_members() {
     assert!(has_queries(&row(&name, "fra")) && row(&name, "iad").is_empty(), "{name}");
     assert!(row(&name, "fra").contains("limit 50 ms"), "{name}");
     assert!(name.contains("--name &#39;*.team.shop.example&#39;"), "{name}");
+
+    // The alias is in `iad`, but its clients end up in `fra`.
+    let nested = || open("/names/outer.shop.example");
+    let outer = wait::until_matches("a nested name", nested, |page| has_queries(&row(page, "fra")));
+    assert!(row(&outer, "fra").contains("limit 50 ms") && row(&outer, "iad").is_empty(), "{outer}");
 }

@@ -110,7 +110,7 @@ mod run_alone {
         browser.wait_for("#paths-sin", "40 of 50 pass");
         assert_eq!(browser.texts("#paths tbody th").len(), 60);
         scene.open("/names/www.shop.example");
-        browser.wait_for("#hour-gru", "failed probes in");
+        browser.wait_for("#hour-gru", "failed probes at");
         assert_eq!(browser.texts("#last-hour tbody a").len(), 8);
         browser.wait_for("#last-hour", "Use the filter for 52 other regions");
         check_region_lists(&scene);
@@ -168,14 +168,14 @@ mod run_alone {
         assert!((y("arn") - before).abs() < 5.0, "the map has moved");
 
         scene.open("/names/www.shop.example");
-        browser.wait_for("#hour-fra", "failed probes in");
+        browser.wait_for("#hour-fra", "failed probes at");
         let fra = || browser.text("#hour-fra td");
         wait::until_matches("no queries in fra", fra, |text| text.starts_with("0 queries/s now"));
         assert!(!browser.text("#hour-ams td").starts_with("0 queries/s"));
 
         scene.open("/nodes");
         browser.click("#state a");
-        wait_for_texts(browser, "h1", &["6 of 9 paths pass all checks"]);
+        wait_for_texts(browser, "h1", &["6 of 9 paths are healthy"]);
         assert_eq!(browser.texts("#paths thead .num"), ["from n1", "from n2", "from n3"]);
         assert_eq!(browser.texts("#paths-fra td"), ["fails"; 3]);
         let times = || browser.texts("#paths-ams td");
@@ -184,7 +184,7 @@ mod run_alone {
         wait_for_texts(browser, "#paths td:last-child", &["unknown"; 3]);
         browser.type_into("#filter", "arn");
         wait_for_texts(browser, "#paths tbody th", &["arn"]);
-        assert_eq!(browser.text("h1"), "4 of 9 paths pass all checks");
+        assert_eq!(browser.text("h1"), "4 of 9 paths are healthy");
     }
 
     #[test]

@@ -32,7 +32,7 @@ pub struct LastHourReply {
 /// The last hour of a name or an app in one region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegionHour {
-    /// The queries per second that were steered to the region at the end of each minute, estimated from samples.
+    /// The queries per second whose clients ended up in the region at the end of each minute, estimated from samples.
     pub queries: Vec<f32>,
     /// The probes of all reachable members in each minute. An entry is null if there was no probe.
     pub probes: Vec<Option<ProbeDigest>>,

@@ -51,7 +51,7 @@ pub use clients::{ClientAnswers, ClientShares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;
-pub use name_shares::{RegionShares, measured_name_shares};
+pub use name_shares::{RegionShares, final_name_shares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};
 pub use projector::Projector;
 pub use query_rates::QueryRates;

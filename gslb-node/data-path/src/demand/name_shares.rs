@@ -31,12 +31,27 @@ impl ShareSum {
     }
 }
 
-/// Returns the shares that the clients in `tally` get in `state`. A name without sampled queries has no entry.
+/// Returns the shares in the answers that the clients in `tally` get in `state`. A name without sampled queries has no
+/// entry.
 pub fn measured_name_shares<'s>(
     tally: &Tally,
     state: &'s State,
 ) -> HashMap<&'s DnsName, RegionShares> {
-    let mut projector = Projector::by_name(state);
+    name_shares(tally, Projector::by_name(state))
+}
+
+/// Like [`measured_name_shares`], but follows CNAMEs to the regions in which the clients end up.
+pub fn final_name_shares<'s>(
+    tally: &Tally,
+    state: &'s State,
+) -> HashMap<&'s DnsName, RegionShares> {
+    name_shares(tally, Projector::new(state))
+}
+
+fn name_shares<'s>(
+    tally: &Tally,
+    mut projector: Projector<'s>,
+) -> HashMap<&'s DnsName, RegionShares> {
     let mut sums: HashMap<&DnsName, ShareSum> = HashMap::new();
     for (key, client, rate) in tally.lines().filter(|(_, _, rate)| *rate > 0.0) {
         if let Some((name, shares)) = projector.name(key).zip(projector.shares(key, client)) {

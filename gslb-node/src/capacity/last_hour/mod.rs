@@ -10,7 +10,7 @@ mod tests;
 use super::Capacity;
 use gslb_api::{LastHourReply, ProbeDigest, RegionHour};
 use gslb_clock as clock;
-use gslb_data_path::demand::{Tally, measured_name_shares};
+use gslb_data_path::demand::{Tally, final_name_shares};
 use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
@@ -135,10 +135,10 @@ fn merge_probes<'p>(
     pairs.for_each(|(own, other)| *own = other.map(|other| other.merged(*own)).or(*own));
 }
 
-/// Divides the queries of each name among the regions, as `GET /v1/names` does.
+/// Divides the queries of each name among the regions in which its clients end up.
 fn rates(tally: &Tally, state: &State) -> Vec<Rate> {
     let (by_name, mut rates) = (tally.query_rates(), Vec::new());
-    for (name, shares) in measured_name_shares(tally, state) {
+    for (name, shares) in final_name_shares(tally, state) {
         let total = by_name.name_rate(name);
         let rate =
             |(region, share): (RegionId, f64)| ((name.clone(), region), (total * share) as f32);

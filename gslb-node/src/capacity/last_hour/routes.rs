@@ -9,6 +9,7 @@ use axum::http::Uri;
 use futures::future::join_all;
 use gslb_api::{LastHourParams, LastHourReply};
 use gslb_data_path::demand::Tally;
+use gslb_model::host_name::HostName;
 use gslb_model::{DnsName, PoolId};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
@@ -49,6 +50,7 @@ async fn own_records(
     let work = move || {
         let state = capacity.context.cluster.state();
         let (names, pools) = selection(&state, &params)?;
+        let pools = with_nested(&state, pools);
         capacity.record_minute(tally.as_deref());
         Ok(capacity.last_hour.lock().ignore_poison().read(&names, &pools))
     };
@@ -71,6 +73,22 @@ fn selection<'s>(
         }
         _ => Err(ApiError::bad_request("pass either `name` or `app`")),
     }
+}
+
+/// Adds the pools of the steered names to which the aliases in `pools` lead.
+fn with_nested<'s>(state: &'s State, mut pools: BTreeSet<&'s PoolId>) -> BTreeSet<&'s PoolId> {
+    let mut open = Vec::from_iter(pools.iter().copied());
+    while let Some(id) = open.pop() {
+        let endpoints = state.config.pools.get(id).into_iter().flat_map(|pool| &pool.endpoints);
+        for alias in endpoints.filter_map(|endpoint| state.alias_of(endpoint)) {
+            if let HostName::Steered(name) = state.host_name(alias)
+                && let Some(nested) = state.config.names.get(&name)
+            {
+                open.extend(nested.pool_ids().filter(|id| pools.insert(id)));
+            }
+        }
+    }
+    pools
 }
 
 /// Adds another member's probes, and its queries of the minutes that `own` lacks. That member's clock may show another

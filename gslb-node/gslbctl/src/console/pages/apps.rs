@@ -1,5 +1,6 @@
 //! The list of apps, and the page of one app, on which its team starts.
 
+use super::events::{Timeline, stored};
 use super::names::pool_and_policy::parse_id;
 use super::names::table;
 use crate::client::Client;
@@ -17,7 +18,8 @@ use futures::future::join_all;
 use gslb_api::{
     AppLine, AppliedLine, AppsReply, EndpointHealth, HealthReply, HealthState, HistoryDiff,
     HistoryDiffParams, HistoryReply, LastHourParams, NameLine, NamesParams, NamesReply,
-    ObjectChange, SettingKind, SettingLine, SettingsParams, SettingsReply, StatusReply, SwitchWord,
+    ObjectChange, PeriodParams, SettingKind, SettingLine, SettingsParams, SettingsReply,
+    StatusReply, SwitchWord,
 };
 use gslb_model::AppId;
 use gslb_state::Grant;
@@ -53,6 +55,8 @@ struct AppPage<'s> {
     history: &'s HistoryReply,
     applies: Vec<(&'s AppliedLine, Option<Vec<ObjectChange>>)>,
     last_hour: LastHour,
+    /// The events that concern the app. `None` if the node has none.
+    timeline: Option<Timeline>,
 }
 
 #[derive(Default)]
@@ -89,14 +93,15 @@ pub(in crate::console) async fn app(
     let (id, client, filter) = (parse_id::<AppId>("app", &id)?, visit.client(), &visit.filter);
     let of_app = SettingsParams { app: Some(id.clone()), ..SettingsParams::default() };
     let names = NamesParams { app: Some(id.clone()), ..NamesParams::default() };
-    let (status, own, reply, health, settings, history, last_hour) = tokio::join!(
+    let (status, own, reply, health, settings, history, last_hour, timeline) = tokio::join!(
         visit.status(),
         client.get::<StatusReply>("/v1/status", &of_app),
         fetch_names(client, &names),
         client.get::<HealthReply>("/v1/health", &of_app),
         client.get::<SettingsReply>("/v1/settings", &of_app),
         client.get::<HistoryReply>("/v1/history", &of_app),
-        LastHour::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) })
+        LastHour::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) }),
+        stored(client, PeriodParams { app: Some(id.clone()), ..PeriodParams::default() })
     );
     // A new team signs in before its first apply.
     if own.as_ref().is_err_and(|error| error.is_not_found())
@@ -133,6 +138,7 @@ pub(in crate::console) async fn app(
         history: &history,
         applies: history.applied.iter().zip(diffs).collect(),
         last_hour,
+        timeline,
     })
 }
 

@@ -11,7 +11,6 @@ use gslb_api::{
     AuditLine, AuditParams, AuditReply, EventsReply, HistoryReply, PastEvent, PastEventKind,
     PeriodParams, TurnLine, TurnsReply,
 };
-use gslb_model::DnsName;
 use gslb_model::small_code::OrderBy;
 use gslb_state::Revision;
 use std::collections::BTreeSet;
@@ -22,7 +21,7 @@ const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;
 
-/// Maximum number of stored events on the page of a name, in addition to the steps of ramps and load shedding.
+/// Maximum number of stored events on the page of a name or an app, in addition to the steps of ramps and load shedding.
 const STORED_EVENTS_MAX: usize = 50;
 /// Number of audit records that are fetched. One ramp can have dozens.
 const RECORDS_MAX: usize = 200;
@@ -122,16 +121,15 @@ pub(super) struct Timeline {
     pub(super) answers: Vec<gslb_api::PastAnswers>,
 }
 
-/// Fetches the stored history of a name. Returns `None` if the node has none.
-pub(super) async fn stored(client: &Client, name: &DnsName) -> Option<Timeline> {
-    let (since, name) = (Some("7d".to_owned()), Some(name.clone()));
+/// Fetches the stored history of the name or app in `subject`. Returns `None` if the node has none.
+pub(super) async fn stored(client: &Client, subject: PeriodParams) -> Option<Timeline> {
     let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
     // Without the audit trail, each step is an entry of its own.
     let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
     let audit = audit.map(|reply| reply.entries).unwrap_or_default();
     let steps = Steps::find(&audit);
     let limit = Some(STORED_EVENTS_MAX + steps.count());
-    let params = PeriodParams { since, name, limit, ..PeriodParams::default() };
+    let params = PeriodParams { since: Some("7d".to_owned()), limit, ..subject };
     let EventsReply { events, omitted, answers } = client.get("/v1/events", &params).await.ok()?;
     let line = |PastEvent { at_ms, kind, what, detail }| {
         let is_manual = [PastEventKind::Change, PastEventKind::Drill].contains(&kind);

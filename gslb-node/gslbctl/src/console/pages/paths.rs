@@ -67,7 +67,7 @@ pub(in crate::console) async fn paths(visit: Visit) -> Page {
     }
     let headline = match probed {
         0 => "No path is probed".to_owned(),
-        _ => format!("{working} of {probed} paths pass all checks"),
+        _ => format!("{working} of {probed} paths are healthy"),
     };
     render(&PathsPage { frame: visit.frame("nodes", &status), headline, sites, rows })
 }

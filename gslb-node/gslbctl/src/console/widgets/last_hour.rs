@@ -17,15 +17,15 @@ const ROWS_MAX: usize = 8;
 const HEIGHT: f64 = 40.0;
 /// The top of a chart, relative to its highest value.
 const HEADROOM: f64 = 1.1;
+/// The change within a minute that a label mentions, relative to the highest query rate.
+const JUMP_MIN: f64 = 0.3;
 
 #[derive(Default)]
 pub(in crate::console) struct LastHour {
     /// The sum of all regions, if there are several, followed by the regions that are shown.
     pub(in crate::console) rows: Vec<Row>,
-    /// The minutes in which no queries were recorded, as an SVG path.
-    pub(in crate::console) gaps: String,
-    /// The times of day at the start and in the middle of the charts.
-    pub(in crate::console) ticks: [String; 2],
+    /// The times of day at the start of each quarter of an hour in the charts.
+    pub(in crate::console) ticks: [String; 4],
     pub(in crate::console) notes: Vec<String>,
 }
 
@@ -63,7 +63,11 @@ impl LastHour {
         match cache.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await {
             Ok(reply) => Self::new(&reply, &visit.filter),
             Err(error) => {
-                let note = format!("The contacted node sent no charts: {}", error.summary());
+                // The page reports an unknown name or app by itself, so only the route can be missing.
+                let note = match error.is_not_found() {
+                    true => "These charts need version 0.7 on the contacted node.".to_owned(),
+                    false => format!("The contacted node sent no charts: {}", error.summary()),
+                };
                 Self { notes: vec![note], ..Self::default() }
             }
         }
@@ -77,7 +81,9 @@ impl LastHour {
         }
         let rank = |hour: &RegionHour| {
             let bad = hour.probes.iter().flatten().filter(|it| it.failed || it.is_slow());
-            (bad.count(), peak(&hour.queries).to_bits())
+            let lowest = recorded(reply, &hour.queries).flatten().fold(f32::MAX, f32::min);
+            let range = (peak(&hour.queries) - lowest).max(0.0);
+            (bad.count(), range.to_bits(), peak(&hour.queries).to_bits())
         };
         shown.order_by(|a, b| rank(b.1).cmp(&rank(a.1)));
         let omitted = shown.len().saturating_sub(ROWS_MAX);
@@ -93,13 +99,15 @@ impl LastHour {
         let row = |(region, hour): (&RegionId, &RegionHour)| Row {
             region: Some(region.clone()),
             queries: queries(reply, &hour.queries, top),
-            times: times(&hour.probes),
+            times: times(reply.from_s, &hour.probes),
         };
         let notes = [
             reply.regions.is_empty().then(|| "No queries or probes were recorded.".to_owned()),
             (omitted > 0).then(|| {
                 let more = plural(omitted, "other region");
-                format!("Regions with problems and the busiest ones are shown. Use the filter for {more}.")
+                format!(
+                    "These regions had problems or the largest changes. Use the filter for {more}."
+                )
             }),
             (!reply.complete).then(|| "The node had no room for some names or pools.".to_owned()),
         ];
@@ -109,8 +117,7 @@ impl LastHour {
                 .into_iter()
                 .chain(shown.into_iter().map(row))
                 .collect(),
-            gaps: bars(reply.recorded.iter().map(|it| !it), 1.0),
-            ticks: [0, 30].map(|offset| minute((reply.from_s + offset * 60) * 1_000)),
+            ticks: [0, 15, 30, 45].map(|step| time_of(reply.from_s, step)),
             notes: notes.into_iter().flatten().collect(),
         }
     }
@@ -120,15 +127,33 @@ fn peak(rates: &[f32]) -> f32 {
     rates.iter().copied().fold(0.0, f32::max)
 }
 
+/// Returns the time of day of a step.
+fn time_of(from_s: u64, step: usize) -> String {
+    minute((from_s + step as u64 * 60) * 1_000)
+}
+
+/// Returns the query rates, with `None` for the minutes that were not recorded.
+fn recorded(reply: &LastHourReply, rates: &[f32]) -> impl Iterator<Item = Option<f32>> {
+    rates.iter().zip(&reply.recorded).map(|(rate, is_recorded)| is_recorded.then_some(*rate))
+}
+
 fn queries(reply: &LastHourReply, rates: &[f32], top: f32) -> Curve {
-    let now = rate(rates.last().copied().unwrap_or_default().into());
-    let label = format!("{now} queries/s now, at most {}", rate(peak(rates).into()));
-    let values = rates.iter().zip(&reply.recorded).map(|(rate, is)| is.then_some(f64::from(*rate)));
-    let (line, area) = steps(values, f64::from(top) * HEADROOM);
+    let (now, peak) = (rates.last().copied().unwrap_or_default(), peak(rates));
+    let mut label = format!("{} queries/s now, at most {}", rate(now.into()), rate(peak.into()));
+    let values = Vec::from_iter(recorded(reply, rates).map(|it| it.map(f64::from)));
+    let jump = values.array_windows().enumerate().rev().find_map(|(step, [before, after])| {
+        let (before, after) = before.zip(*after)?;
+        ((after - before).abs() > f64::from(peak) * JUMP_MIN).then(|| {
+            let verb = if after > before { "rose" } else { "fell" };
+            format!("; {verb} to {} at {}", rate(after), time_of(reply.from_s, step + 1))
+        })
+    });
+    label.extend(jump);
+    let (line, area) = steps(values.into_iter(), f64::from(top) * HEADROOM);
     Curve { line, area, label }
 }
 
-fn times(probes: &[Option<ProbeDigest>]) -> Option<Times> {
+fn times(from_s: u64, probes: &[Option<ProbeDigest>]) -> Option<Times> {
     let latest = probes.iter().flatten().next_back()?;
     let rtt_us = |it: &Option<ProbeDigest>| Some(it.as_ref()?.rtt_us).filter(|us| *us > 0);
     let limit_us = |it: &Option<ProbeDigest>| Some(u32::from(it.as_ref()?.slow_above_ms?) * 1_000);
@@ -140,15 +165,21 @@ fn times(probes: &[Option<ProbeDigest>]) -> Option<Times> {
     // The current minute may have no probe yet.
     let now = probes.iter().rev().take(2).flatten().next().and_then(|it| rtt_us(&Some(*it)));
     let parts = [
-        Some(now.map_or("No response now".to_owned(), |us| format!("{} now", response_time(us)))),
+        Some(
+            now.map_or("No probe passes now".to_owned(), |us| format!("{} now", response_time(us))),
+        ),
         slowest.map(|us| format!("at most {}", response_time(us))),
         Some(latest.slow_above_ms.map_or("no limit".to_owned(), |ms| format!("limit {ms} ms"))),
     ];
     let minutes = |what: &str, is: fn(ProbeDigest) -> bool, height| {
-        let marked = probes.iter().map(|it| it.is_some_and(is));
-        let count = marked.clone().filter(|it| *it).count();
-        let label = format!("{what} probes in {}", plural(count, "minute"));
-        (count > 0).then(|| Minutes { area: bars(marked, height), label })
+        let marked = Vec::from_iter(probes.iter().map(|it| it.is_some_and(is)));
+        let last = marked.iter().rposition(|it| *it)?;
+        let first = marked.iter().take(last).rposition(|it| !it).map_or(0, |step| step + 1);
+        let mut label = format!("{what} probes at {}", time_of(from_s, first));
+        label.extend((last > first).then(|| format!("–{}", time_of(from_s, last))));
+        label.extend(marked.iter().take(first).any(|it| *it).then_some(" and earlier"));
+        let area = steps(marked.iter().map(|is| is.then_some(height)), 1.0).1;
+        Some(Minutes { area, label })
     };
     let (line, area) = path(rtt_us);
     Some(Times {
@@ -157,11 +188,6 @@ fn times(probes: &[Option<ProbeDigest>]) -> Option<Times> {
         slow: minutes("slow", ProbeDigest::is_slow, 1.0),
         failed: minutes("failed", |it| it.failed, 0.15),
     })
-}
-
-/// Returns the area of the marked minutes, which has `height` as a share of the chart's height.
-fn bars(marked: impl Iterator<Item = bool>, height: f64) -> String {
-    steps(marked.map(|is| is.then_some(height)), 1.0).1
 }
 
 /// Returns the SVG paths of a line with one step for each value, and of the area below it. `None` leaves a gap.
@@ -200,37 +226,39 @@ mod tests {
     #[test]
     fn response_times_are_described_in_words() {
         let failed = passed(0).map(|it| ProbeDigest { failed: true, ..it });
-        let chart = times(&[passed(1_000), failed, failed, passed(20), None]).unwrap();
+        let chart = times(0, &[passed(1_000), failed, failed, passed(20), None]).unwrap();
         assert_eq!(chart.curve.label, "20 ms now, at most 1000 ms, limit 800 ms");
         assert_eq!(chart.limit, "M0,10.9V10.9h1V10.9h1V10.9h1V10.9h1");
-        assert_eq!(chart.slow.unwrap().label, "slow probes in 1 minute");
-        assert_eq!(chart.failed.unwrap().label, "failed probes in 2 minutes");
+        assert_eq!(chart.slow.unwrap().label, "slow probes at 00:00");
+        assert_eq!(chart.failed.unwrap().label, "failed probes at 00:01–00:02");
         for probes in [[passed(20), None, None], [passed(20), passed(20), failed]] {
-            let label = times(&probes).unwrap().curve.label;
-            assert_eq!(label, "No response now, at most 20 ms, limit 800 ms");
+            let label = times(0, &probes).unwrap().curve.label;
+            assert_eq!(label, "No probe passes now, at most 20 ms, limit 800 ms");
         }
-        assert!(times(&[None, None]).is_none());
+        assert!(times(0, &[None, None]).is_none());
+        let twice = times(0, &[failed, passed(20), failed]).unwrap();
+        assert_eq!(twice.failed.unwrap().label, "failed probes at 00:02 and earlier");
     }
 
     #[test]
-    fn regions_with_problems_are_shown_before_busy_ones() {
+    fn slow_and_drained_regions_are_shown_before_busy_ones() {
         let region = |number: u8| {
-            let probes = vec![passed(if number == 0 { 900 } else { 20 })];
-            (
-                format!("r{number}").parse().unwrap(),
-                RegionHour { queries: vec![number.into()], probes },
-            )
+            let probes = vec![passed(if number == 0 { 900 } else { 20 }); 3];
+            let queries = vec![0.0, number.into(), if number == 1 { 0.0 } else { number.into() }];
+            (format!("r{number}").parse().unwrap(), RegionHour { queries, probes })
         };
-        let regions = (0..10).map(region).collect();
-        let reply = LastHourReply { from_s: 0, complete: true, recorded: vec![true], regions };
+        let (regions, recorded) = ((0..10).map(region).collect(), vec![false, true, true]);
+        let reply = LastHourReply { from_s: 0, complete: true, recorded, regions };
         let shown = |filter| {
             let hour = LastHour::new(&reply, &Filter::new(filter));
-            assert_eq!(hour.rows[0].queries.label, "45 queries/s now, at most 45");
+            assert_eq!(hour.rows[0].queries.label, "44 queries/s now, at most 45");
             let ids = hour.rows.iter().flat_map(|row| row.region.as_ref().map(RegionId::as_str));
             (Vec::from_iter(ids).join(" "), hour.notes.concat().contains("2 other regions"))
         };
-        assert_eq!(shown(""), ("r0 r3 r4 r5 r6 r7 r8 r9".to_owned(), true));
+        assert_eq!(shown(""), ("r0 r1 r4 r5 r6 r7 r8 r9".to_owned(), true));
         assert_eq!(shown("www"), shown(""));
-        assert_eq!(shown("r1 r2"), ("r1 r2".to_owned(), false));
+        assert_eq!(shown("r2 r3"), ("r2 r3".to_owned(), false));
+        let drained = &LastHour::new(&reply, &Filter::new("r1")).rows[1];
+        assert_eq!(drained.queries.label, "0 queries/s now, at most 1.0; fell to 0 at 00:02");
     }
 }

@@ -10,7 +10,7 @@ use crate::console::widgets::paged::Paged;
 use crate::show::names::{fetch_names, format_rate, format_rcodes};
 use askama::Template;
 use axum::extract::Path;
-use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply};
+use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply, PeriodParams};
 use gslb_model::small_code::OrderBy;
 use std::net::Ipv6Addr;
 
@@ -36,7 +36,10 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
     let (status, reply, history, last_hour) = tokio::join!(
         visit.status(),
         fetch_names(visit.client(), &params),
-        stored(visit.client(), &name),
+        stored(
+            visit.client(),
+            PeriodParams { name: Some(name.clone()), ..PeriodParams::default() }
+        ),
         LastHour::fetch(&visit, of_name)
     );
     let (status, reply) = (status?, reply?);
