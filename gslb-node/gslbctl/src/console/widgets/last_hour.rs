@@ -111,12 +111,9 @@ impl LastHour {
             }),
             (!reply.complete).then(|| "The node had no room for some names or pools.".to_owned()),
         ];
+        let all = (reply.regions.len() > 1).then_some(all);
         Self {
-            rows: (reply.regions.len() > 1)
-                .then_some(all)
-                .into_iter()
-                .chain(shown.into_iter().map(row))
-                .collect(),
+            rows: all.into_iter().chain(shown.into_iter().map(row)).collect(),
             ticks: [0, 15, 30, 45].map(|step| time_of(reply.from_s, step)),
             notes: notes.into_iter().flatten().collect(),
         }
@@ -163,11 +160,15 @@ fn times(from_s: u64, probes: &[Option<ProbeDigest>]) -> Option<Times> {
         steps(probes.iter().map(|it| us(it).map(f64::from)), f64::from(top) * HEADROOM)
     };
     // The current minute may have no probe yet.
-    let now = probes.iter().rev().take(2).flatten().next().and_then(|it| rtt_us(&Some(*it)));
+    let now = match probes.iter().rev().take(2).flatten().next() {
+        None => "No recent probe".to_owned(),
+        Some(it) if it.rtt_us > 0 => format!("{} now", response_time(it.rtt_us)),
+        Some(it) if it.failed => "No probe passes now".to_owned(),
+        // The heartbeats of a `push` monitor have no response time.
+        Some(_) => "Probes pass now".to_owned(),
+    };
     let parts = [
-        Some(
-            now.map_or("No probe passes now".to_owned(), |us| format!("{} now", response_time(us))),
-        ),
+        Some(now),
         slowest.map(|us| format!("at most {}", response_time(us))),
         Some(latest.slow_above_ms.map_or("no limit".to_owned(), |ms| format!("limit {ms} ms"))),
     ];
@@ -231,9 +232,13 @@ mod tests {
         assert_eq!(chart.limit, "M0,10.9V10.9h1V10.9h1V10.9h1V10.9h1");
         assert_eq!(chart.slow.unwrap().label, "slow probes at 00:00");
         assert_eq!(chart.failed.unwrap().label, "failed probes at 00:01–00:02");
-        for probes in [[passed(20), None, None], [passed(20), passed(20), failed]] {
-            let label = times(0, &probes).unwrap().curve.label;
-            assert_eq!(label, "No probe passes now, at most 20 ms, limit 800 ms");
+        for (last, expected) in [
+            (None, "No recent probe"),
+            (failed, "No probe passes now"),
+            (passed(0), "Probes pass now"),
+        ] {
+            let label = times(0, &[passed(20), None, last]).unwrap().curve.label;
+            assert_eq!(label, format!("{expected}, at most 20 ms, limit 800 ms"));
         }
         assert!(times(0, &[None, None]).is_none());
         let twice = times(0, &[failed, passed(20), failed]).unwrap();
