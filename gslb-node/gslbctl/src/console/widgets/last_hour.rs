@@ -82,8 +82,9 @@ impl LastHour {
         let rank = |hour: &RegionHour| {
             let bad = hour.probes.iter().flatten().filter(|it| it.failed || it.is_slow());
             let lowest = recorded(reply, &hour.queries).flatten().fold(f32::MAX, f32::min);
-            let range = (peak(&hour.queries) - lowest).max(0.0);
-            (bad.count(), range.to_bits(), peak(&hour.queries).to_bits())
+            // Single bad probes are common, so regions that lost or gained most of their clients come first.
+            let peak = peak(&hour.queries);
+            (lowest < peak / 2.0, bad.count(), peak.to_bits())
         };
         shown.order_by(|a, b| rank(b.1).cmp(&rank(a.1)));
         let omitted = shown.len().saturating_sub(ROWS_MAX);
@@ -106,7 +107,7 @@ impl LastHour {
             (omitted > 0).then(|| {
                 let more = plural(omitted, "other region");
                 format!(
-                    "These regions had problems or the largest changes. Use the filter for {more}."
+                    "These regions had large changes, problems or the most queries. Use the filter for {more}."
                 )
             }),
             (!reply.complete).then(|| "The node had no room for some names or pools.".to_owned()),
@@ -246,9 +247,9 @@ mod tests {
     }
 
     #[test]
-    fn slow_and_drained_regions_are_shown_before_busy_ones() {
+    fn drained_regions_are_shown_first_then_slow_then_busy_ones() {
         let region = |number: u8| {
-            let probes = vec![passed(if number == 0 { 900 } else { 20 }); 3];
+            let probes = vec![passed(if [1, 9].contains(&number) { 20 } else { 900 }); 3];
             let queries = vec![0.0, number.into(), if number == 1 { 0.0 } else { number.into() }];
             (format!("r{number}").parse().unwrap(), RegionHour { queries, probes })
         };
@@ -260,7 +261,7 @@ mod tests {
             let ids = hour.rows.iter().flat_map(|row| row.region.as_ref().map(RegionId::as_str));
             (Vec::from_iter(ids).join(" "), hour.notes.concat().contains("2 other regions"))
         };
-        assert_eq!(shown(""), ("r0 r1 r4 r5 r6 r7 r8 r9".to_owned(), true));
+        assert_eq!(shown(""), ("r1 r2 r3 r4 r5 r6 r7 r8".to_owned(), true));
         assert_eq!(shown("www"), shown(""));
         assert_eq!(shown("r2 r3"), ("r2 r3".to_owned(), false));
         let drained = &LastHour::new(&reply, &Filter::new("r1")).rows[1];
