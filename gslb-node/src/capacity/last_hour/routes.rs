@@ -2,7 +2,6 @@
 
 use super::{merge_probes, region_in};
 use crate::capacity::Capacity;
-use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use axum::Json;
 use axum::http::Uri;
@@ -15,6 +14,7 @@ use gslb_state::State;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// Path at which a member serves its own records to other members.
 pub(crate) const PEER_PATH: &str = "/v1/recorded-hour";
@@ -54,7 +54,9 @@ async fn own_records(
         capacity.record_minute(tally.as_deref());
         Ok(capacity.last_hour.lock().ignore_poison().read(&names, &pools))
     };
-    run_low_priority("cannot read the last hour: see the node's log", work).await?
+    // The work takes a lock that the probes need, so it must not run at a low priority.
+    let failed = |_| ApiError::internal("cannot read the last hour: see the node's log");
+    spawn_blocking(work).await.map_err(failed)?
 }
 
 fn selection<'s>(
