@@ -9,6 +9,8 @@ use crate::{
     OverrideTarget, Proof, Proposal, RefusalCode, Reply, Report, State, StateSource,
 };
 use gslb_model::{Config, document};
+use std::io::Write as _;
+use std::path::Path;
 use std::sync::Arc;
 
 pub(crate) struct Bench {
@@ -62,7 +64,7 @@ impl Bench {
         for bytes in [envelope.encode(), envelope.encode_in(Generation::NEWEST)] {
             assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
         }
-        self.state.apply(index, &envelope)
+        self.state.apply_next(&envelope)
     }
 
     /// Sends a command that must succeed. Returns the ID of the node or drill that it created, if any.
@@ -244,6 +246,19 @@ pub(crate) fn golden(proposal: impl Into<Proposal>, kind: u8, body: &[u8]) {
 }
 
 impl State {
+    /// Applies the next log entry. `cargo verify --record` also collects the entry, in one file for each test.
+    pub(crate) fn apply_next(&mut self, envelope: &Envelope) -> Reply {
+        if let Some(directory) = std::env::var_os("GSLB_COLLECT_COMMANDS") {
+            let path = Path::new(&directory).join(std::thread::current().name().unwrap());
+            let mut file = std::fs::File::options().create(true).append(true).open(path).unwrap();
+            // No command leads to these states.
+            let start = (self.index == 0 || self.history > 0).then(|| self.encode());
+            let entry = (start, self.index + 1, envelope.encode());
+            file.write_all(&postcard::to_stdvec(&entry).unwrap()).unwrap();
+        }
+        self.apply(self.index + 1, envelope)
+    }
+
     /// Returns the state at format generation 14 if a backup of that generation loses nothing, and otherwise at 15.
     pub(crate) fn in_previous_format_if_lossless(self) -> Self {
         self.lowered_to(Generation::FOURTEENTH)

@@ -80,7 +80,7 @@ macro_rules! state {
                 Ok(())
             }
 
-            pub(crate) fn differing_sections(&self, other: &Self) -> Vec<&'static str> {
+            pub fn differing_sections(&self, other: &Self) -> Vec<&'static str> {
                 let names = [$((self.$field != other.$field).then_some(stringify!($field)),)+];
                 names.into_iter().flatten().collect()
             }

@@ -3,6 +3,7 @@
 //! ```text
 //! promises   whole services against the promises of the manual; also plays the files in `examples/`
 //! one_pool   the exact shares within one pool
+//! recorded   logs of each released generation, with the results of `State::apply`
 //! states     a replicated state to which tests apply commands
 //! wire       queries and responses
 //! ```
@@ -12,5 +13,7 @@
 #[cfg(test)]
 mod one_pool;
 pub mod promises;
+#[cfg(test)]
+mod recorded;
 pub mod states;
 pub mod wire;

@@ -54,13 +54,14 @@ pub fn config(text: &str) -> Config {
 pub struct Fixture {
     pub state: State,
     pub now_ms: u64,
-    index: u64,
+    /// All entries so far.
+    pub log: Vec<Arc<Envelope>>,
 }
 
 impl Fixture {
     /// Creates a state with `traffic_file` applied and `nodes` nodes added.
     pub fn new(nodes: u64) -> Self {
-        let mut fixture = Self { state: State::default(), now_ms: 1_000_000, index: 0 };
+        let mut fixture = Self { state: State::default(), now_ms: 1_000_000, log: Vec::new() };
         fixture.put_config(&traffic_file());
         for node in 1..=nodes {
             let record = NodeRecord {
@@ -75,7 +76,7 @@ impl Fixture {
 
     /// Applies a command with a new client ID, so that it is never treated as a retry.
     pub fn apply(&mut self, command: impl Into<Proposal>) -> Reply {
-        let client = u128::from(self.index) + 1;
+        let client = self.log.len() as u128 + 1;
         let (seq, actor, stamp_ms) = (1, "ann".to_owned(), self.now_ms);
         self.send(&Envelope {
             client,
@@ -88,8 +89,8 @@ impl Fixture {
     }
 
     pub fn send(&mut self, envelope: &Envelope) -> Reply {
-        self.index += 1;
-        self.state.apply(self.index, envelope)
+        self.log.push(Arc::new(envelope.clone()));
+        self.state.apply(self.log.len() as u64, envelope)
     }
 
     pub fn apply_ok(&mut self, command: impl Into<Proposal>) {

@@ -25,7 +25,6 @@ fn at(generation: Generation) -> Bench {
 impl Bench {
     /// Applies a command and returns its refusal code, or `None` if it succeeded.
     fn send_with_seq(&mut self, proof: Proof, seq: u64, command: Command) -> Option<RefusalCode> {
-        let index = self.state.index + 1;
         let caller = Caller { proof, from: "192.0.2.9".to_owned(), ..Caller::default() };
         let envelope = Envelope {
             client: if proof == Proof::Node { 8 } else { 7 },
@@ -35,7 +34,7 @@ impl Bench {
             stamp_ms: self.now_ms,
             proposal: command.into(),
         };
-        match self.state.apply(index, &envelope) {
+        match self.state.apply_next(&envelope) {
             Reply::Done { .. } => None,
             Reply::Refused { code, .. } => Some(code),
         }

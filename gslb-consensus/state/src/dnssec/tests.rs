@@ -32,9 +32,14 @@ fn send(state: &mut State, stamp_ms: u64, command: Command) -> Result<(), Refusa
     let index = state.index + 1;
     let (client, seq, actor) = (u128::from(index), 1, "ann".to_owned());
     let caller = Some(Caller::default());
-    match state
-        .apply(index, &Envelope { client, seq, actor, caller, stamp_ms, proposal: command.into() })
-    {
+    match state.apply_next(&Envelope {
+        client,
+        seq,
+        actor,
+        caller,
+        stamp_ms,
+        proposal: command.into(),
+    }) {
         Reply::Done { .. } => Ok(()),
         Reply::Refused { code, .. } => Err(code),
     }

@@ -53,19 +53,24 @@ fn promises_are_kept() {
     check_seeds(gslb_tools::random::seeds(0..50), |_, _| Ok(()));
 }
 
+/// Draws the plan of a seed, and starts its cluster.
+pub fn start(seed: u64) -> (Run, Plan) {
+    let mut random = Random::new(seed);
+    let mut plans = std::iter::repeat_with(|| match seed {
+        ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
+        FIRST_PATH_SEED.. => Plan::generate(&mut random, 6).with_broken_paths(&mut random),
+        FIRST_SLOW_SEED.. => Plan::generate(&mut random, 6).with_slowness(&mut random),
+        _ => Plan::generate(&mut random, 6).with_databases(&mut random),
+    });
+    plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap()
+}
+
 /// Plays the plan of each seed, and panics if any breaks a promise.
 pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> Coverage {
     let (mut coverage, mut names, mut broken) =
         (Coverage::default(), 0, BTreeMap::<Promise, Vec<u64>>::new());
     for seed in seeds {
-        let mut random = Random::new(seed);
-        let mut plans = std::iter::repeat_with(|| match seed {
-            ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
-            FIRST_PATH_SEED.. => Plan::generate(&mut random, 6).with_broken_paths(&mut random),
-            FIRST_SLOW_SEED.. => Plan::generate(&mut random, 6).with_slowness(&mut random),
-            _ => Plan::generate(&mut random, 6).with_databases(&mut random),
-        });
-        let (mut run, plan) = plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap();
+        let (mut run, plan) = start(seed);
         if let Err(violation) = run.play(&plan.events, further) {
             let is_first = broken.is_empty();
             broken.entry(violation.promise).or_default().push(seed);
