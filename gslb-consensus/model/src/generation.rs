@@ -135,6 +135,7 @@ generations! {
         SharedIssuers: "Providers for workloads can share an issuer if their `--keys` differ. Rules accept `memberOf`.",
     ]
     EIGHTEENTH = 18 { release: "0.7", first_kind: 289, state: 14, feed: 9, backup: 4 } [
+        RolloverWording,
         EmergencyApps: "Emergency changes of weights and addresses take `--app`.",
         LocalChanges: "A node without a quorum also keeps degradations and new addresses across a restart.",
         DeclaredShifts: "A team can declare the shares that a shift from outside its app gives. The shift stays.",

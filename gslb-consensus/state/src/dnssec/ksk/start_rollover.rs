@@ -3,7 +3,7 @@
 use crate::dnssec::key_command::KeyCommand;
 use crate::dnssec::sign_zone::check_key;
 use crate::dnssec::{Rollover, Stage};
-use crate::{Reply, State};
+use crate::{Feature, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
@@ -39,7 +39,7 @@ impl StartRollover {
         stage: Stage,
         duration_ms: u64,
     ) -> Result<Option<u64>, Reply> {
-        let (zone, now_ms) = (&self.zone, state.time_ms);
+        let (zone, now_ms, generation) = (&self.zone, state.time_ms, state.generation);
         let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed");
         };
@@ -49,7 +49,9 @@ impl StartRollover {
         if signed.disabling.is_some() {
             refuse!(Conflict, "{zone} is being disabled: see gslbctl dnssec status");
         }
-        if !signed.ds_allowed {
+        if !signed.ds_allowed && !generation.has(Feature::RolloverWording) {
+            refuse!(Conflict, "{zone} was signed only lately: see gslbctl dnssec status");
+        } else if !signed.ds_allowed {
             refuse!(
                 Conflict,
                 "the key of {zone} cannot be replaced yet, because caches may still hold the zone's unsigned \
