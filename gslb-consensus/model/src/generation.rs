@@ -145,8 +145,7 @@ generations! {
             confirm a failure, and confirmed failures in a frozen pool switch names with manual failback.",
         Abstentions: "An endpoint that no node can probe is degraded, if its check passes elsewhere.",
         DegradedAddresses: "Single addresses behind a host name can be degraded.",
-        Switchovers: "Names can set `single_site`, and `switchover` changes an active site. `failback` refuses a \
-            region that is forced up while its probes fail.",
+        Switchovers: "Names can set `single_site`, and `switchover` changes an active site.",
         AutoDegrade: "Monitors can set `degrade = \"auto\"`. Slow endpoints rank above failing ones, and get their \
             clients back if the move has spread the problem.",
         Paths: "A broken path moves only the clients of its continent, and monitors can set `sites`.",
@@ -158,11 +157,14 @@ generations! {
             change load shedding.",
         Readmission: "`node readmit` returns a member that has lost its data directory.",
     ]
+    NINETEENTH = 19 { release: "0.8", first_kind: 295, state: 14, feed: 10, backup: 4 } [
+        ForcedSwitches: "`failback` and `switchover` can choose a region that is forced up while its probes fail.",
+    ]
 }
 
 impl Generation {
     /// The newest generation that this version supports.
-    pub const NEWEST: Self = Self::EIGHTEENTH;
+    pub const NEWEST: Self = Self::NINETEENTH;
     /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
     pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
 
@@ -220,7 +222,7 @@ mod tests {
 
     #[test]
     fn generations_keep_their_format_versions() {
-        let versions = [1, 2, 13, 14, 15, 16, 17, 18].map(|number| {
+        let versions = [1, 2, 13, 14, 15, 16, 17, 18, 19].map(|number| {
             let Formats { state, feed, backup, .. } = Generation(number).formats();
             (state, feed, backup)
         });
@@ -234,7 +236,8 @@ mod tests {
                 (13, 6, 3),
                 (14, 7, 4),
                 (14, 8, 4),
-                (14, 9, 4)
+                (14, 9, 4),
+                (14, 10, 4)
             ]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);

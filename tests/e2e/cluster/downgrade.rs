@@ -208,7 +208,7 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
-    upgrade_and_downgrade([RELEASED[5]; 2], "0.6", Generation::SEVENTEENTH);
+    upgrade_and_downgrade([RELEASED[6]; 2], "0.7", Generation::EIGHTEENTH);
 }
 
 /// Tests that only `cargo verify --released` runs.
@@ -223,6 +223,11 @@ mod older_releases {
     #[test]
     fn upgrade_from_fifth_release_is_rolled_back_and_finished() {
         upgrade_and_downgrade([RELEASED[4]; 2], "0.5", Generation::SIXTEENTH);
+    }
+
+    #[test]
+    fn upgrade_from_sixth_release_is_rolled_back_and_finished() {
+        upgrade_and_downgrade([RELEASED[5]; 2], "0.6", Generation::SEVENTEENTH);
     }
 
     #[test]

@@ -212,8 +212,8 @@ impl MixedCluster {
 }
 
 #[test]
-fn rolling_upgrade_from_sixth_release() {
-    upgrade_from(RELEASED[5], "0.6.0");
+fn rolling_upgrade_from_last_release() {
+    upgrade_from(RELEASED[6], "0.7.0");
 }
 
 #[test]
@@ -266,6 +266,11 @@ mod older_releases {
     #[test]
     fn rolling_upgrade_from_fifth_release() {
         upgrade_from(RELEASED[4], "0.5.0");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_sixth_release() {
+        upgrade_from(RELEASED[5], "0.6.0");
     }
 
     #[test]

@@ -5,6 +5,7 @@ use super::{NODES, assert_state_round_trips, column, finish_upgrade, start};
 use gslb_backup::BackupFile;
 use gslb_state::Generation;
 use gslb_tests::client::Query;
+use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::wait;
 use serde_json::json;
@@ -48,18 +49,25 @@ pub(super) struct Outage {
     pub(super) discarded: &'static str,
     /// The names with an overdue rollback, and their previous addresses.
     pub(super) rolled_back: &'static [(&'static str, &'static str)],
+    /// The pools whose failover only n2 remembers.
+    pub(super) failed_over: &'static [&'static str],
+    pub(super) has_frozen_pool: bool,
 }
 
 pub(super) const OUTAGE: Outage = Outage {
     snapshot: "00000000000000001242-00000000000000000002-2.snp",
     discarded: "discarded-0.1236.gslb",
     rolled_back: &[("kept.shop.example.", "192.0.2.1")],
+    failed_over: &[],
+    has_frozen_pool: false,
 };
 
 /// Starts the cluster that was stopped without a quorum, which must catch up on everything that was due.
 pub(super) fn check_outage(dir: &Path, outage: &Outage) {
     assert_state_round_trips(dir, outage.snapshot);
     BackupFile::open(&dir.join("n1/data/discarded").join(outage.discarded)).unwrap();
+    let frozen = [24113, 24114].map(|port| Endpoint::start_at(([127, 0, 0, 40], port).into()));
+    frozen.iter().for_each(|server| server.answer_with(403));
     let (nodes, operator) = start(dir, [NODES[0], NODES[1], NODES[3], ("w1", [127, 0, 0, 31])]);
     for node in &nodes[..3] {
         for (name, address) in outage.rolled_back {
@@ -69,6 +77,9 @@ pub(super) fn check_outage(dir: &Path, outage: &Outage) {
     operator.until("the emergency clear to be committed", "status", |status| {
         column(status, "emergency", "state") == ["dropped"; 2]
     });
+    for pool in outage.failed_over {
+        operator.wait_for("status --json", &format!("region lon of pool {pool} failed over"));
+    }
     finish_upgrade(&operator);
     let status = operator.json("status");
     assert_eq!(find(&status["regions"], "id", "sin")["weight"], 70);
@@ -85,4 +96,9 @@ pub(super) fn check_outage(dir: &Path, outage: &Outage) {
         ["INC-1", "INC-1: iad stays"]
     );
     operator.retry("audit verify", &[]);
+    if outage.has_frozen_pool {
+        operator.run("unfreeze frozen --reason test", &[]);
+        let trail = operator.json("audit --consistency linearizable").to_string();
+        assert_eq!(trail.matches("results of pool frozen").count(), 1, "a node has ended the freeze");
+    }
 }

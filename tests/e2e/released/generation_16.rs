@@ -9,6 +9,8 @@ pub(super) const OUTAGE: Outage = Outage {
     snapshot: "00000000000000001244-00000000000000000003-2.snp",
     discarded: "discarded-0.1242.gslb",
     rolled_back: &[("kept.shop.example.", "192.0.2.1"), ("team.shop.example.", "198.51.100.62")],
+    failed_over: &[],
+    has_frozen_pool: false,
 };
 
 pub(super) fn check(cluster: &Reopened<'_>) {

@@ -4,6 +4,7 @@ mod generation_14;
 mod generation_15;
 mod generation_16;
 mod generation_17;
+mod generation_18;
 mod strict_files;
 
 use generation_14::Reopened;
@@ -53,9 +54,10 @@ struct Release {
     old_weight: &'static str,
     /// Checks the kinds of content that earlier releases could not store.
     check_new_content: Option<fn(&Reopened<'_>)>,
+    outage: Option<generation_15::Outage>,
 }
 
-const RELEASES: [Release; 6] = [
+const RELEASES: [Release; 7] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -74,7 +76,17 @@ const RELEASES: [Release; 6] = [
     },
     FOURTH,
     FIFTH,
+    SIXTH,
     Release {
+        commit: "0f349b6",
+        snapshot: "00000000000000000455-00000000000000000003-2.snp",
+        check_new_content: Some(generation_18::check),
+        outage: Some(generation_18::OUTAGE),
+        ..SIXTH
+    },
+];
+
+const SIXTH: Release = Release {
         commit: "9eee5bf",
         snapshot: "00000000000000000416-00000000000000000046-1.snp",
         weights: &[
@@ -88,15 +100,16 @@ const RELEASES: [Release; 6] = [
         ],
         schedules: &["weekly", "weekly-tools", "weekly-web"],
         check_new_content: Some(generation_17::check),
+    outage: Some(generation_17::OUTAGE),
         ..FIFTH
-    },
-];
+};
 
 const FIFTH: Release = Release {
     commit: "0266496",
     snapshot: "00000000000000000360-00000000000000000001-1.snp",
     users: &["ann", "bo", "corp:gus", "cy", "di", "gone", "moved", "vi"],
     check_new_content: Some(generation_16::check),
+    outage: Some(generation_16::OUTAGE),
     ..FOURTH
 };
 
@@ -116,6 +129,7 @@ const FOURTH: Release = Release {
     ],
     retention: "keep at most 500000 records for 3650d",
     check_new_content: Some(generation_15::check),
+    outage: Some(generation_15::OUTAGE),
     ..SECOND
 };
 
@@ -147,6 +161,7 @@ const SECOND: Release = Release {
     retention: "keep all records",
     old_weight: "",
     check_new_content: None,
+    outage: None,
 };
 
 /// Unpacks a release's stored cluster into a temporary directory.
@@ -240,20 +255,17 @@ static ADDRESSES: Mutex<()> = Mutex::new(());
 #[test]
 fn older_clusters_reopen_with_all_data() {
     let _addresses = ADDRESSES.lock();
-    let directories = Vec::from_iter(RELEASES[..5].iter().map(check_release));
-    generation_15::check_outage(&directories[3].path().join("outage"), &generation_15::OUTAGE);
-    generation_15::check_outage(&directories[4].path().join("outage"), &generation_16::OUTAGE);
+    RELEASES[..RELEASES.len() - 1].iter().for_each(check_release);
 }
 
 #[test]
 fn last_released_cluster_reopens_with_all_data() {
     let _addresses = ADDRESSES.lock();
-    let [_, _, _, _, _, last] = &RELEASES;
-    generation_15::check_outage(&check_release(last).path().join("outage"), &generation_17::OUTAGE);
+    check_release(RELEASES.last().unwrap());
 }
 
-/// Unpacks, starts, checks and stops the stored cluster of a release. Returns the unpacked files.
-fn check_release(release: &Release) -> TempDir {
+/// Unpacks, starts, checks and stops the stored clusters of a release.
+fn check_release(release: &Release) {
     let dir = unpack(release);
     let snapshot = assert_state_round_trips(dir.path(), release.snapshot);
     if UdpSocket::bind("127.0.0.11:53").is_err() {
@@ -310,7 +322,9 @@ fn check_release(release: &Release) -> TempDir {
     for mut node in nodes {
         assert_eq!(node.stop(), Some(0), "{}", node.log());
     }
-    dir
+    if let Some(outage) = &release.outage {
+        generation_15::check_outage(&dir.path().join("outage"), outage);
+    }
 }
 
 fn start(dir: &Path, nodes: [(&str, [u8; 4]); 4]) -> ([Node; 4], Operator) {

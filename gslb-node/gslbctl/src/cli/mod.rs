@@ -296,7 +296,8 @@ mod tests {
             include_str!("released-0.3.txt"),
             include_str!("released-0.4.txt"),
             include_str!("released-0.5.txt"),
-            include_str!("released-0.6.txt")
+            include_str!("released-0.6.txt"),
+            include_str!("released-0.7.txt")
         );
         let lines = released.lines().filter(|line| !line.starts_with('#'));
         let mut root = command();
