@@ -219,3 +219,13 @@ fn adopted_failure_is_not_simultaneous_with_a_later_one() {
     node.after(600_000, "f");
     assert_eq!((first.len(), &first), (1, &node.survivor.changes.unproven));
 }
+
+#[test]
+fn verdicts_of_an_older_version_end_no_freeze() {
+    let mut bench = Node::automatic().bench;
+    (1..=3).for_each(|voter| bench.vote(voter, false, &["f", "i"]));
+    let base = &bench.state;
+    assert_eq!(base.held.len(), 2);
+    let stored = LocalChanges::from_verdicts(base, base.held.keys().map(|id| (id.into(), false)));
+    assert!(Survivor::new(Arc::new(stored)).wrongly_frozen(base).is_empty());
+}
