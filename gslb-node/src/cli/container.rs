@@ -35,6 +35,7 @@ pub(super) fn copy(
         ));
     }
     create_private_dir(to).map_err(|error| failed("create", to, error))?;
+    Identity::mark_as_copy(to).map_err(|error| error.to_string())?;
     for entry in fs::read_dir(from).map_err(|error| failed("read", from, error))? {
         let entry = entry.map_err(|error| failed("read", from, error))?;
         let (source, target) = (entry.path(), to.join(entry.file_name()));

@@ -2,7 +2,7 @@
 
 use crate::traffic;
 use gslb_tests::client::Query;
-use gslb_tests::cluster::Cluster;
+use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
 use gslb_tests::operator::find;
 use gslb_tests::registers::only;
@@ -10,6 +10,7 @@ use gslb_tests::wait;
 use std::fs;
 use std::net::{TcpListener, TcpStream};
 use std::path::PathBuf;
+use std::process::Command;
 use std::time::Duration;
 
 fn www() -> Query {
@@ -29,7 +30,7 @@ fn lose_volume(node: &mut Node) -> PathBuf {
     old
 }
 
-/// Waits until the node reports that it is not ready for `reason`, and checks that its DNS port is closed.
+/// Waits until the node reports `reason` in `/readyz`, and checks that its DNS port is closed.
 #[track_caller]
 fn wait_until_closed(node: &Node, reason: &str) {
     wait::until_true("the API", || TcpStream::connect(node.plain()).is_ok());
@@ -182,4 +183,22 @@ fn restarted_node_waits_while_only_its_peers_have_a_leader() {
     wait_until_closed(&cluster.nodes[2], "not open yet");
     cluster.nodes[..2].iter_mut().for_each(Node::kill);
     cluster.wait_for_answer(&[2], &www(), |answer| answer.answers.len() == 1);
+}
+
+#[test]
+fn lone_first_node_is_ready_unless_its_directory_is_a_copy() {
+    for (is_copy, expected) in [(false, "200"), (true, "503")] {
+        let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+        let first = &mut cluster.nodes[0];
+        if is_copy {
+            let secret = first.directory.with_extension("secret");
+            fs::rename(&first.directory, &secret).unwrap();
+            let copy = Command::new(&first.program).arg("copy").args([&secret, &first.directory]).status();
+            assert!(copy.unwrap().success());
+        }
+        first.start();
+        wait_until_closed(first, "[+]serving");
+        let (status, body) = first.get("/readyz");
+        assert!(status.contains(expected) && body.contains("dns not open yet"), "{status}: {body}");
+    }
 }

@@ -20,6 +20,7 @@ use crate::{ClusterKey, IdentityError, Peer};
 use gslb_state::KnownNode;
 
 const FOUNDED_FILE: &str = "founded";
+const COPIED_FILE: &str = "copied";
 
 pub struct Identity {
     pub cluster: String,
@@ -137,6 +138,16 @@ impl Identity {
 
     pub fn set_founded(&self) -> Result<(), IdentityError> {
         write(&self.dir, FOUNDED_FILE, "the cluster was begun with this identity\n", PUBLIC)
+    }
+
+    /// Returns whether `gslb-node copy` fills this directory. Such a directory is lost together with the data, so
+    /// [`Self::has_founded`] may be `false` although the cluster exists.
+    pub fn is_copy(&self) -> bool {
+        self.dir.join(COPIED_FILE).exists()
+    }
+
+    pub fn mark_as_copy(dir: &Path) -> Result<(), IdentityError> {
+        write(dir, COPIED_FILE, "gslb-node copy has filled this directory\n", PUBLIC)
     }
 
     /// Returns the TLS configuration for a listener that only cluster peers may use (HTTP/2 and HTTP/1.1).
