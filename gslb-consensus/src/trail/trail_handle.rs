@@ -2,7 +2,7 @@
 
 use super::fork::Chain;
 use super::gap::{self, FillError, Gap};
-use super::verify::verify;
+use super::verify::{verify, verify_unwritten};
 use super::{expire, read, writer::Writer};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::TrailVerification;
@@ -184,6 +184,11 @@ impl Trail {
     pub async fn verify(&self, audit: Arc<Audit>, cutoff: Cutoff) -> io::Result<TrailVerification> {
         self.caught_up(&audit).await;
         self.read(move |dir| verify(dir, &audit, &cutoff)).await
+    }
+
+    /// Verifies the files and the state separately, for a node that has not started to [follow](Self::follow) the state.
+    pub async fn verify_unwritten(&self, audit: Arc<Audit>) -> io::Result<TrailVerification> {
+        self.read(move |dir| verify_unwritten(dir, &audit)).await
     }
 
     /// Deletes expired records. Must not run between [`Self::gaps`] and [`Self::fill`], because a gap refers to a line

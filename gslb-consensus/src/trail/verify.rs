@@ -48,6 +48,16 @@ pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<T
     Ok(verdict)
 }
 
+/// Verifies a trail whose newest records are only in the state, because the node does not write them yet.
+pub(super) fn verify_unwritten(dir: &Path, audit: &Audit) -> io::Result<TrailVerification> {
+    let mut verdict = verify(dir, &Audit::default(), &Cutoff::default())?;
+    (verdict.head, verdict.in_state) = (hex(&audit.head), audit.after(0).count() as u64);
+    if let Err((number, reason)) = audit.verify() {
+        record_error(&mut verdict, number, "the state".to_owned(), reason);
+    }
+    Ok(verdict)
+}
+
 /// Records an error in the result, unless an earlier error is already recorded.
 fn record_error(verdict: &mut TrailVerification, number: u64, location: String, reason: String) {
     verdict.broken.get_or_insert(Broken { number, place: location, why: reason });

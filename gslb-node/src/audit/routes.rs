@@ -100,7 +100,10 @@ fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
 pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
     let state = audit.context.cluster.state();
     let trail = &audit.trail;
-    let verdict = trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await;
+    let verdict = match audit.context.cluster.may_be_replaced() {
+        true => trail.verify_unwritten(Arc::clone(&state.audit)).await,
+        false => trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await,
+    };
     let mut verdict = verdict.map_err(storage_error)?;
     if verdict.broken.is_none() {
         verdict.broken = find_forged_report(&audit, &state).await?;

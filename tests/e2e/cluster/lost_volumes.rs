@@ -4,7 +4,7 @@ use crate::traffic;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::node::Node;
-use gslb_tests::operator::find;
+use gslb_tests::operator::{find, list};
 use gslb_tests::registers::only;
 use gslb_tests::wait;
 use std::fs;
@@ -200,5 +200,18 @@ fn lone_first_node_is_ready_unless_its_directory_is_a_copy() {
         wait_until_closed(first, "[+]serving");
         let (status, body) = first.get("/readyz");
         assert!(status.contains(expected) && body.contains("dns not open yet"), "{status}: {body}");
+    }
+}
+
+#[test]
+fn audit_trail_is_intact_while_a_cluster_forms() {
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+    for started in 1..=3 {
+        cluster.nodes[started - 1].start();
+        cluster.operator.until("the new voter", "node list", |list| voters(list) == started);
+        cluster.operator.retry(&format!("token add t{started} --role viewer"), &[]);
+        let verdicts = cluster.operator.attempt("audit verify --json", &[]).json();
+        let intact = list(&verdicts).iter().filter(|it| it["broken"].is_null() && it["in_state"] != 0);
+        assert_eq!(intact.count(), started, "{verdicts}");
     }
 }

@@ -113,6 +113,10 @@ fn verdict_table(verdicts: &[AuditVerdict]) -> Table {
         .optional(&["HEAD", "FILES"]);
     for AuditVerdict { node, verdict, .. } in verdicts {
         let result = match &verdict.broken {
+            None if verdict.records == 0 && verdict.in_state > 0 => Cell::new(
+                Tone::Good,
+                format!("all links are intact ({} records, not yet in files)", verdict.in_state),
+            ),
             None => Cell::new(Tone::Good, "all links are intact"),
             Some(broken) => Cell::new(Tone::Bad, format!("broken at {}", broken.number)),
         };
