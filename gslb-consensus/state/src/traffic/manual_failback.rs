@@ -40,7 +40,7 @@ impl State {
         is_up(region) && !(self.is_ipv4_out(pool, region) && pool.endpoints.iter().any(serves_ipv4))
     }
 
-    /// Returns whether a region passes its probes and is in service, so that an operator may make it active.
+    /// Returns whether a region passes its probes and is in service.
     pub fn is_eligible(&self, pool: &Pool, region: &RegionId) -> bool {
         let is_sound = |pool: &Pool, it: &Endpoint| {
             self.passes(pool, it) && !self.held.contains_key(&it.id) && !self.is_offline(it)

@@ -165,16 +165,18 @@ fn overrides_take_precedence_over_probes_for_failback() {
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
     bench.votes(&[("f1", false)]);
     assert!(bench.waiting().is_empty());
-    // If a region fails over first and is forced up afterwards, only older formats allow a failback to it.
+    // If a region fails over first and is forced up afterwards, only generation 18 refuses a failback to it.
     let mut bench = all_up();
     bench.votes(&[("f1", false)]);
+    bench.refused_because(resume("fra", None), crate::RefusalCode::Conflict, "force fra up");
     bench.done(set_override(region("fra"), OverrideKind::ForceUp, None));
+    bench.state.generation = Generation::EIGHTEENTH;
     bench.refused_because(
         resume("fra", None),
         crate::RefusalCode::Conflict,
         "according to its probes",
     );
-    bench.state.generation = Generation::SEVENTEENTH;
+    bench.state.generation = Generation::NEWEST;
     bench.done(resume("fra", None));
     // A region that is rebooted while drained does not await failback.
     bench.done(set_override(region("iad"), OverrideKind::Drain, None));

@@ -3,7 +3,7 @@
 use super::manual_failback::{is_awaited_by_all, pools_without_policy};
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
-use crate::{Feature, Generation, Reply, State, SwitchCause};
+use crate::{EndpointState, Feature, Generation, Reply, State, SwitchCause};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{AppId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -131,12 +131,18 @@ impl State {
             true => self.is_eligible(pool, region),
             false => self.can_be_active(pool, region) && !self.has_lost_ipv4(pool, region),
         };
-        if is_ready {
+        if is_ready || (self.has(Feature::ForcedSwitches) && self.would_stay_active(pool, region)) {
             return Ok(());
         } else if self.has(Feature::FamilyFailover) && self.is_only_taken_out(pool, region) {
             refuse!(
                 Conflict,
                 "region {region} is taken out of pool {id}: end its drain, override or drill first"
+            );
+        } else if self.has(Feature::ForcedSwitches) {
+            refuse!(
+                Conflict,
+                "region {region} is still down in pool {id} according to its probes: see gslbctl health. If the check \
+                 is wrong, first run gslbctl force {region} up --pool {id} --for 1h --reason \"...\""
             );
         } else if self.has(Feature::Switchovers) {
             refuse!(
@@ -150,6 +156,15 @@ impl State {
             "region {region} is still down in pool {id} and would fail over again at once",
             "region {region} is down in pool {id} still, and would be left again at once"
         )
+    }
+
+    /// Returns whether a region is in service and would not fail over at once. Its probes may fail nevertheless, if it
+    /// is forced up or frozen. The proposing node reports that as a finding.
+    fn would_stay_active(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.has_enough(pool, region, &|it| self.endpoint_state(pool, it).0 == EndpointState::Up)
+            && self.can_be_active(pool, region)
+            && !self.has_lost_ipv4(pool, region)
+            && !self.has_failed_in(pool, region)
     }
 
     /// Ends the wait of these regions, also for nodes that remember an earlier failover.

@@ -14,7 +14,8 @@ use gslb_model::{AppId, DnsName, PoolId, RegionId};
     after_help = "\
 If a failover filter has resume = \"manual\", a region gets no traffic after a failover until you run this command, \
 even if it has recovered. The exception is when no other region is up. The command is refused while the region \
-fails its probes. Names with single_site fail back only with --pool.
+fails its probes, unless it is forced up. \
+Names with single_site fail back only with --pool.
 
 Examples:
   gslbctl failback fra --reason \"INC-12: the site is repaired\" --wait
@@ -68,8 +69,9 @@ impl Failback {
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Other names with manual failback move too if they share a pool with the name. The previous site becomes a standby. The \
-command is refused if the region fails its probes, is drained, or must first be readmitted for a name with single_site. \
-It changes only DNS answers: afterwards, stop the old primary of a database, and then promote the new one.
+command is refused if the region is down or drained, or must first be readmitted for a name with single_site. If its \
+check is wrong, force it up, and add --accept failing-endpoints. \
+A switchover changes only DNS answers: afterwards, stop the old primary of a database, and then promote the new one.
 
 Examples:
   gslbctl switchover db.shop.example iad --reason CHG-7 --plan

@@ -145,8 +145,8 @@ impl Case {
             Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite => {
                 "--confirm-losses".to_owned()
             }
-            Risk::FailingEndpoints => "--no-probe".to_owned(),
-            Risk::StandbyOnly => {
+            Risk::FailingEndpoints if self.put().is_some() => "--no-probe".to_owned(),
+            Risk::StandbyOnly | Risk::FailingEndpoints => {
                 format!("--accept {} (gslbctl 0.5), or as an admin --override-safety", risk.code())
             }
             _ => "--override-safety".to_owned(),

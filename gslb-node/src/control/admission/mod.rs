@@ -14,6 +14,7 @@ mod findings;
 mod load;
 mod probes;
 mod removal;
+mod switches;
 
 use crate::capacity::projection::settled;
 use crate::context::Principal;
@@ -45,6 +46,7 @@ enum Check {
     PendingRollback,
     Probes,
     Rules,
+    Switches,
     Answers,
     RuntimeSettings,
     Capacity,
@@ -54,12 +56,13 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 10] = [
+const CHECKS: [Check; 11] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
     Check::Probes,
     Check::Rules,
+    Check::Switches,
     Check::Answers,
     Check::RuntimeSettings,
     Check::Capacity,
@@ -140,6 +143,7 @@ impl Case {
                 Check::PendingRollback => self.check_pending_rollback()?,
                 Check::Probes => probes::check(changes, self).await?,
                 Check::Rules => self.check_rules(changes).await?,
+                Check::Switches => switches::check(self),
                 Check::Answers => answers::check(changes, self).await?,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
                 Check::Capacity => load::check_capacity(changes, self).await?,

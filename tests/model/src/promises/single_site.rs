@@ -49,6 +49,7 @@ impl Plan {
                     6 => Event::Override(site, Some(OverrideKind::ForceDown)),
                     7 => Event::Override(site, None),
                     8 => Event::Readmit,
+                    9 => Event::Override(site, Some(OverrideKind::ForceUp)),
                     _ => Event::Switchover(site),
                 };
                 self.events.insert(random.below(self.events.len() + 1), event);
@@ -90,11 +91,14 @@ impl Run {
             // Without the field, the servers show their drains.
             let plain = &gslb_model::SteeredName { single_site: false, ..(**steered).clone() };
             let servers = |id| servers_in((world, state), plain, id);
+            let is_planned = matches!(event, Event::Failback | Event::Switchover(_));
             let takes = |it: &Server<'_>| {
-                !it.is_drained && !it.is_drilled && (it.mode < Mode::Missing || it.is_paused)
+                // The admin of a plan accepts `failing-endpoints`.
+                let is_accepted = is_planned && (it.is_forced_up || it.any(|step| state.held.contains_key(&step.endpoint.id)));
+                !it.is_drained && !it.is_drilled && (it.mode < Mode::Missing || it.is_paused || is_accepted)
             };
             check(servers(new).iter().all(|pool| pool.iter().any(takes)), "the new site is out")?;
-            if matches!(event, Event::Failback | Event::Switchover(_)) {
+            if is_planned {
                 check(!state.awaits_failback(&steered.pool, old), "a planned switch bars a site")?;
             } else {
                 let fails = |it: &Server<'_>| {

@@ -1,0 +1,56 @@
+//! Finds a failback or switchover to a region that fails its probes, and is up only by an override or the brake.
+
+use super::Case;
+use gslb_model::text::abbreviated_list;
+use gslb_model::{Pool, RegionId};
+use gslb_state::safety::Risk;
+use gslb_state::{Command, Feature, State};
+use std::sync::Arc;
+
+const LISTED_POOLS_MAX: usize = 3;
+
+pub(super) fn check(case: &mut Case) {
+    let before = Arc::clone(&case.before);
+    let Some((region, mut pools)) = destination(&before, case) else { return };
+    pools.retain(|pool| !before.is_eligible(pool, &region));
+    if pools.is_empty() {
+        return;
+    }
+    let problem = format!(
+        "region {region} fails its probes in {} {}, so its clients may get failed endpoints. Unless the probes pass \
+         by then, it fails over again when it is no longer forced up or frozen",
+        if pools.len() == 1 { "pool" } else { "pools" },
+        abbreviated_list(pools.iter().map(|it| &it.id), LISTED_POOLS_MAX)
+    );
+    // With `force up`, an operator has already declared the check wrong.
+    let is_vouched_for = |pool: &&Pool| {
+        let mut endpoints = before.endpoints_behind(pool, &region).into_iter();
+        !before.is_single_site(&pool.id) && endpoints.any(|(pool, it)| before.is_forced_up(pool, it))
+    };
+    // The formats of 0.6 have always permitted these failbacks.
+    let is_permitted = !before.has(Feature::Switchovers)
+        || (matches!(case.command, Command::Resume(_)) && pools.iter().all(is_vouched_for));
+    match is_permitted || case.accepts(Risk::FailingEndpoints) {
+        true => case.report.notes.push(problem),
+        false => case.flag(Risk::FailingEndpoints, problem),
+    }
+}
+
+/// Returns the region to which a change switches, and the pools that switch. Returns `None` for other changes.
+fn destination<'s>(before: &'s State, case: &Case) -> Option<(RegionId, Vec<&'s Pool>)> {
+    let after = case.after.as_ref()?;
+    match &case.command {
+        Command::Resume(resume) if !resume.as_standby => {
+            let ended = before.awaiting_failback.keys().filter(|(pool, region)| {
+                *region == resume.region && !after.awaits_failback(pool, region)
+            });
+            let pools = ended.filter_map(|(id, _)| Some(&**before.config.pools.get(id)?));
+            Some((resume.region.clone(), pools.collect()))
+        }
+        Command::Switchover(switch) => {
+            let name = before.config.names.get(&switch.name)?;
+            Some((switch.region.clone(), before.linked_pools(&name.pool).pools))
+        }
+        _ => None,
+    }
+}
