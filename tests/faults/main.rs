@@ -48,9 +48,11 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let options = Options::parse();
     let faults = options.faults();
-    if options.passed.list || faults.is_empty() {
-        fault::ALL.iter().for_each(|fault| println!("{}: test", fault.name));
-        return ExitCode::SUCCESS;
+    if options.passed.list {
+        // All faults share one cluster, so they are one test.
+        return options.passed.print_list(["faults"]);
+    } else if faults.is_empty() {
+        return options.passed.print_list(fault::ALL.iter().map(|fault| fault.name));
     }
     standalone::run("faults", || {
         let report = scene::play(&options, &faults);

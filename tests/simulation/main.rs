@@ -58,6 +58,7 @@ mod two_sites;
 use clap::Parser as _;
 use gslb_tests::tally::Tally;
 use options::Options;
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
@@ -107,9 +108,8 @@ const REQUIRED_EVENTS: [&str; 38] = [
 fn main() -> ExitCode {
     let options = Options::parse();
     let cases = options.cases();
-    if options.list {
-        cases.iter().for_each(|case| println!("{case}: test"));
-        return ExitCode::SUCCESS;
+    if options.passed.list {
+ return options.passed.print_list(BTreeSet::from_iter(cases.iter().map(|case| case.test_name())));
     }
     if let Some(index) = options.child {
         return process::run_child(cases[index], &options);
@@ -133,7 +133,7 @@ fn main() -> ExitCode {
     let required = options.required_events();
     let missing = tally.missing(&required);
     assert!(
-        required.is_empty() || process::runs_repeat(),
+        !required.starts_with(&REQUIRED_EVENTS) || process::runs_repeat(),
         "the seed does not determine the events"
     );
     assert!(missing.is_empty(), "never happened: {}", missing.join(", "));

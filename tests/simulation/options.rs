@@ -4,6 +4,7 @@ use crate::plant::Plant;
 use crate::site_failures::Cell;
 use crate::two_sites::SitePlant;
 use clap::{Parser, ValueEnum};
+use gslb_tests::standalone::HarnessOptions;
 use std::fmt;
 
 /// Number of seeds of the general simulation that are run by default.
@@ -11,6 +12,9 @@ const GENERAL_SEEDS: u64 = 32;
 
 /// Number of seeds of the two-site simulation that are run by default.
 const TWO_SITE_SEEDS: u64 = 30;
+
+const GENERAL_TEST: &str = "general_seeds";
+const TWO_SITE_TEST: &str = "two_site_seeds";
 
 /// One run: the kind of simulation, a seed and an optional planted fault.
 #[derive(Clone, Copy, Debug)]
@@ -30,6 +34,15 @@ fn name(plant: &impl ValueEnum) -> String {
 impl Case {
     pub(crate) fn is_planted(self) -> bool {
         matches!(self, Self::General(_, Some(_)) | Self::TwoSites(_, Some(_)))
+    }
+
+    /// Returns the name under which `--list` shows the case. Seeds that must together cause certain events are one test.
+    pub(crate) fn test_name(self) -> String {
+        match self {
+            Self::General(_, None) => GENERAL_TEST.to_owned(),
+            Self::TwoSites(_, None) => TWO_SITE_TEST.to_owned(),
+            _ => self.to_string(),
+        }
     }
 
     /// Returns the command that runs only this case.
@@ -94,26 +107,10 @@ pub(crate) struct Options {
     /// Print each event as it happens.
     #[arg(long)]
     pub(crate) trace: bool,
-    /// Number of seeds to run in parallel.
-    #[arg(long, visible_alias = "test-threads")]
-    threads: Option<usize>,
-    /// List the tests without running them.
-    #[arg(long)]
-    pub(crate) list: bool,
     /// Run only the tests whose name (such as `simulation::seed_7`) contains one of these strings.
     filter: Vec<String>,
-    /// Ignored flag, accepted for compatibility with the standard test harness.
-    #[arg(long, short, hide = true)]
-    quiet: bool,
-    /// Ignored flag, accepted for compatibility with the standard test harness.
-    #[arg(long, hide = true)]
-    nocapture: bool,
-    /// Treat the filters as whole names, such as `seed_7`.
-    #[arg(long)]
-    exact: bool,
-    /// Ignored flag, accepted for compatibility with the standard test harness.
-    #[arg(long, hide = true)]
-    include_ignored: bool,
+    #[command(flatten)]
+    pub(crate) passed: HarnessOptions,
 }
 
 impl Options {
@@ -140,8 +137,8 @@ impl Options {
         }
         cases.retain(|case| {
             let name = format!("simulation::{case}");
-            let matches = |part: &String| match self.exact {
-                true => *part == case.to_string(),
+            let matches = |part: &String| match self.passed.exact {
+                true => *part == case.to_string() || *part == case.test_name(),
                 false => name.contains(part.as_str()),
             };
             self.filter.is_empty() || self.filter.iter().any(matches)
@@ -170,15 +167,15 @@ impl Options {
 
     /// Returns the events that must occur. A simulation has required events only if all its default seeds are run.
     pub(crate) fn required_events(&self) -> Vec<&'static str> {
-        let runs_all = |default: u64| {
+        let runs_all = |test: &str, default: u64| {
             let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= default);
-            all && self.seed.is_none() && self.planted.is_none() && self.filter.is_empty()
+            all && self.seed.is_none() && self.planted.is_none() && (self.filter.is_empty() || self.filter == [test])
         };
         let mut events = Vec::new();
-        if !self.two_sites && !self.site_failures && runs_all(GENERAL_SEEDS) {
+        if !self.two_sites && !self.site_failures && runs_all(GENERAL_TEST, GENERAL_SEEDS) {
             events.extend(crate::REQUIRED_EVENTS);
         }
-        if self.includes_two_sites() && runs_all(TWO_SITE_SEEDS) {
+        if self.includes_two_sites() && runs_all(TWO_SITE_TEST, TWO_SITE_SEEDS) {
             events.extend(crate::two_sites::REQUIRED_EVENTS);
         }
         events
@@ -186,6 +183,6 @@ impl Options {
 
     pub(crate) fn threads(&self) -> usize {
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        self.threads.unwrap_or_else(cores).max(1)
+        self.passed.test_threads.unwrap_or_else(cores).max(1)
     }
 }

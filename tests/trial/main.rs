@@ -64,8 +64,7 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let options = Options::parse();
     if options.passed.list {
-        println!("trial: test");
-        return ExitCode::SUCCESS;
+        return options.passed.print_list(["trial"]);
     }
     let plan = Plan::generate(options.seed, options.duration());
     if options.plan {

@@ -36,6 +36,9 @@ pub(crate) struct Options {
     /// Print the plan without running it.
     #[arg(long)]
     pub(crate) plan: bool,
+    /// The name of the only test, as cargo-nextest passes it.
+    #[arg(hide = true, value_parser = ["trial"])]
+    name: Option<String>,
     #[command(flatten)]
     pub(crate) passed: HarnessOptions,
 }

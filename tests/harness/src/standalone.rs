@@ -4,19 +4,32 @@ use crate::hosts::Hosts;
 use crate::programs;
 use std::process::ExitCode;
 
-/// Options of the standard test harness. A standalone test must accept them, because `cargo test` passes them to every
-/// test binary.
-#[derive(Clone, Copy, Debug, clap::Args)]
+/// Options of the standard test harness. A standalone test must accept them, because `cargo test` and cargo-nextest pass
+/// them to every test binary.
+#[derive(Clone, Debug, clap::Args)]
 pub struct HarnessOptions {
     /// List the tests without running them.
     #[arg(long)]
     pub list: bool,
+    /// Treat the filters as whole names.
+    #[arg(long)]
+    pub exact: bool,
     #[arg(long, hide = true)]
-    nocapture: bool,
-    #[arg(long, hide = true)]
-    exact: bool,
-    #[arg(long, hide = true)]
-    test_threads: Option<usize>,
+    ignored: bool,
+    #[arg(long, hide = true, alias = "threads")]
+    pub test_threads: Option<usize>,
+    #[arg(long = "nocapture", short = 'q', aliases = ["no-capture", "quiet", "include-ignored", "report-time"], hide = true, action = clap::ArgAction::Count)]
+    unused_flags: u8,
+    #[arg(long = "format", short = 'Z', hide = true)]
+    unused_values: Vec<String>,
+}
+
+impl HarnessOptions {
+    /// Prints the output of `--list`. No standalone test is ignored.
+    pub fn print_list(&self, tests: impl IntoIterator<Item = impl std::fmt::Display>) -> ExitCode {
+        tests.into_iter().filter(|_| !self.ignored).for_each(|test| println!("{test}: test"));
+        ExitCode::SUCCESS
+    }
 }
 
 /// Runs a test in its own namespaces, where it can create hosts. Reports the test as skipped if that is not permitted.

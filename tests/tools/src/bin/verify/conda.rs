@@ -2,7 +2,7 @@
 
 use super::packages::{Missing, Setup, is_declined};
 use gslb_tools::{programs, tree};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The packages, each with its version.
@@ -44,7 +44,7 @@ pub(crate) fn install(environment: &Path, packages: &[(&str, &str)], wants_insta
         ["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix", &prefix];
     println!("the tests need software from conda-forge, which this command installs:");
     println!("  micromamba {} {}", options.join(" "), packages.join(" "));
-    let Some(installer) = ["micromamba", "mamba", "conda"].into_iter().find_map(programs::find)
+    let Some(installer) = installer()
     else {
         println!("stopped; install micromamba, mamba or conda first");
         return false;
@@ -56,6 +56,10 @@ pub(crate) fn install(environment: &Path, packages: &[(&str, &str)], wants_insta
     let mut command = Command::new(installer);
     command.current_dir(tree::root()).args(options).args(packages);
     command.status().is_ok_and(|status| status.success())
+}
+
+pub(crate) fn installer() -> Option<PathBuf> {
+["micromamba", "mamba", "conda"].into_iter().find_map(programs::find)
 }
 
 fn is_complete(environment: &Path, packages: &[(&str, &str)]) -> bool {

@@ -9,14 +9,14 @@ use std::env;
 use std::process::{Command, ExitCode};
 
 /// Environment variable that is set when this binary is called in place of rustdoc.
-pub(crate) const VARIABLE: &str = "GSLB_WRITES_DOCUMENTATION";
+const VARIABLE: &str = "GSLB_WRITES_DOCUMENTATION";
 
 /// Makes `cargo test --doc` call this binary in place of rustdoc.
 pub(crate) fn set_up(command: &mut Command) {
     // Build the path explicitly instead of using `current_exe`, because the binary may have been rebuilt since it
     // started.
     let (target, profile) = programs::target();
-    command.env("RUSTDOC", target.join(profile).join("verify"));
+    command.env(VARIABLE, "1").env("RUSTDOC", target.join(profile).join("verify"));
 }
 
 /// Runs rustdoc if this binary was called in its place, and returns the exit code. Otherwise returns `None`.

@@ -8,12 +8,14 @@ mod conda;
 mod containers;
 mod disk;
 mod documentation;
-mod output;
+mod nextest;
 mod packages;
 mod released;
+mod results;
 mod run;
 mod selection;
 mod steps;
+mod summary;
 
 use clap::{ArgAction, Parser};
 use gslb_tools::programs;
@@ -23,12 +25,9 @@ use run::Runner;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::thread;
-use steps::{
-    ALONE, BACKGROUND, BENCHMARKS, BINARIES, BUILD, CONDA, FIXES, FOREGROUND, FORMAT,
-    OLDER_RELEASES, REFERENCE, RELEASE, SCENARIOS, SHORT_UNIT_TESTS,
-};
+use summary::Failures;
 
-/// Checks the project, and prints the duration of each step. It does not modify the source tree.
+/// Checks the project, and prints the duration of each step and of the slowest tests. It does not modify the source tree.
 ///
 /// Without flags, it runs formatting, lints, all but the longest unit and property tests, the stored data of each
 /// release, the main end-to-end scenarios and a few simulation seeds. It then needs only Rust and a C compiler, and
@@ -55,6 +54,12 @@ struct Arguments {
     /// Run the tests of CI, and fail if one is skipped. This needs root, and installs other software.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     full: bool,
+    /// Repeat a failed end-to-end test once alone, and list it as flaky if it then passes. CI uses this.
+    #[arg(long, requires = "full", conflicts_with = "release")]
+    retry: bool,
+    /// Repeat only the steps and tests that failed in the last run. Runs of a single TEST do not count.
+    #[arg(long, exclusive = true)]
+    failed: bool,
     /// Do not install anything.
     #[arg(long)]
     no_setup: bool,
@@ -85,82 +90,107 @@ fn main() -> ExitCode {
     if let Some(code) = documentation::write() {
         return code;
     }
-    let arguments = Arguments::parse();
-    let configured_slowdown = match gslb_slowdown::configured() {
-        Ok(factor) => factor,
-        Err(error) => {
-            println!("{error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    let mut runner = Runner::default();
-    if arguments.binaries {
-        runner.run_together(&[&[BINARIES]], &[]);
-        return runner.summary();
+    let (mut runner, mut line) = (Runner::default(), Vec::from_iter(std::env::args()));
+    if Arguments::parse().failed {
+        let Some(failures) = Failures::load() else {
+            println!("there are no failures to repeat");
+            return ExitCode::SUCCESS;
+        };
+        (line, runner.only) = (failures.arguments.clone(), Some(failures));
     }
-    if arguments.fix || arguments.test.is_some() {
-        return run_selected(runner, &arguments, configured_slowdown);
-    }
-    disk::print_free_space();
-    if arguments.conda {
-        return run_conda(runner, &arguments, configured_slowdown);
-    }
-    if arguments.containers {
-        return run_containers(runner, &arguments, configured_slowdown);
-    }
-    if arguments.full || arguments.release || arguments.released.is_some() {
-        return run_full(runner, &arguments, configured_slowdown);
-    }
-    runner.run_together(&[&[FORMAT, BUILD]], &[]);
-    runner.prepare_tests(configured_slowdown);
-    if !arguments.quick {
-        runner.run_together(&SCENARIOS, &[]);
-    }
-    runner.run_together(&[&[SHORT_UNIT_TESTS]], &[]);
-    let code = runner.summary();
-    println!("{FULL_ADDS}");
-    code
-}
-
-fn run_selected(
-    mut runner: Runner,
-    arguments: &Arguments,
-    configured_slowdown: Option<u32>,
-) -> ExitCode {
-    let steps = match &arguments.test {
-        Some(test) => selection::steps(test, &arguments.test_arguments),
-        None => {
-            FIXES.iter().for_each(|step| runner.run(step));
-            vec![REFERENCE]
-        }
-    };
-    if steps.is_empty() {
-        println!("no test or target matches; pass a part of a test's path, such as `drills::`");
+    let arguments = Arguments::parse_from(&line);
+    if let Err(error) = run(&mut runner, &arguments) {
+        println!("{error}");
         return ExitCode::FAILURE;
     }
-    runner.prepare_tests(configured_slowdown);
-    // Only the tests that start the binaries build them.
-    runner.are_built = false;
-    runner.run_together(&[&steps], &[]);
-    runner.summary()
+    summary::print(&runner.results);
+    let is_stored = arguments.is_whole_run() && Failures::store(&line, &runner.results).is_ok();
+    let failed = Vec::from_iter(runner.results.iter().filter(|it| !it.passed).map(|it| it.heading));
+    if !failed.is_empty() {
+        let advice = if is_stored { "; repeat only the failures with `cargo verify --failed`" } else { "" };
+        println!("failed: {}{advice}", failed.join(", "));
+        return ExitCode::FAILURE;
+    }
+    println!("all steps passed");
+    if line.len() == 1 {
+        println!("{FULL_ADDS}");
+    }
+    ExitCode::SUCCESS
 }
 
-fn run_full(
-    mut runner: Runner,
-    arguments: &Arguments,
-    configured_slowdown: Option<u32>,
-) -> ExitCode {
-    (runner.forbids_skipping, runner.builds_once) = (true, true);
+impl Arguments {
+    fn is_whole_run(&self) -> bool {
+        self.test.is_none() && !(self.binaries || self.fix)
+    }
+}
+
+/// Runs the steps that the arguments select. Fails if they cannot be started.
+fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
+    runner.slowdown = gslb_slowdown::configured()?;
+    if arguments.is_whole_run() {
+        disk::print_free_space();
+    }
+    if let Some(test) = &arguments.test {
+        let steps = selection::steps(test, &arguments.test_arguments);
+        if steps.is_empty() {
+            return Err("no test or target matches; pass a part of a test's path, such as `drills::`".into());
+        }
+        run_selected(runner, &steps);
+    } else if arguments.binaries {
+        runner.run(&[&steps::BINARIES]);
+    } else if arguments.fix {
+        steps::FIXES.iter().for_each(|step| runner.run(&[step]));
+        run_selected(runner, &[steps::REFERENCE]);
+    } else if arguments.conda {
+        require_software(conda::set_up(!arguments.no_setup))?;
+        runner.forbids_skipping = true;
+        runner.run(&[&steps::BUILD]);
+        runner.prepare_tests();
+        runner.run(&[&steps::CONDA]);
+    } else if arguments.containers {
+        require_software(containers::set_up(!arguments.no_setup))?;
+        runner.run(&[&steps::BINARIES]);
+        let slowdown = runner.prepare_tests();
+        runner.run_fn("containers", || containers::run(slowdown));
+    } else if arguments.full || arguments.release || arguments.released.is_some() {
+        run_full(runner, arguments)?;
+    } else {
+        runner.run(&[&steps::BUILD, &steps::FORMAT]);
+        runner.prepare_tests();
+        runner.run(match arguments.quick {
+            true => &[&steps::SHORT_UNIT_TESTS],
+            false => &[&steps::SHORT_UNIT_TESTS, &steps::MAIN_SCENARIOS, &steps::SOME_SEEDS],
+        });
+    }
+    Ok(())
+}
+
+fn require_software(is_installed: bool) -> Result<(), &'static str> {
+    is_installed.then_some(()).ok_or("no test has run")
+}
+
+fn run_selected(runner: &mut Runner, steps: &[steps::Step]) {
+    runner.prepare_tests();
+    // Only the tests that start the binaries build them.
+    runner.are_built = false;
+    steps.iter().for_each(|step| runner.run(&[step]));
+}
+
+fn run_full(runner: &mut Runner, arguments: &Arguments) -> Result<(), &'static str> {
+    (runner.forbids_skipping, runner.retries) = (true, arguments.retry && runner.only.is_none());
+    require_software(nextest::set_up(!arguments.no_setup))?;
     let missing = Missing::find();
     let setup = missing.announce(!arguments.no_setup);
     if setup == Setup::Declined {
-        println!("stopped; to run the tests without that software, add --no-setup");
-        return ExitCode::FAILURE;
+        return Err("stopped; to run the tests without that software, add --no-setup");
     }
     // Install in the background, because the build does not need these programs.
     let mut installing =
         (setup == Setup::Install).then(|| thread::spawn(move || missing.install()));
-    let releases = if arguments.released.is_some() { Releases::All } else { Releases::Newest };
+    let (releases, tests) = match arguments.released {
+        Some(_) => (Releases::All, steps::WITH_OLDER_RELEASES),
+        None => (Releases::Newest, steps::ALL_TESTS),
+    };
     let packed = arguments.released.iter().flatten().next().map(PathBuf::as_path);
     if packed.is_some() && programs::find("xz").is_none() {
         // The old binaries are compressed with xz, so wait until it is installed.
@@ -168,56 +198,19 @@ fn run_full(
     }
     // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
     runner.run_fn("released versions", || released::set_up(releases, packed));
-    runner.run_together(&[&[FORMAT, BUILD, BENCHMARKS]], &[]);
+    runner.run(&[&steps::BUILD, &steps::FORMAT]);
+    runner.run(&[&steps::BENCHMARKS]);
     let _ = installing.map(thread::JoinHandle::join);
-    if runner.prepare_tests(configured_slowdown) == 1 {
-        runner.run_together(&FOREGROUND, &BACKGROUND);
-    } else {
-        // On a busy machine, run the background steps after the foreground steps. If they ran in parallel at the lowest
-        // priority, the background steps would get almost no CPU time.
-        runner.run_together(&FOREGROUND, &[]);
-        runner.run_together(&BACKGROUND, &[]);
-    }
-    runner.run_together(&[&ALONE], &[]);
-    if arguments.released.is_some() {
-        runner.run_together(&[&[OLDER_RELEASES]], &[]);
-    }
+    runner.prepare_tests();
+    runner.run(&[&tests]);
+    runner.run(&[&steps::DOCUMENTATION, &steps::INSTRUCTION_COUNTS]);
+    runner.run(&[&steps::MANY_NAMES]);
     if arguments.release {
-        runner.are_built = false;
-        runner.temporary = None;
-        runner.run(&RELEASE);
+        (runner.are_built, runner.temporary) = (false, None);
+        runner.run(&[&steps::RELEASE]);
         runner.run_fn("installation", install);
     }
-    runner.summary()
-}
-
-fn run_conda(
-    mut runner: Runner,
-    arguments: &Arguments,
-    configured_slowdown: Option<u32>,
-) -> ExitCode {
-    runner.forbids_skipping = true;
-    if !conda::set_up(!arguments.no_setup) {
-        return ExitCode::FAILURE;
-    }
-    runner.run_together(&[&[BUILD]], &[]);
-    runner.prepare_tests(configured_slowdown);
-    runner.run_together(&[&[CONDA]], &[]);
-    runner.summary()
-}
-
-fn run_containers(
-    mut runner: Runner,
-    arguments: &Arguments,
-    configured_slowdown: Option<u32>,
-) -> ExitCode {
-    if !containers::set_up(!arguments.no_setup) {
-        return ExitCode::FAILURE;
-    }
-    runner.run_together(&[&[BINARIES]], &[]);
-    let slowdown = runner.prepare_tests(configured_slowdown);
-    runner.run_fn("containers", || containers::run(slowdown));
-    runner.summary()
+    Ok(())
 }
 
 /// Installs both binaries into a temporary directory, and checks that each prints its version.

@@ -1,14 +1,20 @@
-//! Runs steps sequentially or in parallel, and reports how long each step took.
+//! Runs the steps, and collects their results.
 
-use super::output::Output;
-use super::steps::Step;
-use super::{calibration, disk, documentation};
+use super::results::{self, Outcome, TestResult};
+use super::steps::{Kind, Step};
+use super::summary::{Failures, StepResult};
+use super::{calibration, disk, documentation, nextest};
 use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, ExitCode};
-use std::sync::mpsc;
+use std::process::Command;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
+
+/// More failures than this are no accident, and would take too long to repeat one by one.
+const RETRIES_MAX: usize = 10;
+
+/// Tests mostly wait for nodes, so several of them share a core.
+const TESTS_PER_CORE: usize = 4;
 
 #[derive(Default)]
 pub(crate) struct Runner {
@@ -21,196 +27,137 @@ pub(crate) struct Runner {
     pub(crate) slowdown: Option<u32>,
     /// Whether a step fails if one of its tests is skipped.
     pub(crate) forbids_skipping: bool,
-    /// Whether to disable incremental compilation. It slows down a single build, and inlines differently from a release
-    /// build, which would change the instruction counts.
-    pub(crate) builds_once: bool,
-    results: Vec<StepResult>,
-}
-
-/// The result of a finished step.
-struct StepResult {
-    heading: &'static str,
-    passed: bool,
-    time: Duration,
-    /// The parts of the output that the summary repeats, because people read only the end of a long log.
-    output: Output,
+    /// Whether failed end-to-end tests are repeated alone.
+    pub(crate) retries: bool,
+    /// The failures to which this run is limited.
+    pub(crate) only: Option<Failures>,
+    pub(crate) results: Vec<StepResult>,
 }
 
 impl Runner {
     /// Sets the environment of the tests once the binaries are built. Returns the slowdown factor.
-    pub(crate) fn prepare_tests(&mut self, configured_slowdown: Option<u32>) -> u32 {
+    pub(crate) fn prepare_tests(&mut self) -> u32 {
         (self.are_built, self.temporary) = (true, disk::in_memory());
-        *self.slowdown.insert(calibration::choose_slowdown(configured_slowdown))
+        *self.slowdown.insert(calibration::choose_slowdown(self.slowdown))
     }
 
-    /// Runs a step with its output going directly to the terminal.
-    pub(crate) fn run(&mut self, step: &Step) {
-        let mut command = self.command(step);
-        self.run_fn(step.heading, || succeeds(&mut command));
+    /// Returns the tests to which `--failed` limits a step, or `None` if it omits the step.
+    fn selection(&self, heading: &str) -> Option<&[String]> {
+        self.only.as_ref().map_or(Some(&[]), |it| it.steps.get(heading).map(Vec::as_slice))
     }
 
-    /// Runs `work` as a step with the given heading, and records its result and duration.
+    /// Runs `work` as a step with the given heading.
     pub(crate) fn run_fn(&mut self, heading: &'static str, work: impl FnOnce() -> bool) {
-        println!("\n== {heading} ==");
-        let start = Instant::now();
-        let result = StepResult {
-            heading,
-            passed: work(),
-            time: start.elapsed(),
-            output: Output::default(),
-        };
-        result.print();
-        self.results.push(result);
+        if self.selection(heading).is_some() {
+            println!("\n== {heading} ==");
+            let start = Instant::now();
+            let result = StepResult { heading, passed: work(), time: start.elapsed(), tests: Vec::new() };
+            println!("{result}");
+            self.results.push(result);
+        }
     }
 
-    /// Runs several lists of steps in parallel, with lints enabled. The first list prints its output live; other steps
-    /// print theirs when they finish.
-    pub(crate) fn run_together(&mut self, foreground: &[&[Step]], background: &[&[Step]]) {
+    /// Runs steps at the same time. The first one prints its output live, and the others when they finish.
+    pub(crate) fn run(&mut self, steps: &[&Step]) {
         let this = &*self;
-        let result: Vec<StepResult> = thread::scope(|scope| {
-            let mut running = Vec::new();
-            for (number, steps) in foreground.iter().chain(background).enumerate() {
-                let is_low_priority = number >= foreground.len();
-                let (started, has_started) = mpsc::channel();
-                running.push(scope.spawn(move || {
-                    let one =
-                        |step| this.run_captured(step, number == 0, is_low_priority, &started);
-                    steps.iter().map(one).collect::<Vec<StepResult>>()
-                }));
-                // Start the next list of steps only after this list has finished building. Otherwise the next list
-                // could take cargo's lock first and delay this one.
-                let _ = has_started.recv();
-            }
-            running.into_iter().flat_map(|list| list.join().unwrap_or_default()).collect()
+        let results = thread::scope(|scope| {
+            let selected = steps.iter().filter_map(|step| match step.kind {
+                Kind::Build => Some((step, &[][..])),
+                _ => Some((step, this.selection(step.heading)?)),
+            });
+            let threads = selected.enumerate().map(|(at, (step, tests))| scope.spawn(move || this.run_step(step, tests, at == 0)));
+            let results = Vec::from_iter(threads).into_iter().map(|thread| thread.join());
+            Vec::from_iter(results.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))))
         });
-        self.results.extend(result);
+        self.results.extend(results);
     }
 
-    fn run_captured(
-        &self,
-        step: &Step,
-        is_first: bool,
-        is_low_priority: bool,
-        started: &mpsc::Sender<()>,
-    ) -> StepResult {
-        let (start, mut text) = (Instant::now(), format!("\n== {} ==\n", step.heading));
-        let (mut has_warnings, mut output) = (false, Output::default());
-        let passed = self.piped(step, is_low_priority, |line| {
-            // Cargo prints a summary line for each crate that has warnings.
-            has_warnings |= line.starts_with("warning: `") && line.contains(" generated ");
-            if line.trim_start().starts_with("Running") {
-                let _ = started.send(());
+    fn run_step(&self, step: &Step, selected: &[String], is_live: bool) -> StepResult {
+        let (start, heading) = (Instant::now(), step.heading);
+        let (mut passed, mut tests) = self.execute(step, self.command(step, selected), is_live);
+        let failed = Vec::from_iter(tests.iter_mut().filter(|it| it.outcome == Outcome::Failed));
+        if self.retries && (1..=RETRIES_MAX).contains(&failed.len()) {
+            for test in failed.into_iter().filter(|it| it.is_end_to_end) {
+                println!("\nrepeating {} alone", test.name);
+                if self.execute(step, self.command(step, std::slice::from_ref(&test.name)), is_live).0 {
+                    test.outcome = Outcome::Flaky;
+                }
             }
-            output.read(line);
-            text.push_str(line);
-            if is_first {
-                print!("{}", std::mem::take(&mut text));
-            }
-        });
-        let passed =
-            passed && !has_warnings && (output.skipped.is_empty() || !self.forbids_skipping);
-        let result = StepResult { heading: step.heading, passed, time: start.elapsed(), output };
-        let _ = started.send(());
-        // Print in one call, so that the output does not interleave with that of other steps.
-        println!("{text}{}", result.summary_line());
+            passed = tests.iter().all(|it| matches!(it.outcome, Outcome::Passed | Outcome::Flaky));
+        }
+        if !passed && tests.is_empty() {
+            // After a compile error, the next `--failed` must still find these tests.
+            tests.extend(selected.iter().map(|name| TestResult::not_run(name)));
+        }
+        let result = StepResult { heading, passed, time: start.elapsed(), tests };
+        println!("{result}");
         result
     }
 
-    /// Runs a step, passes each line of its output to `on_line`, and returns whether the step succeeded.
-    fn piped(&self, step: &Step, is_low_priority: bool, mut on_line: impl FnMut(&str)) -> bool {
-        let Ok((reader, writer)) = std::io::pipe() else { return false };
-        let mut command = self.command(step);
-        command.env("RUSTC_WORKSPACE_WRAPPER", tree::root().join("tests/tools/rustc-wrapper"));
-        command.envs(self.builds_once.then_some(("CARGO_INCREMENTAL", "0")));
-        // Disable colours, because the output is parsed.
-        command.env("CARGO_TERM_COLOR", "never");
-        let Ok(errors) = writer.try_clone() else { return false };
-        let Ok(mut child) = command.stdout(writer).stderr(errors).spawn() else { return false };
-        // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
-        drop(command);
-        if is_low_priority {
-            let process = child.id().to_string();
-            let _ = Command::new("renice").args(["-n", "19", "-p", &process]).output();
+    /// Runs the command of a step. Returns whether it passed, and the results of its tests.
+    fn execute(&self, step: &Step, command: Command, is_live: bool) -> (bool, Vec<TestResult>) {
+        let heading = format!("\n== {} ==\n", step.heading);
+        if step.kind == Kind::Nextest {
+            let _ = std::fs::remove_file(nextest::report());
         }
-        let mut reader = BufReader::new(reader);
-        let mut line = Vec::new();
-        while reader.read_until(b'\n', &mut line).is_ok_and(|read| read > 0) {
-            on_line(&String::from_utf8_lossy(&line));
-            line.clear();
-        }
-        child.wait().is_ok_and(|status| status.success())
+        let (mut passed, output) = capture(command, heading, is_live).unwrap_or_else(|error| {
+            println!("cargo cannot be started: {error}");
+            (false, String::new())
+        });
+        let tests = match step.kind {
+            Kind::Nextest => std::fs::read_to_string(nextest::report()).ok().and_then(|xml| results::from_junit(&xml)),
+            _ => Some(results::from_harness(&output)),
+        };
+        let has_skipped = output.contains("SKIPPED ") || tests.iter().flatten().any(|it| it.outcome == Outcome::Skipped);
+        // Cargo prints a summary line for each crate that has warnings, and repeats it in later steps.
+        let has_warnings = output.lines().any(|it| it.starts_with("warning: `") && it.contains(" generated "));
+        passed &= tests.is_some() && !(has_skipped && self.forbids_skipping);
+        (passed && (self.are_built || !has_warnings), tests.unwrap_or_default())
     }
 
-    fn command(&self, step: &Step) -> Command {
-        let mut command = programs::cargo();
-        command.args(step.line.split_whitespace()).envs(step.flag.map(|name| (name, "1")));
-        command.args(step.omitted.iter().flat_map(|name| ["--skip", name]));
-        if step.flag == Some(documentation::VARIABLE) {
-            documentation::set_up(&mut command);
+    /// Returns the command of a step. If `selected` is not empty, it replaces the step's own choice of tests.
+    fn command(&self, step: &Step, selected: &[String]) -> Command {
+        let (mut command, tools) = (programs::cargo(), tree::root().join("tests/tools"));
+        let (line, filter) = step.line.split_once(" -- ").unwrap_or((step.line, ""));
+        command.args(line.split_whitespace()).args((!filter.is_empty() || step.kind.has_tests()).then_some("--"));
+        match selected {
+            [] => command.args(filter.split_whitespace()).args(step.omitted.iter().flat_map(|name| ["--skip", name])),
+            _ => command.arg("--exact").args(selected),
+        };
+        match step.kind {
+            Kind::Tests => _ = command.args(["-Zunstable-options", "--report-time"]),
+            Kind::Nextest => nextest::add_to_path(&mut command),
+            Kind::Documentation => documentation::set_up(&mut command),
+            Kind::Build | Kind::Check | Kind::WithoutLints => {}
         }
+        if step.kind.has_tests() {
+            let platform = programs::platform().to_uppercase().replace('-', "_");
+            command.env(format!("CARGO_TARGET_{platform}_RUNNER"), "tests/tools/test-runner");
+        }
+        if step.kind != Kind::WithoutLints {
+            command.env("RUSTC_WORKSPACE_WRAPPER", tools.join("rustc-wrapper"));
+        }
+        // Disable colours, because the output is parsed.
+        command.env("CARGO_TERM_COLOR", "never").envs(step.flag.map(|name| (name, "1")));
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|directory| ("TMPDIR", directory)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
-        // Use three test threads per core. Tests mostly wait for nodes, so this halves the time compared with one
-        // thread per core.
-        if std::env::var_os("RUST_TEST_THREADS").is_none() {
-            let cores = thread::available_parallelism().map_or(1, std::num::NonZero::get);
-            command.env("RUST_TEST_THREADS", (3 * cores).to_string());
-        }
+        let threads = TESTS_PER_CORE * thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let unset = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"].into_iter().filter(|it| std::env::var_os(it).is_none());
+        command.envs(unset.map(|name| (name, threads.to_string())));
         command
     }
-
-    /// Prints the table of all steps.
-    pub(crate) fn summary(&self) -> ExitCode {
-        let failed = self.results.iter().filter(|result| !result.passed);
-        for result in failed.clone().filter(|result| !result.output.panics.is_empty()) {
-            println!("\n== failures in {} ==\n{}", result.heading, result.output.panics.join("\n"));
-        }
-        let outputs = self.results.iter().map(|result| &result.output);
-        let skipped = Vec::from_iter(outputs.clone().flat_map(|output| &output.skipped).cloned());
-        if !skipped.is_empty() {
-            println!("\n== skipped ==\n{}", skipped.join("\n"));
-        }
-        println!("\n== summary ==");
-        self.results.iter().for_each(StepResult::print);
-        println!();
-        let counts = outputs.flat_map(|output| &output.counts);
-        let ran: u32 = counts.clone().map(|counts| counts.passed).sum();
-        if ran > 0 {
-            // The test harness counts a skipped test as passed.
-            let passed = (ran as usize).saturating_sub(skipped.len());
-            let failed: u32 = counts.map(|counts| counts.failed).sum();
-            println!("{passed} tests passed, {failed} failed, {} skipped", skipped.len());
-        }
-        let failed: Vec<&str> = failed.map(|result| result.heading).collect();
-        if !failed.is_empty() {
-            println!("failed: {}", failed.join(", "));
-            return ExitCode::FAILURE;
-        }
-        if skipped.is_empty() {
-            println!("all passed");
-        }
-        ExitCode::SUCCESS
-    }
 }
 
-impl StepResult {
-    fn summary_line(&self) -> String {
-        let mark = if self.passed { "ok    " } else { "FAILED" };
-        format!("{mark}  {:<18} {:>7.1} s", self.heading, self.time.as_secs_f64())
-    }
-
-    fn print(&self) {
-        println!("{}", self.summary_line());
-    }
-}
-
-fn succeeds(command: &mut Command) -> bool {
-    match command.status() {
-        Ok(status) => status.success(),
-        Err(error) => {
-            println!("cargo cannot be started: {error}");
-            false
-        }
-    }
+/// Runs a command, and prints its output below `heading`. Returns whether it succeeded, and the output.
+fn capture(mut command: Command, heading: String, is_live: bool) -> std::io::Result<(bool, String)> {
+    let (reader, writer) = std::io::pipe()?;
+    let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
+    // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
+    drop(command);
+    let lines = BufReader::new(reader).split(b'\n').map_while(Result::ok);
+    let lines = [heading].into_iter().chain(lines.map(|line| format!("{}\n", String::from_utf8_lossy(&line))));
+    let output = String::from_iter(lines.inspect(|line| print!("{}", if is_live { line } else { "" })));
+    print!("{}", if is_live { "" } else { &output });
+    Ok((child.wait()?.success(), output))
 }

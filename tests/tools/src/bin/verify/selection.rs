@@ -1,6 +1,6 @@
 //! Finds the targets that contain some tests. It reads the source, because cargo could list them only after a full build.
 
-use super::steps::{Step, step};
+use super::steps::{Kind, Step, step};
 use gslb_tools::tree;
 use std::collections::BTreeMap;
 use std::fs::read_to_string;
@@ -22,6 +22,7 @@ pub(crate) fn steps(wanted: &str, arguments: &[String]) -> Vec<Step> {
     }
     let to_step = |(flags, (target, filter)): (String, (String, &str))| {
         step(
+            Kind::Tests,
             target.leak(),
             format!("test --locked {flags} -- {filter} {}", arguments.join(" ")).leak(),
         )

@@ -1,36 +1,52 @@
 //! The steps of `cargo verify`, and their cargo command lines.
 
-use super::documentation;
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Kind {
+    /// A build that later steps need, so that `--failed` repeats it too.
+    Build,
+    /// A command that passes or fails as a whole.
+    Check,
+    /// Like `Check`, but compiled with plain rustc.
+    WithoutLints,
+    Documentation,
+    /// Tests under the standard harness.
+    Tests,
+    Nextest,
+}
+
+impl Kind {
+    pub(crate) fn has_tests(self) -> bool {
+        matches!(self, Self::Tests | Self::Nextest)
+    }
+}
 
 /// One step of `cargo verify`.
 pub(crate) struct Step {
+    pub(crate) kind: Kind,
     pub(crate) heading: &'static str,
     /// The arguments of cargo, separated by spaces.
     pub(crate) line: &'static str,
     /// An environment variable that is set to `1` for this step.
     pub(crate) flag: Option<&'static str>,
-    /// Parts of the names of the tests that this step omits. `line` must then contain `--`.
+    /// Parts of the names of the tests that this step omits.
     pub(crate) omitted: &'static [&'static str],
 }
 
-pub(crate) const fn step(heading: &'static str, line: &'static str) -> Step {
-    Step { heading, line, flag: None, omitted: &[] }
+pub(crate) const fn step(kind: Kind, heading: &'static str, line: &'static str) -> Step {
+    Step { kind, heading, line, flag: None, omitted: &[] }
 }
 
-pub(crate) const FORMAT: Step = step("format", "fmt --all --check");
+pub(crate) const FORMAT: Step = step(Kind::Check, "format", "fmt --all --check");
 
 /// Builds the binaries and all tests. A benchmark is built and linted only by `--full`.
 pub(crate) const BUILD: Step =
-    step("build and lints", "test --locked --workspace --no-run --lib --bins --test *");
+    step(Kind::Build, "build and lints", "test --locked --workspace --no-run --lib --bins --test *");
 
 /// Builds `gslb-node` and `gslbctl`. Their package's smallest test gives the dependencies the same features as in `BUILD`.
 pub(crate) const BINARIES: Step =
-    step("binaries", "test --locked --workspace --no-run --test more");
+    step(Kind::Build, "binaries", "test --locked --workspace --no-run --test more");
 
-pub(crate) const BENCHMARKS: Step = step("benchmark lints", "build --locked --workspace --benches");
-
-/// The tests that start no nodes: unit, property, conformance and source tree tests.
-const UNIT_TESTS: Step = step("unit tests", "test --locked --workspace --tests --no-fail-fast");
+pub(crate) const BENCHMARKS: Step = step(Kind::Check, "benchmark lints", "build --locked --workspace --benches");
 
 /// The unit and property tests that only `--full` runs. Each takes several seconds of CPU time, and together they take
 /// twice as long as all others.
@@ -74,7 +90,7 @@ const LONG_TESTS: &[&str] = &[
 ];
 
 /// The main end-to-end scenarios. They need no other software and no privileges.
-const MAIN_SCENARIOS: Step = step(
+pub(crate) const MAIN_SCENARIOS: Step = step(Kind::Tests,
     "end-to-end tests",
     "test --locked --workspace --test e2e -- --exact \
      cluster::backups::backup_is_saved_inspected_and_restored \
@@ -85,94 +101,65 @@ const MAIN_SCENARIOS: Step = step(
      failures::crashes::killing_leader_under_load_loses_nothing \
      failures::large_changes::drained_endpoint_leaves_signed_answers_at_once \
      health::endpoints::answers_follow_endpoint_failure_and_recovery \
+     released::last_released_cluster_reopens_with_all_data \
      rfc::rfc2136::section_2_5_updates_are_served_once_acknowledged \
      steering::dials::set_weight_moves_traffic_under_every_policy \
      steering::drills::drill_empties_region_and_survives_leader_change",
 );
 
-/// The lists of steps that a run without flags executes in parallel.
-pub(crate) const SCENARIOS: [&[Step]; 3] = [
-    &[step("stored data", "test --locked --workspace --test e2e -- released::last_released")],
-    &[MAIN_SCENARIOS],
-    &[step(
-        "simulation",
-        "test --locked --workspace --test simulation -- --exact \
-         seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
-    )],
-];
+pub(crate) const SOME_SEEDS: Step = step(
+    Kind::Tests,
+    "simulation",
+    "test --locked --workspace --test simulation -- --exact \
+     seed_1 two_sites::seed_0 two_sites::seed_1 restores::seed_0",
+);
 
-/// The last step of a run without flags. It does not run beside the scenarios: its tests keep many threads busy, which
-/// starves the low-priority threads on which nodes build their answers.
+/// The tests that start no nodes: unit, property, conformance and source tree tests.
 pub(crate) const SHORT_UNIT_TESTS: Step = Step {
     omitted: LONG_TESTS,
-    ..step("unit tests", "test --locked --workspace --tests --no-fail-fast --")
+    ..step(Kind::Tests, "unit tests", "test --locked --workspace --tests --no-fail-fast")
 };
 
-/// Lists of steps that `--full` runs in parallel at normal priority. Most of these steps have deadlines and spend much of their
-/// time waiting.
-pub(crate) const FOREGROUND: [&[Step]; 2] = [
-    &[
-        step("faults", "test --locked --workspace --test faults"),
-        UNIT_TESTS,
-        step(
-            "end-to-end tests",
-            "test --locked --workspace --test e2e -- --skip run_alone:: --skip older_releases:: --skip conda::",
-        ),
-    ],
-    &[
-        step("trial", "test --locked --workspace --test trial"),
-        // Put this step late in its list, because it begins with a one-minute build during which no other step can
-        // start.
-        step(
-            "instruction counts",
-            "bench --locked --workspace --profile dev --bench answer \
-             --config gslb-node/data-path/benches/answer/profile.toml -- --check",
-        ),
-    ],
-];
+pub(crate) const ALL_TESTS: Step = Step {
+    omitted: &["older_releases::", "conda::"],
+    ..step(Kind::Nextest, "tests", "nextest run --locked --workspace --lib --bins --test *")
+};
 
-/// Lists of CPU-bound steps, which run at low priority on the CPU time that the other steps leave unused.
-pub(crate) const BACKGROUND: [&[Step]; 2] = [
-    &[step("simulation", "test --locked --workspace --test simulation")],
-    &[Step {
-        flag: Some(documentation::VARIABLE),
-        ..step("documentation", "test --locked --workspace --doc")
-    }],
-];
+/// The tests of `cargo verify --released`.
+pub(crate) const WITH_OLDER_RELEASES: Step = Step { omitted: &["conda::"], ..ALL_TESTS };
 
-/// Steps that measure a rate or a start time, or keep the CPU busy. They run one at a time, after all other steps.
-///
-/// An end-to-end test belongs here if it is in a module named `run_alone`.
-pub(crate) const ALONE: [Step; 2] = [
-    step("rates", "test --locked --workspace --test e2e -- run_alone:: --test-threads 1"),
-    // Measure with the unoptimised binaries that are already built. `cargo verify --release` adds a measurement of a
-    // million names with optimised binaries.
-    step(
-        "many names",
-        "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
-    ),
-];
+pub(crate) const INSTRUCTION_COUNTS: Step = step(
+    Kind::Check,
+    "instruction counts",
+    "bench --locked --workspace --profile dev --bench answer \
+     --config gslb-node/data-path/benches/answer/profile.toml -- --check",
+);
 
-/// The additional step of `cargo verify --released`.
-pub(crate) const OLDER_RELEASES: Step =
-    step("older releases", "test --locked --workspace --test e2e -- older_releases::");
+pub(crate) const DOCUMENTATION: Step = step(Kind::Documentation, "documentation", "test --locked --workspace --doc");
+
+/// Measures the unoptimised binaries that are already built.
+pub(crate) const MANY_NAMES: Step = step(
+    Kind::Check,
+    "many names",
+    "bench --locked --workspace --profile dev --bench load -- --size --many 50000 --seconds 2",
+);
 
 /// The step of `cargo verify --conda`.
 pub(crate) const CONDA: Step =
-    step("conda-forge", "test --locked --workspace --test e2e -- conda::");
+    step(Kind::Tests, "conda-forge", "test --locked --workspace --test e2e -- conda::");
 
 /// The additional step of `cargo verify --release`. It is followed by the installation check.
 pub(crate) const RELEASE: Step =
-    step("a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
+    step(Kind::WithoutLints, "a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
 
 pub(crate) const FIXES: [Step; 2] = [
-    step("clippy", "clippy --workspace --all-targets --fix --allow-dirty --allow-staged"),
-    step("format", "fmt --all"),
+    step(Kind::WithoutLints, "clippy", "clippy --workspace --all-targets --fix --allow-dirty --allow-staged"),
+    step(Kind::Check, "format", "fmt --all"),
 ];
 
 pub(crate) const REFERENCE: Step = Step {
     flag: Some("GSLB_WRITE_REFERENCE"),
-    ..step("reference pages", "test --workspace --test e2e -- reference:: openapi::")
+    ..step(Kind::Tests, "reference pages", "test --workspace --test e2e -- reference:: openapi::")
 };
 
 #[cfg(test)]
