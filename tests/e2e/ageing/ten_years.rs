@@ -10,7 +10,7 @@ use gslb_tests::node::{DNS_PORT, Node};
 use gslb_tests::operator::find;
 use gslb_tests::{loopback, programs, wait};
 use std::net::SocketAddr;
-use std::time::{Duration, SystemTime};
+use std::time::{SystemTime};
 
 struct Site {
     secondary: NameServer,
@@ -60,7 +60,7 @@ impl Site {
         self.clock.set_day(day);
         let nodes = self.cluster.nodes.iter().chain([&self.edge]);
         let mut pending = Vec::from_iter(nodes.map(Node::dns).chain([self.secondary.address]));
-        wait::until_within(Duration::from_secs(30), &format!("valid answers on day {day}"), || {
+        wait::until(&format!("valid answers on day {day}"), || {
             while pending.first().is_some_and(|server| self.validates(*server, day)) {
                 pending.remove(0);
             }

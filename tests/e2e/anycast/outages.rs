@@ -55,7 +55,7 @@ fn clients_reach_working_region_through_every_outage() {
     let _unbound = unbound(cluster.directory(), resolver, "  module-config: \"iterator\"\n", zones);
     let www = Query::new("www.shop.example.", "A").recursive().within(Duration::from_secs(1));
     let clients_get = |wanted: &str| {
-        wait::until_within(Duration::from_secs(60), &format!("clients to get {wanted}"), || {
+        wait::until(&format!("clients to get {wanted}"), || {
             let answer = www.send(resolver).map_err(|error| error.to_string())?;
             if answer.data() == [wanted] { Ok(()) } else { Err(format!("{answer:?}")) }
         });
@@ -77,7 +77,7 @@ fn clients_reach_working_region_through_every_outage() {
     // All nodes restart with new ports and regain a quorum.
     stop_dropping_packets(&hosts, 2);
     move_ports(&mut cluster);
-    wait::until_within(Duration::from_secs(60), "a change to be accepted", || {
+    wait::until("a change to be accepted", || {
         let output = cluster.operator.attempt("set-weight sin 9 --reason", &["INC-1"]);
         if output.code == 0 { Ok(()) } else { Err(output) }
     });

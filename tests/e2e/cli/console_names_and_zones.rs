@@ -178,7 +178,7 @@ fn zones_are_paged_with_problems_first(viewer: &Viewer) {
 fn zone_shows_dnssec_secondaries_and_records(viewer: &Viewer, cluster: &Cluster) {
     let operator = &cluster.operator;
     viewer.open("/zones/shop.example").wait_for("#dnssec", "gslbctl dnssec enable shop.example");
-    operator.run("dnssec enable shop.example --reason test --wait --timeout 30s", &[]);
+    operator.run("dnssec enable shop.example --reason test --wait", &[]);
     viewer
         .open("/zones/shop.example")
         .wait_for("#dnssec", "Add the DS record at the parent, but not before");

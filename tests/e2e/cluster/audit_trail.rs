@@ -84,7 +84,7 @@ fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     let mut cluster = Cluster::form(&Setup::default());
     // Use no steered names, because every change would recompile them.
     cluster.apply(&traffic::base(traffic::ZONE));
-    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 7 --wait", &[]);
     assert_eq!(cluster.nodes[2].stop(), Some(0));
     let leader = cluster.leader();
     make_many_changes(&cluster, leader);

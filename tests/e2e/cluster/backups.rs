@@ -33,7 +33,7 @@ fn backup_is_saved_inspected_and_restored() {
     let headers = "headers = [\"authorization: Bearer s3cr3t-w0rd\"]\n";
     cluster.apply(&format!("{}\n{monitor}{headers}", traffic::file(&[])));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 7 --wait", &[]);
     add_and_remove_nodes(&cluster);
     let file = cluster.directory().join("lab.gslb");
     let saved = cluster
@@ -112,7 +112,7 @@ fn restore_continues_old_cluster_in_new_history(
     let www = Query::new("www.shop.example.", "A");
     cluster.wait_for_answer(&[0], &www, |answer| answer.answers.len() == 1);
     audit_trail_records_restore(cluster);
-    cluster.operator.run("set-weight iad 8 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 8 --wait", &[]);
 }
 
 fn audit_trail_records_restore(cluster: &Cluster) {

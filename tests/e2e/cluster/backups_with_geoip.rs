@@ -70,7 +70,7 @@ fn restore_includes_geoip_files_or_allows_repair() {
         assert_eq!(jakarta().until(node.dns(), |_| true).data(), [REGIONS[2].v4()]);
     }
     assert_eq!(geoip_ids(&new), [active.clone(), active]);
-    new.operator.run("geo rollback --reason test --wait --timeout 30s", &[]);
+    new.operator.run("geo rollback --reason test --wait", &[]);
     assert_eq!(geoip_ids(&new), [previous.clone(), previous]);
     drop(new);
 

@@ -66,7 +66,7 @@ fn certificates_are_replaced_under_load() {
     let status = cluster.operator.wait_for("status", "rejected its new certificate files");
     assert!(status.contains("node.pem"), "{status}");
     assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
-    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 7 --wait", &[]);
 
     // Install the certificate that matches the new key, and give the other nodes new keys and certificates. SIGHUP
     // makes one node reload its files immediately.
@@ -81,7 +81,7 @@ fn certificates_are_replaced_under_load() {
             && reports(&cluster).iter().all(|it| it["refused"].is_null())
     });
     for weight in [8, 9, 10] {
-        cluster.operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
+        cluster.operator.run(&format!("set-weight iad {weight} --wait"), &[]);
     }
     load.assert_all_answered(100);
     assert_eq!(term(&cluster), term_before, "no election must have happened");
@@ -113,8 +113,8 @@ fn ca_rotation_invalidates_old_certificates() {
     for node in [0, 1] {
         let new = renew(&cluster, node);
         install_files(&cluster, node, &new, &["node.key", "node.pem"]);
-        cluster.operator.run(&format!("set-weight iad {node} --wait --timeout 30s"), &[]);
-        old.run("set-weight fra 7 --wait --timeout 30s", &[]);
+        cluster.operator.run(&format!("set-weight iad {node} --wait"), &[]);
+        old.run("set-weight fra 7 --wait", &[]);
     }
     cluster.operator.run("cluster issuer", &[]);
     cluster.operator.run("cluster rotate-ca --retire", &[]);
@@ -123,7 +123,7 @@ fn ca_rotation_invalidates_old_certificates() {
     }
     let status = || old.attempt("status", &[]);
     wait::until_matches("the old certificates to be refused", status, |output| output.code != 0);
-    cluster.operator.run("set-weight iad 9 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 9 --wait", &[]);
     for node in reports(&cluster) {
         assert!(node["refused"].is_null(), "{node}");
     }

@@ -96,7 +96,7 @@ impl Lab {
     /// Loses the quorum and takes over, so that the nodes write emergency changes, snapshots and a new log.
     fn work_through_an_outage(&mut self) {
         self.cluster.apply(&traffic::file(&self.servers).replace("192.0.2.80", "192.0.2.81"));
-        self.old_ctl.run("set-weight iad 20 --for 1h --wait --timeout 30s", &[]);
+        self.old_ctl.run("set-weight iad 20 --for 1h --wait", &[]);
         // The old release must be able to replay a change with an accepted finding.
         self.old_ctl.run("rule add slowly --reason x", &["max-weight-step 20"]);
         let refusal = self.new_ctl.attempt("set-weight sin 50 --reason x", &[]).err;
@@ -250,7 +250,7 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     let members = Vec::from_iter(cluster.nodes.iter().map(Node::raft));
     let edge = cluster.add_observer("edge", &setup, &members, &setup.geoip_files);
     cluster.apply(&traffic::file(&servers));
-    cluster.operator.run("dnssec enable shop.example --reason test --wait --timeout 30s", &[]);
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     let (_unbound, resolver) = validating_resolver(&cluster);
     lookup(0).until(resolver, |response| is_signed_answer(0, response));
     let lookups = Load::with_queries(&[resolver], STUB_ATTEMPTS, lookup, is_signed_answer);

@@ -315,7 +315,7 @@ fn cluster_starts_in_one_step_and_renews_certificates() {
     });
     let audit = cluster.operator.run("audit", &[]).out;
     assert!(audit.contains("new certificate for node 4"), "{audit}");
-    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 7 --wait", &[]);
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn removed_node_is_replaced_by_new_node() {
     let listed = cluster.operator.json("node list");
     assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
     cluster.wait_for_answer(&[2], &www, steers_to(0));
-    cluster.operator.run("force fra down --for 5m --reason test --wait --timeout 30s", &[]);
+    cluster.operator.run("force fra down --for 5m --reason test --wait", &[]);
     // The weight of region `iad` was lowered earlier, so some of its clients are routed to region `sin` instead.
     cluster
         .wait_for_answer(&[0, 1, 2], &www, |answer| steers_to(1)(answer) || steers_to(2)(answer));

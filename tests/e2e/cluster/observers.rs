@@ -96,7 +96,7 @@ fn observers_answer_like_members_and_survive_outages() {
     assert!(listed.contains("\"observer\""), "{listed}");
 
     // When a change with --wait returns, all observers serve it and give the same answers.
-    let command = "force fra down --for 5m --reason test --wait --timeout 30s";
+    let command = "force fra down --for 5m --reason test --wait";
     let output = cluster.operator.run(command, &[]).out;
     for name in ["n1", "near", "far", "edge"] {
         assert!(output.contains("served by") && output.contains(name), "{output}");
@@ -123,7 +123,7 @@ fn observers_answer_like_members_and_survive_outages() {
     wait_for_upstream(&cluster, &near, &others.collect::<Vec<_>>());
     // Move the dead node to index 0, so that the following code queries live nodes.
     cluster.nodes.swap(0, dead);
-    cluster.operator.run("clear fra --wait --timeout 30s", &[]);
+    cluster.operator.run("clear fra --wait", &[]);
     let wanted = answers(cluster.nodes[1].dns());
     assert!(wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is back");
     for observer in [&near, &far, &edge] {

@@ -13,7 +13,6 @@ use gslb_tests::{old, programs, wait};
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::process::Command;
-use std::time::Duration;
 
 /// Record count and bytes per record of a 9 MB zone, which is large enough to trigger a snapshot immediately.
 const LARGE_ZONE: (usize, usize) = (450, 20_000);
@@ -368,7 +367,7 @@ fn upgrade_from(commit: &str, release: &str) {
     assert_eq!(edge.stop(), Some(0), "{}", edge.log());
     edge.program = new.node();
     edge.start();
-    wait::until_within(Duration::from_secs(90), "the generation to rise", || {
+    wait::until("the generation to rise", || {
         let status = mixed.status(leader);
         if !mixed.raises_generation() || status["generation"] == Generation::LAST_AUTOMATIC.number()
         {

@@ -101,7 +101,7 @@ fn witness_keeps_the_quorum_when_either_site_is_lost() {
     add_witness(&mut cluster);
     cluster.apply(&traffic::file(&servers));
     // A rollout becomes active once all serving members have built it.
-    operator.run("geo rollout --wait --timeout 30s", &[&tree::data(GEOIP).display().to_string()]);
+    operator.run("geo rollout --wait", &[&tree::data(GEOIP).display().to_string()]);
     assert_witness_only_votes(&cluster);
 
     cluster.nodes[0].kill();

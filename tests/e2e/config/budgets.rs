@@ -213,7 +213,7 @@ fn refused_scheduled_rollover_is_reported_and_forced() {
     let Some(()) = programs::need_libfaketime() else { return };
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&short_lived_zone(2_000));
-    cluster.operator.run("dnssec enable shop.example --wait --timeout 60s --reason CHG-2", &[]);
+    cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);
     cluster.operator.retry("dnssec ds shop.example", &[]);
     cluster.operator.run("dnssec roll shop.example --every 30d --reason CHG-3", &[]);
     // Set a tiny CPU budget too, so that the key rollover is refused. The memory budget alone would allow it, because a

@@ -111,7 +111,7 @@ fn invalid_file_is_refused_entirely(cluster: &Cluster) {
 fn zero_weight_empties_region_until_cleared(cluster: &Cluster) {
     let name = "shares.shop.example.";
     assert_eq!(distinct_answers(&cluster.nodes[0], name).len(), 3);
-    let set = cluster.operator.json("set-weight fra 0 --wait --timeout 30s");
+    let set = cluster.operator.json("set-weight fra 0 --wait");
     assert!(set["revision"].as_str().is_some_and(|r| r.contains('.')), "{set}");
     let wait_until_in_answers = |given: bool| {
         let is_given = |node: &Node| distinct_answers(node, name).contains(&REGIONS[0].v4());
@@ -128,11 +128,11 @@ fn zero_weight_empties_region_until_cleared(cluster: &Cluster) {
     let status = cluster.operator.json("status");
     let fra = find(&status["regions"], "id", "fra");
     assert_eq!((&fra["weight"], &fra["declared"]), (&0.into(), &60.into()), "{fra}");
-    cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight fra --clear --wait", &[]);
     wait_until_in_answers(true);
-    cluster.operator.run("set-weight iad 0 --pool web --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 0 --pool web --wait", &[]);
     assert!(!distinct_answers(&cluster.nodes[2], name).contains(&REGIONS[1].v4()));
-    cluster.operator.run("set-weight iad --clear --pool web --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad --clear --pool web --wait", &[]);
     let refused = cluster.operator.attempt("set-weight nowhere 5", &[]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("nowhere"), "{refused:?}");
@@ -141,18 +141,18 @@ fn zero_weight_empties_region_until_cleared(cluster: &Cluster) {
 fn overrides_move_traffic_until_cleared(cluster: &Cluster) {
     let operator = &cluster.operator;
     for (change, region) in [
-        ("force fra down --for 30m --wait --timeout 30s --reason test", 1),
-        ("drain iad --for 1h --wait --timeout 30s --reason test", 2),
-        ("clear iad --wait --timeout 30s", 1),
-        ("clear fra --wait --timeout 30s", 0),
-        ("drain web-fra-4 --permanent --wait --timeout 30s --reason test", 0),
+        ("force fra down --for 30m --wait --reason test", 1),
+        ("drain iad --for 1h --wait --reason test", 2),
+        ("clear iad --wait", 1),
+        ("clear fra --wait", 0),
+        ("drain web-fra-4 --permanent --wait --reason test", 0),
     ] {
         operator.run(change, &[]);
         if !change.starts_with("drain web") {
             assert_all(cluster, &www(), region);
         }
     }
-    operator.run("clear web-fra-4 --wait --timeout 30s", &[]);
+    operator.run("clear web-fra-4 --wait", &[]);
     assert_all(cluster, &www(), 0);
     pool_override_affects_only_that_pool(cluster);
     let refused = operator.attempt("force fra down --for 73h --reason test", &[]);
@@ -162,31 +162,31 @@ fn overrides_move_traffic_until_cleared(cluster: &Cluster) {
 
 fn pool_override_affects_only_that_pool(cluster: &Cluster) {
     let operator = &cluster.operator;
-    operator.run("drain fra --pool web --for 30m --reason test --wait --timeout 30s", &[]);
+    operator.run("drain fra --pool web --for 30m --reason test --wait", &[]);
     assert_all(cluster, &www(), 1);
     let listed = operator.json("overrides");
     assert_eq!((&listed[0]["scope"], &listed[0]["pool"]), (&"pool".into(), &"web".into()));
     let explained = operator.run("explain www.shop.example. --client 10.28.0.9", &[]).out;
     assert!(explained.contains("drained (override of its pool in its region)"), "{explained}");
     let output = operator
-        .run("force fra up --pool web --for 30m --reason test --wait --timeout 30s", &[])
+        .run("force fra up --pool web --for 30m --reason test --wait", &[])
         .out;
     assert!(output.contains("replaces the drain by admin ("), "{output}");
     assert_all(cluster, &www(), 0);
     // The more restrictive override wins: forcing the region down overrules an earlier force-up of its pool.
-    operator.run("force fra down --for 30m --reason test --wait --timeout 30s", &[]);
+    operator.run("force fra down --for 30m --reason test --wait", &[]);
     assert_all(cluster, &www(), 1);
     let output = operator.run("force web-fra-4 up --for 30m --reason test", &[]).out;
     assert!(
         output.contains("it stays out: the force down on region fra takes precedence"),
         "{output}"
     );
-    operator.run("clear web-fra-4 --wait --timeout 30s", &[]);
+    operator.run("clear web-fra-4 --wait", &[]);
     let (_, metrics) = cluster.nodes[1].get("/metrics");
     for line in ["gslb_overrides{kind=\"force_up\"} 1", "gslb_overrides{kind=\"force_down\"} 1"] {
         assert!(metrics.contains(line), "{line} in {metrics}");
     }
-    for line in ["clear fra", "clear fra --pool web --wait --timeout 30s"] {
+    for line in ["clear fra", "clear fra --pool web --wait"] {
         operator.run(line, &[]);
     }
     let nowhere = operator.attempt("drain fra --pool none --for 1h --reason test", &[]);
@@ -199,7 +199,7 @@ fn pool_override_affects_only_that_pool(cluster: &Cluster) {
 fn every_node_takes_commands(cluster: &Cluster) {
     for (weight, node) in [31, 32, 30].into_iter().zip(0..) {
         let operator = only(cluster, node);
-        operator.run(&format!("set-weight iad {weight} --wait --timeout 30s"), &[]);
+        operator.run(&format!("set-weight iad {weight} --wait"), &[]);
         let status = operator.json("status");
         assert_eq!(find(&status["regions"], "id", "iad")["weight"], weight, "by node {node}");
     }

@@ -105,7 +105,7 @@ fn undo_restores_config_and_overrides(cluster: &Cluster, ours: &str, www: &Query
     {
         assert!(plan.contains(part), "{part}: {plan}");
     }
-    operator.run("undo --wait --timeout 30s --reason INC-7", &[]);
+    operator.run("undo --wait --reason INC-7", &[]);
     assert_eq!(operator.export(), ours);
     // The undo also restores the drain of Frankfurt, so clients are routed to Ashburn.
     cluster.wait_for_answer(&[0, 1, 2], www, traffic::steers_to(1));

@@ -72,7 +72,7 @@ fn drain_forecast_is_within_five_points() {
     let share = 100.0 * moved / plan["forecast"]["queries"].as_f64().unwrap();
     assert!((share - forecast_shares(&plan, "now")["fra"]).abs() < 0.01, "{plan}");
 
-    operator.run("drain fra --for 10m --reason test --wait --timeout 30s", &[]);
+    operator.run("drain fra --for 10m --reason test --wait", &[]);
     assert_near(&forecast_shares(&plan, "after"), &measure_shares(&cluster).0);
 
     let wrong = operator.attempt("drain nowhere --for 10m --reason test --plan", &[]);

@@ -143,7 +143,7 @@ mod run_alone {
         let Some(()) = Hosts::enter(&["named", "knotd", "nsd", "unbound"]) else { return };
         let (mut cluster, sites) = (with_key(3), Sites::start());
         cluster.apply(&sites.file(1_000));
-        cluster.operator.run("dnssec enable shop.example --wait --timeout 60s --reason test", &[]);
+        cluster.operator.run("dnssec enable shop.example --wait --reason test", &[]);
         let mut servers = [Vendor::Bind, Vendor::Knot, Vendor::Nsd]
             .map(|it| NameServer::new(it, &["shop.example"]));
         let notify = servers.each_ref().map(|it| it.address.to_string()).join(",");

@@ -83,11 +83,11 @@ fn full_disk_degrades_in_steps_but_dns_continues() {
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("\"no_space\""), "{refused:?}");
     // Small changes are still accepted.
-    cluster.operator.run("set-weight iad 7 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 7 --wait", &[]);
 
     leave_free(&mut cluster, leader, 8);
     wait::until_true("another node to lead", || cluster.leader() != leader);
-    cluster.operator.run("apply --wait --timeout 30s -f", &[&file]);
+    cluster.operator.run("apply --wait -f", &[&file]);
 
     leave_free(&mut cluster, leader, 0);
     wait_for_node(&cluster, &name, |node, warnings| {

@@ -8,7 +8,6 @@ use gslb_tests::node::Node;
 use gslb_tests::{programs, wait};
 use std::collections::BTreeSet;
 use std::process::Command;
-use std::time::Duration;
 
 /// Returns the usual traffic file, plus `names` names for a pool in a single region. The pool has more endpoints than
 /// fit into one answer.
@@ -74,7 +73,7 @@ fn observer_signature_store_grows_for_large_zone() {
     cluster.apply(&with_large_pool(200, 125));
     cluster.operator.run("dnssec enable shop.example --reason", &["CHG-1"]);
     for node in [&cluster.nodes[0], &observer] {
-        wait::until_within(Duration::from_secs(180), "the signed zone", || {
+        wait::until("the signed zone", || {
             let keys = Query::new("shop.example.", "DNSKEY").ask(node.dns());
             if keys.answers.is_empty() { Err(keys.rcode) } else { Ok(()) }
         });
@@ -205,6 +204,6 @@ fn explain_and_undo_work_during_fallback() {
     let small = cluster.write("small.toml", traffic::file(&[]));
     let refused = operator.attempt("apply -f", &[&small]);
     assert!(refused.code == 1 && refused.err.contains("max-removal"), "{refused:?}");
-    operator.run("undo --wait --timeout 30s", &[]);
+    operator.run("undo --wait", &[]);
     operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }

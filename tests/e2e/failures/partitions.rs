@@ -18,7 +18,7 @@ fn isolated_node_never_passes_for_current() {
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     isolated_node_answers_and_reports_staleness(&cluster, &hosts);
-    cluster.operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight fra --clear --wait", &[]);
     // Check that reads and writes of weights stay linearizable while the leader is repeatedly cut off.
     linearizability::check_with_disturbance(&mut cluster, |cluster, pass| {
         let leader = cluster.leader();

@@ -85,7 +85,7 @@ fn smaller_site_drains_takes_over_and_is_rejoined_without_a_failed_lookup() {
     let (setup, members) = (Setup::default(), Vec::from_iter(cluster.nodes.iter().map(Node::raft)));
     let edge = cluster.add_observer("edge", &setup, &members, &setup.geoip_files);
     www().until(edge.dns(), steers_to(0));
-    cluster.operator.run("dnssec enable shop.example --reason test --wait --timeout 30s", &[]);
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     let (_unbound, resolver) = validating_resolver(&cluster);
     lookup(0).until(resolver, |response| is_signed_answer(0, response));
     let unsigned = www().recursive().within(STUB_TIMEOUT);
@@ -122,7 +122,7 @@ fn smaller_site_drains_takes_over_and_is_rejoined_without_a_failed_lookup() {
     cluster.wait_for_voters();
     cluster.nodes.iter().for_each(|node| has_new_record(node.dns()));
     cluster.wait_for_answer(&[0, 1, 2], &www(), steers_to(1));
-    let cleared = cluster.operator.json("clear fra --wait --timeout 30s");
+    let cleared = cluster.operator.json("clear fra --wait");
     assert!(cleared["revision"].as_str().unwrap().starts_with("1."), "{cleared}");
     assert!(cluster.nodes.iter().all(|node| serial(node) > before));
     unsigned.until(resolver, steers_to(0));

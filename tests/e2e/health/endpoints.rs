@@ -45,7 +45,7 @@ fn answers_follow_endpoint_failure_and_recovery() {
     wait_for_all(&cluster, "fra", "up");
 
     // While a region's probes are paused, its health does not change.
-    cluster.operator.run("pause-probes fra --for 1h --reason CHG-1 --wait --timeout 30s", &[]);
+    cluster.operator.run("pause-probes fra --for 1h --reason CHG-1 --wait", &[]);
     servers[0].answer_with(500);
     let so_far = servers[1].requests();
     let more = || servers[1].requests() - so_far;
@@ -72,7 +72,7 @@ fn answers_follow_endpoint_failure_and_recovery() {
 
     // Once an operator accepts the failures, no endpoint is up. The policy then chooses among all endpoints despite
     // their health, so the answer is never empty.
-    cluster.operator.run("accept web --reason test --wait --timeout 30s", &[]);
+    cluster.operator.run("accept web --reason test --wait", &[]);
     wait_for_all(&cluster, "fra", "failing");
     wait_for_all(&cluster, "sin", "failing");
     for node in &cluster.nodes {
@@ -80,9 +80,9 @@ fn answers_follow_endpoint_failure_and_recovery() {
     }
 
     // An override takes precedence over the probes.
-    cluster.operator.run("force iad up --for 5m --wait --timeout 30s --reason test", &[]);
+    cluster.operator.run("force iad up --for 5m --wait --reason test", &[]);
     cluster.wait_for_answer(&ALL, &www, steers_to(1));
-    cluster.operator.run("clear iad --wait --timeout 30s", &[]);
+    cluster.operator.run("clear iad --wait", &[]);
 
     servers[2].answer_with(200);
     cluster.wait_for_answer(&ALL, &www, steers_to(2));

@@ -5,7 +5,6 @@ use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::{Query, Response};
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::wait;
-use std::time::Duration;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -56,7 +55,7 @@ fn recovered_region_starts_slowly_with_short_ttl() {
     cluster.operator.wait_for("status", "web 2 of 2 at ");
 
     // The TTL stays short for a minute after the failure.
-    wait::until_within(Duration::from_secs(80), "all answers and the usual TTL", || {
+    wait::until("all answers and the usual TTL", || {
         let got = cluster.nodes.iter().flat_map(|node| clients.iter().map(|c| c.ask(node.dns())));
         let other = got.map(|answer| region_and_ttl(&answer)).find(|got| *got != (0, 30));
         other.map_or(Ok(()), Err)

@@ -305,13 +305,13 @@ fn manual_failback_waits_for_operator() {
 
     // A region that waits for manual failback is served anyway if no other region is available.
     let operator = &cluster.operator;
-    operator.run("drain iad --for 5m --reason test --wait --timeout 30s", &[]);
-    operator.run("drain sin --for 5m --reason test --wait --timeout 30s", &[]);
+    operator.run("drain iad --for 5m --reason test --wait", &[]);
+    operator.run("drain sin --for 5m --reason test --wait", &[]);
     cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(0));
-    operator.run("clear iad --wait --timeout 30s", &[]);
+    operator.run("clear iad --wait", &[]);
     cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(1));
 
-    operator.run("resume fra --reason test --wait --timeout 30s", &[]);
+    operator.run("resume fra --reason test --wait", &[]);
     cluster.wait_for_answer(&ALL, &query_for("manual"), |r| r.data() == addresses(0));
     let audit = operator.run("audit", &[]).out;
     assert!(audit.contains("resume fra"), "{audit}");

@@ -20,7 +20,6 @@ use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Mutex;
-use std::time::Duration;
 use tempfile::TempDir;
 
 /// The names and addresses of the stored cluster's nodes.
@@ -300,7 +299,7 @@ fn check_release(release: &Release) {
 
     // Weights that were set before the upgrade must give the same shares after the format generation has risen.
     let before = shares(&operator);
-    wait::until_within(Duration::from_secs(90), "the generation to rise", || {
+    wait::until("the generation to rise", || {
         let status = operator.json("status");
         if status["generation"] == snapshot.generation.max(Generation::LAST_AUTOMATIC).number() {
             Ok(())

@@ -51,7 +51,7 @@ fn overloading_file_needs_override(cluster: &Cluster, file: &str) {
     assert!(planned.out.contains("this would be refused: iad would get"), "{planned:?}");
     let refused = operator.attempt("apply -f", &[&path]);
     assert!(refused.code == 1 && refused.err.contains("iad would get"), "{refused:?}");
-    operator.run("apply --override-safety --reason INC-1 --wait --timeout 30s -f", &[&path]);
+    operator.run("apply --override-safety --reason INC-1 --wait -f", &[&path]);
     let audit = operator.run("audit", &[]).out;
     assert!(audit.contains("with --override-safety") && audit.contains("INC-1"), "{audit}");
     cluster.apply(file);
@@ -92,7 +92,7 @@ fn check_overload_is_refused_or_shed() {
     // measurement window.
     let mut last = 0.0;
     // Triple the timeout, because a slow machine needs half a minute just for the 2,000 queries.
-    let rate = wait::until_within(3 * wait::DEFAULT_TIMEOUT, "the demand to stabilize", || {
+    let rate = wait::until("the demand to stabilize", || {
         let (now, seen) = demand(&cluster);
         let before = std::mem::replace(&mut last, now);
         let is_stable = seen > 2_000 && (now - before).abs() < now / 50.0;
@@ -152,7 +152,7 @@ fn check_overload_is_refused_or_shed() {
 
     // An admin can override the capacity check and drain Ashburn. Singapore is then the only region left, and sheds no
     // load.
-    operator.run("drain iad --for 10m --reason test --override-safety --wait --timeout 30s", &[]);
+    operator.run("drain iad --for 10m --reason test --override-safety --wait", &[]);
     wait::until_matches(
         "all to be answered by Singapore",
         || shares(&cluster),

@@ -65,9 +65,9 @@ fn assert_shares(counts: &BTreeMap<String, u32>, weights: [u32; 3]) {
 fn shares_follow_the_weights_over_many_clients(cluster: &Cluster) {
     let server = cluster.nodes[0].dns();
     assert_shares(&draws(server, |n| n), [60, 30, 10]);
-    cluster.operator.run("set-weight fra 10 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight fra 10 --wait", &[]);
     assert_shares(&draws(server, |n| n), [10, 30, 10]);
-    cluster.operator.run("set-weight sin 0 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight sin 0 --wait", &[]);
     assert_shares(&draws(server, |n| n), [10, 30, 0]);
 }
 
@@ -83,7 +83,7 @@ fn set_weight_moves_traffic_under_every_policy() {
         assert_eq!(count_routed_to_fra(&cluster, 0, name, 50), 50);
     }
     // Lower the weight of region `fra` from the declared 60 to 12, so that it keeps a fifth of its traffic.
-    let output = operator.run("set-weight fra 20% --wait --timeout 30s", &[]).out;
+    let output = operator.run("set-weight fra 20% --wait", &[]).out;
     let expected = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
     assert!(expected.iter().all(|part| output.contains(part)), "{output}");
     for (name, next) in [("near.shop.example.", "iad"), ("www.shop.example.", "iad")] {
@@ -98,11 +98,11 @@ fn set_weight_moves_traffic_under_every_policy() {
     }
     let again = operator.run("set-weight fra 12", &[]).out;
     assert!(again.contains("no traffic moves: the weight of fra is already 12"), "{again}");
-    let out = operator.run("drain fra --for 2h --wait --timeout 30s", &["--reason", "CHG-1"]).out;
+    let out = operator.run("drain fra --for 2h --wait", &["--reason", "CHG-1"]).out;
     assert!(out.contains("fra gets no traffic until ") && out.contains(" UTC; "), "{out}");
-    let back = operator.run("clear fra --wait --timeout 30s", &[]).out;
+    let back = operator.run("clear fra --wait", &[]).out;
     assert!(back.contains("fra gets ") && back.contains(" of all traffic"), "{back}");
-    operator.run("set-weight fra --clear --wait --timeout 30s", &[]);
+    operator.run("set-weight fra --clear --wait", &[]);
     assert_eq!(count_routed_to_fra(&cluster, 0, "near.shop.example.", 50), 50);
     shares_follow_the_weights_for_a_single_resolver(&cluster);
     shares_follow_the_weights_over_many_clients(&cluster);
@@ -111,7 +111,7 @@ fn set_weight_moves_traffic_under_every_policy() {
 
 fn previous_weight_returns_under_a_new_leader(mut cluster: Cluster) {
     let leader = cluster.leader();
-    cluster.operator.run("set-weight fra 70 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight fra 70 --wait", &[]);
     let out = cluster.operator.run("set-weight fra 0 --for 2s", &[]).out;
     assert!(out.contains("after 2s, fra returns to the runtime weight 70"), "{out}");
     cluster.nodes[leader].kill();

@@ -155,7 +155,7 @@ fn safety_rules_and_drills_hold_on_every_node() {
     let cluster = traffic::cluster(3);
     safety_rule_applies_on_every_node(&cluster);
     for region in ["fra", "sin"] {
-        cluster.operator.run(&format!("clear {region} --wait --timeout 30s"), &[]);
+        cluster.operator.run(&format!("clear {region} --wait"), &[]);
     }
     drill_ends_on_time_after_full_restart(cluster);
 }
@@ -163,7 +163,7 @@ fn safety_rules_and_drills_hold_on_every_node() {
 fn safety_rule_applies_on_every_node(cluster: &Cluster) {
     let operator = &cluster.operator;
     operator.run("rule add two --reason capacity", &["at-least 2 of fra,iad,sin"]);
-    operator.run("drain sin --for 1h --reason test --wait --timeout 30s", &[]);
+    operator.run("drain sin --for 1h --reason test --wait", &[]);
     for node in 0..3 {
         let by_one = only(cluster, node);
         for line in [
@@ -189,16 +189,16 @@ fn safety_rule_applies_on_every_node(cluster: &Cluster) {
     // An admin can override the rule, but only with a reason, and the override is audited.
     let without = operator.attempt("set-weight iad 0 --override-safety", &[]);
     assert!(without.err.contains("needs a reason"), "{without:?}");
-    operator.run("drain fra --for 1h --override-safety --reason INC-1 --wait --timeout 30s", &[]);
+    operator.run("drain fra --for 1h --override-safety --reason INC-1 --wait", &[]);
     let audit = operator.run("audit", &[]).out;
     assert!(audit.contains("drain region fra, with --override-safety"), "{audit}");
     operator.run("clear fra", &[]);
     operator.run("rule remove two --reason done", &[]);
-    operator.run("drain fra --for 1h --reason test --wait --timeout 30s", &[]);
+    operator.run("drain fra --for 1h --reason test --wait", &[]);
 }
 
 fn drill_ends_on_time_after_full_restart(mut cluster: Cluster) {
-    let id = start(&cluster, "fra --for 20s --wait --timeout 30s");
+    let id = start(&cluster, "fra --for 20s --wait");
     assert!((0..3).all(|node| !gives(&cluster, node, 0)));
     cluster.nodes.iter_mut().for_each(Node::kill);
     cluster.nodes.iter_mut().for_each(Node::start);
@@ -221,16 +221,16 @@ fn drill_aborts_on_problems_elsewhere() {
     // The leader aborts the drill when a weight change raises the share of region `sin` above the abort limit.
     let started = cluster.operator.run(line, &["share(sin)>95%", "--json"]).json();
     let id = started["id"].as_u64().unwrap();
-    cluster.operator.run("set-weight iad 0 --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad 0 --wait", &[]);
     let ended = wait_for_drill(&cluster, id, "aborted", is_over);
     assert_eq!(outcome(&ended), "aborted", "{ended}");
     assert!(
         ended["ended"]["why"].as_str().unwrap().starts_with("share(sin)>95%: it is"),
         "{ended}"
     );
-    cluster.operator.run("set-weight iad --clear --wait --timeout 30s", &[]);
+    cluster.operator.run("set-weight iad --clear --wait", &[]);
     // The drill is aborted when another region fails.
-    let id = start(&cluster, "fra --for 10m --wait --timeout 30s");
+    let id = start(&cluster, "fra --for 10m --wait");
     assert!(!gives(&cluster, 0, 0));
     servers[1].answer_with(500);
     let ended = wait_for_drill(&cluster, id, "aborted", is_over);
@@ -242,7 +242,7 @@ fn drill_aborts_on_problems_elsewhere() {
     let refused = cluster.operator.attempt("drill start fra --for 10m --reason test", &[]);
     assert!(refused.err.contains("region iad is down in pool web"), "{refused:?}");
     let id = start(&cluster, "fra --for 10m --override-safety");
-    cluster.operator.run("drill stop fra --reason enough --wait --timeout 30s", &[]);
+    cluster.operator.run("drill stop fra --reason enough --wait", &[]);
     let ended = wait_for_drill(&cluster, id, "stopped", is_over);
     assert_eq!(outcome(&ended), "stopped", "{ended}");
 }

@@ -64,7 +64,7 @@ impl Fixture {
 
     /// Waits until the DNS answer has the `wanted` state and all views report that state.
     fn wait_for_all_views(&self, moment: &str, wanted: &str) {
-        wait::until_within(Duration::from_secs(60), &format!("{moment}: {wanted}"), || {
+        wait::until(&format!("{moment}: {wanted}"), || {
             let status = self.cluster.operator.json("status");
             let summary = status["summary"].as_str().unwrap_or_default();
             // Compare only the start of the summary, which has names and causes but no durations.

@@ -5,7 +5,7 @@ use crate::hosts::Hosts;
 use crate::node::{DNS_PORT, Node};
 use crate::operator::{CommandOutput, Operator, list};
 use crate::programs::Programs;
-use crate::{loopback, tree};
+use crate::{loopback, tree, wait};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -199,7 +199,7 @@ impl Cluster {
 
     /// Applies a traffic file given as text, and waits until every node serves it.
     pub fn apply(&self, traffic: &str) -> Value {
-        self.apply_within(traffic, Duration::from_secs(30))
+        self.apply_within(traffic, wait::DEFAULT_TIMEOUT)
     }
 
     /// Applies a traffic file, and waits up to `timeout` until every node serves it. Intended for large files.

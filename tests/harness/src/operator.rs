@@ -64,8 +64,16 @@ impl Operator {
         CommandOutput::from_output(&output)
     }
 
+    /// Runs `gslbctl`, which must succeed. Without its own timeout, `--wait` lasts as long as any other wait.
     pub fn run(&self, line: &str, more: &[&str]) -> CommandOutput {
-        let output = self.attempt(line, more);
+        let mut arguments = Vec::from_iter(line.split_whitespace().chain(more.iter().copied()));
+        let timeout = format!("{}s", wait::DEFAULT_TIMEOUT.as_secs());
+        if let Some(at) = arguments.iter().position(|it| *it == "--wait")
+            && !arguments.contains(&"--timeout")
+        {
+            arguments.splice(at..at, ["--timeout", &timeout]);
+        }
+        let output = self.attempt("", &arguments);
         assert_eq!(output.code, 0, "gslbctl {line} {more:?}\n{}{}", output.out, output.err);
         output
     }

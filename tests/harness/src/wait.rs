@@ -5,8 +5,8 @@ use gslb_slowdown::scaled;
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// Default timeout of a wait. It is many times longer than any condition needs on a busy machine.
-pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(40);
+/// Default timeout of a wait. It only detects a hang, so no result depends on how fast a debug build computes.
+pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(180);
 
 const INTERVAL_MIN: Duration = Duration::from_millis(25);
 

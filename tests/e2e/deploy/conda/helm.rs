@@ -11,7 +11,6 @@ use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::process::Command;
-use std::time::Duration;
 
 const API_SERVER_OPTIONS: &str = "--etcd-servers http://127.0.0.1:2379 --cert-dir certs --bind-address 127.0.0.1 \
     --advertise-address 127.0.0.1 --endpoint-reconciler-type none --service-cluster-ip-range 198.51.100.0/24 \
@@ -48,7 +47,7 @@ impl Kubernetes {
             |(name, line)| Process::start(name, &mut command(name, home.path(), line), &path(name)),
         );
         let this = Self { _servers: servers, home };
-        wait::until_within(Duration::from_secs(60), "the API server", || {
+        wait::until("the API server", || {
             let output = this.attempt("kubectl get --raw /readyz");
             if output.code == 0 { Ok(()) } else { Err(output) }
         });

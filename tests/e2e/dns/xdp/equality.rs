@@ -116,7 +116,7 @@ fn both_paths_give_equal_answers_counters_and_logs() {
     file.zone("large.example")
         .records(format!("@ 60 SOA ns.test. h 1 2 3 4 5\n@ 60 NS ns.test.\n@ 60 TXT {text}"));
     cluster.apply(&file.finish());
-    cluster.operator.run("dnssec enable shop.example --reason test --wait --timeout 60s", &[]);
+    cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     wait_until_active(&cluster, 4);
 
     let mut servers: Vec<IpAddr> = vec![wire.server.v4.into(), wire.server.v6.into()];

@@ -8,7 +8,7 @@ use gslb_tests::load::random::{Random, seeds};
 use gslb_tests::operator::list;
 use gslb_tests::{programs, wait};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The servers. The first three letters are the site.
 pub(super) const SERVERS: [&str; 9] =
@@ -193,7 +193,7 @@ fn compare(
                 };
                 // PowerDNS starts a health check only when a query needs it.
                 let deadline = Instant::now()
-                    + wait::DEFAULT_TIMEOUT / if format == "powerdns" { 2 } else { 20 };
+                    + Duration::from_secs(if format == "powerdns" { 20 } else { 2 });
                 let mut attempts =
                     std::iter::repeat_with(|| difference(&pair, &name, client, is_noted));
                 match attempts
