@@ -38,7 +38,8 @@ pub(crate) struct Options {
 impl Options {
     pub(crate) fn faults(&self) -> Vec<&'static Fault> {
         let wanted = |fault: &&Fault| {
-            self.names.is_empty() || self.names.iter().any(|name| name == "faults" || fault.name.contains(name))
+            self.names.is_empty()
+                || self.names.iter().any(|name| name == "faults" || fault.name.contains(name))
         };
         ALL.iter().filter(wanted).collect()
     }

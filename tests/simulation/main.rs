@@ -109,7 +109,9 @@ fn main() -> ExitCode {
     let options = Options::parse();
     let cases = options.cases();
     if options.passed.list {
- return options.passed.print_list(BTreeSet::from_iter(cases.iter().map(|case| case.test_name())));
+        return options
+            .passed
+            .print_list(BTreeSet::from_iter(cases.iter().map(|case| case.test_name())));
     }
     if let Some(index) = options.child {
         return process::run_child(cases[index], &options);

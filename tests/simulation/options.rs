@@ -169,7 +169,9 @@ impl Options {
     pub(crate) fn required_events(&self) -> Vec<&'static str> {
         let runs_all = |test: &str, default: u64| {
             let all = self.from == 0 && self.seeds.is_none_or(|seeds| seeds >= default);
-            all && self.seed.is_none() && self.planted.is_none() && (self.filter.is_empty() || self.filter == [test])
+            all && self.seed.is_none()
+                && self.planted.is_none()
+                && (self.filter.is_empty() || self.filter == [test])
         };
         let mut events = Vec::new();
         if !self.two_sites && !self.site_failures && runs_all(GENERAL_TEST, GENERAL_SEEDS) {

@@ -22,7 +22,9 @@ pub(crate) fn passes(index: usize, case: Case, options: &Options, tally: &Tally)
     let (result, took) = (result.trim_end(), start.elapsed().as_secs_f64());
     if !status.success() {
         let command = format!("{} --variant {}", case.command(), options.variant);
-        println!("test {case} ... FAILED <{took:.1}s>\nto reproduce: {command}\n{result}\n{events}{status}");
+        println!(
+            "test {case} ... FAILED <{took:.1}s>\nto reproduce: {command}\n{result}\n{events}{status}"
+        );
         return false;
     }
     println!("test {case} ... ok <{took:.1}s> {result}");

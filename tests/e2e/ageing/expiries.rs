@@ -202,69 +202,69 @@ fn removed_nodes_are_refused_on_every_port() {
 
 /// Tests that only `cargo verify --released` runs. Release 0.6 was the last one with short certificates.
 mod older_releases {
-use super::*;
+    use super::*;
 
-/// Starts a cluster of release 0.6, and restarts it with the new binaries on `day`.
-fn upgraded_on(day: i64) -> Option<(Cluster, Node)> {
-    programs::need_libfaketime()?;
-    let old =
-        old::release(RELEASED[5]).inspect_err(|reason| programs::skip(RELEASED[5], reason)).ok()?;
-    let setup = Setup { programs: old, geoip_files: Vec::new(), ..Setup::default() };
-    let (mut cluster, mut edge, clock) = mixed_cluster(&["n1"], &setup);
-    cluster.apply(&traffic::file(&[]));
-    cluster.operator.run("set-weight iad 37 --wait", &[]);
-    cluster.nodes.iter_mut().chain([&mut edge]).for_each(Node::kill);
-    clock.set_day(day);
-    cluster.operator.program = Programs::built().ctl();
-    for node in cluster.nodes.iter_mut().chain([&mut edge]) {
-        node.program = Programs::built().node();
-        node.start();
+    /// Starts a cluster of release 0.6, and restarts it with the new binaries on `day`.
+    fn upgraded_on(day: i64) -> Option<(Cluster, Node)> {
+        programs::need_libfaketime()?;
+        let old = old::release(RELEASED[5])
+            .inspect_err(|reason| programs::skip(RELEASED[5], reason))
+            .ok()?;
+        let setup = Setup { programs: old, geoip_files: Vec::new(), ..Setup::default() };
+        let (mut cluster, mut edge, clock) = mixed_cluster(&["n1"], &setup);
+        cluster.apply(&traffic::file(&[]));
+        cluster.operator.run("set-weight iad 37 --wait", &[]);
+        cluster.nodes.iter_mut().chain([&mut edge]).for_each(Node::kill);
+        clock.set_day(day);
+        cluster.operator.program = Programs::built().ctl();
+        for node in cluster.nodes.iter_mut().chain([&mut edge]) {
+            node.program = Programs::built().node();
+            node.start();
+        }
+        Some((cluster, edge))
     }
-    Some((cluster, edge))
-}
 
-#[test]
-fn ca_key_recovers_a_cluster_whose_certificates_have_all_expired() {
-    let Some((cluster, edge)) = upgraded_on(1_830) else { return };
-    let operator = &cluster.operator;
-    renew_admin(&cluster);
-    wait::until_matches(
-        "a refusal",
-        || operator.attempt("node list", &[]),
-        |it| it.err.contains("expired") && it.err.contains("docs/certificates.md"),
-    );
-    renew_node(&cluster, &edge, &format!("--from {}/node.pem", edge.directory.display()));
-    renew_node(&cluster, &cluster.nodes[0], "");
-    operator.wait_for("status", "No quorum");
-    renew_node(&cluster, &cluster.nodes[1], "");
-    wait_for_all_nodes(operator);
-    operator.retry("cluster issuer", &[]);
-    let status = operator.json("status");
-    assert!(list(&status["regions"]).iter().any(|it| it["weight"] == 37), "{status}");
-    assert!(!list(&status["codes"]).contains(&"certificate".into()), "{status}");
-}
+    #[test]
+    fn ca_key_recovers_a_cluster_whose_certificates_have_all_expired() {
+        let Some((cluster, edge)) = upgraded_on(1_830) else { return };
+        let operator = &cluster.operator;
+        renew_admin(&cluster);
+        wait::until_matches(
+            "a refusal",
+            || operator.attempt("node list", &[]),
+            |it| it.err.contains("expired") && it.err.contains("docs/certificates.md"),
+        );
+        renew_node(&cluster, &edge, &format!("--from {}/node.pem", edge.directory.display()));
+        renew_node(&cluster, &cluster.nodes[0], "");
+        operator.wait_for("status", "No quorum");
+        renew_node(&cluster, &cluster.nodes[1], "");
+        wait_for_all_nodes(operator);
+        operator.retry("cluster issuer", &[]);
+        let status = operator.json("status");
+        assert!(list(&status["regions"]).iter().any(|it| it["weight"] == 37), "{status}");
+        assert!(!list(&status["codes"]).contains(&"certificate".into()), "{status}");
+    }
 
-#[test]
-fn steps_of_doctor_give_an_old_cluster_long_certificates() {
-    let Some((cluster, edge)) = upgraded_on(1) else { return };
-    let (operator, doctor) = (&cluster.operator, "doctor --no-delegation --json");
-    wait_for_all_nodes(operator);
-    let steps = ["node renew n1 ", "node renew edge ", "cluster issuer", "90-day certificates"];
-    let before = operator.attempt(doctor, &[]);
-    assert!(steps.iter().all(|step| before.out.contains(step)), "{before:?}");
-    [&cluster.nodes[0], &edge].iter().for_each(|node| renew_node(&cluster, node, ""));
-    operator.retry("cluster issuer", &[]);
-    let joined = Identity::load(&cluster.nodes[1].directory).unwrap().validity();
-    assert_eq!(joined.ends_s - joined.begins_s, 91 * 86_400);
-    operator.retry("cluster finish-upgrade", &[]);
-    operator.until("all nodes to last as long as the CA", "status", |status| {
-        list(&status["nodes"])
-            .iter()
-            .all(|it| it["report"]["certificate"]["ends_s"] == joined.authority_ends_s)
-    });
-    let after = operator.attempt(doctor, &[]);
-    assert!(!steps.iter().any(|step| after.out.contains(step)), "{after:?}");
-    assert_eq!(after.code, before.code);
-}
-
+    #[test]
+    fn steps_of_doctor_give_an_old_cluster_long_certificates() {
+        let Some((cluster, edge)) = upgraded_on(1) else { return };
+        let (operator, doctor) = (&cluster.operator, "doctor --no-delegation --json");
+        wait_for_all_nodes(operator);
+        let steps = ["node renew n1 ", "node renew edge ", "cluster issuer", "90-day certificates"];
+        let before = operator.attempt(doctor, &[]);
+        assert!(steps.iter().all(|step| before.out.contains(step)), "{before:?}");
+        [&cluster.nodes[0], &edge].iter().for_each(|node| renew_node(&cluster, node, ""));
+        operator.retry("cluster issuer", &[]);
+        let joined = Identity::load(&cluster.nodes[1].directory).unwrap().validity();
+        assert_eq!(joined.ends_s - joined.begins_s, 91 * 86_400);
+        operator.retry("cluster finish-upgrade", &[]);
+        operator.until("all nodes to last as long as the CA", "status", |status| {
+            list(&status["nodes"])
+                .iter()
+                .all(|it| it["report"]["certificate"]["ends_s"] == joined.authority_ends_s)
+        });
+        let after = operator.attempt(doctor, &[]);
+        assert!(!steps.iter().any(|step| after.out.contains(step)), "{after:?}");
+        assert_eq!(after.code, before.code);
+    }
 }

@@ -10,7 +10,7 @@ use gslb_tests::node::{DNS_PORT, Node};
 use gslb_tests::operator::find;
 use gslb_tests::{loopback, programs, wait};
 use std::net::SocketAddr;
-use std::time::{SystemTime};
+use std::time::SystemTime;
 
 struct Site {
     secondary: NameServer,

@@ -193,7 +193,8 @@ fn lone_first_node_is_ready_unless_its_directory_is_a_copy() {
         if is_copy {
             let secret = first.directory.with_extension("secret");
             fs::rename(&first.directory, &secret).unwrap();
-            let copy = Command::new(&first.program).arg("copy").args([&secret, &first.directory]).status();
+            let copy =
+                Command::new(&first.program).arg("copy").args([&secret, &first.directory]).status();
             assert!(copy.unwrap().success());
         }
         first.start();
@@ -211,7 +212,8 @@ fn audit_trail_is_intact_while_a_cluster_forms() {
         cluster.operator.until("the new voter", "node list", |list| voters(list) == started);
         cluster.operator.retry(&format!("token add t{started} --role viewer"), &[]);
         let verdicts = cluster.operator.attempt("audit verify --json", &[]).json();
-        let intact = list(&verdicts).iter().filter(|it| it["broken"].is_null() && it["in_state"] != 0);
+        let intact =
+            list(&verdicts).iter().filter(|it| it["broken"].is_null() && it["in_state"] != 0);
         assert_eq!(intact.count(), started, "{verdicts}");
     }
 }

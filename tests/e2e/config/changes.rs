@@ -168,9 +168,7 @@ fn pool_override_affects_only_that_pool(cluster: &Cluster) {
     assert_eq!((&listed[0]["scope"], &listed[0]["pool"]), (&"pool".into(), &"web".into()));
     let explained = operator.run("explain www.shop.example. --client 10.28.0.9", &[]).out;
     assert!(explained.contains("drained (override of its pool in its region)"), "{explained}");
-    let output = operator
-        .run("force fra up --pool web --for 30m --reason test --wait", &[])
-        .out;
+    let output = operator.run("force fra up --pool web --for 30m --reason test --wait", &[]).out;
     assert!(output.contains("replaces the drain by admin ("), "{output}");
     assert_all(cluster, &www(), 0);
     // The more restrictive override wins: forcing the region down overrules an earlier force-up of its pool.

@@ -16,7 +16,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::{Instant};
+use std::time::Instant;
 
 /// The number of incidents across leader kills, unless `GSLB_INCIDENTS` is set.
 const INCIDENTS: usize = 3;
@@ -58,9 +58,7 @@ fn messages(receiver: &Receiver, path: &str) -> Vec<Value> {
 fn wait_for_events(receiver: &Receiver, path: &str, event: &str, count: usize) {
     let seen = || messages(receiver, path).into_iter().filter(|it| it["event"] == event).count();
     let label = format!("{count} of {event} at {path}");
-    wait::until(&label, || {
-        Some(seen()).filter(|seen| *seen >= count).ok_or_else(seen)
-    });
+    wait::until(&label, || Some(seen()).filter(|seen| *seen >= count).ok_or_else(seen));
 }
 
 #[test]

@@ -99,6 +99,10 @@ pub(super) fn check_outage(dir: &Path, outage: &Outage) {
     if outage.has_frozen_pool {
         operator.run("unfreeze frozen --reason test", &[]);
         let trail = operator.json("audit --consistency linearizable").to_string();
-        assert_eq!(trail.matches("results of pool frozen").count(), 1, "a node has ended the freeze");
+        assert_eq!(
+            trail.matches("results of pool frozen").count(),
+            1,
+            "a node has ended the freeze"
+        );
     }
 }

@@ -4,8 +4,12 @@ use super::generation_14::{Reopened, every_node_serves_the_stored_records};
 use super::generation_15::Outage;
 use super::{column, generation_16};
 
-pub(super) const OUTAGE: Outage =
-    Outage { snapshot: "00000000000000001245-00000000000000000002-2.snp", failed_over: &["manual"], has_frozen_pool: true, ..generation_16::OUTAGE };
+pub(super) const OUTAGE: Outage = Outage {
+    snapshot: "00000000000000001245-00000000000000000002-2.snp",
+    failed_over: &["manual"],
+    has_frozen_pool: true,
+    ..generation_16::OUTAGE
+};
 
 pub(super) fn check(cluster: &Reopened<'_>) {
     every_node_serves_the_stored_records(cluster);

@@ -86,21 +86,21 @@ const RELEASES: [Release; 7] = [
 ];
 
 const SIXTH: Release = Release {
-        commit: "9eee5bf",
-        snapshot: "00000000000000000416-00000000000000000046-1.snp",
-        weights: &[
-            ("gru", None, 100),
-            ("rig", None, 80),
-            ("fra", Some("dial"), 25),
-            ("east", Some("later"), 0),
-            ("sin", Some("plain"), 30),
-            ("east", Some("wiki"), 0),
-            ("east", Some("wiki-next"), 0),
-        ],
-        schedules: &["weekly", "weekly-tools", "weekly-web"],
-        check_new_content: Some(generation_17::check),
+    commit: "9eee5bf",
+    snapshot: "00000000000000000416-00000000000000000046-1.snp",
+    weights: &[
+        ("gru", None, 100),
+        ("rig", None, 80),
+        ("fra", Some("dial"), 25),
+        ("east", Some("later"), 0),
+        ("sin", Some("plain"), 30),
+        ("east", Some("wiki"), 0),
+        ("east", Some("wiki-next"), 0),
+    ],
+    schedules: &["weekly", "weekly-tools", "weekly-web"],
+    check_new_content: Some(generation_17::check),
     outage: Some(generation_17::OUTAGE),
-        ..FIFTH
+    ..FIFTH
 };
 
 const FIFTH: Release = Release {

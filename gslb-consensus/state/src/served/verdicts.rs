@@ -51,7 +51,10 @@ impl LocalChanges {
                 let known = base.excluded_addresses.get(&endpoint).cloned();
                 let all = changes.excluded_addresses.entry(endpoint).or_insert(known);
                 all.get_or_insert_default().insert(address, Exclusion::Down);
-            } else if address.is_none() && base.health.is_up(&endpoint) != up && !base.held.contains_key(&endpoint) {
+            } else if address.is_none()
+                && base.health.is_up(&endpoint) != up
+                && !base.held.contains_key(&endpoint)
+            {
                 changes.unproven.extend((!up).then(|| (endpoint.clone(), Some(base.time_ms))));
                 changes.health.insert(endpoint, Some(Health::new(up, base.time_ms)));
             }

@@ -59,7 +59,8 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
             Acceptance::Retired => "not open: an admin has replaced this data directory",
         };
         // An installer waits for the first node before it starts the second. A pod may have lost its volume instead.
-        let is_first = features.context.cluster.is_founding() && !features.context.identity.is_copy();
+        let is_first =
+            features.context.cluster.is_founding() && !features.context.identity.is_copy();
         lines.add(if is_first { "[!]" } else { "[-]" }, "dns", reason);
     }
     let duty = if is_witness { "witness" } else { "serving" };

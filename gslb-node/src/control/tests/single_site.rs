@@ -171,12 +171,17 @@ async fn site_with_a_wrong_check_becomes_active_once_it_is_forced_up() {
     node.report_down(&["f", "web-fra-1"]).await;
     change(&node, failback("web"), &["force fra up --pool web"]).await;
     change(&node, set_override("force_up", "fra"), &[]).await;
-    change(&node, failback("web"), &["fails its probes in pool web", "switches from iad to fra"]).await;
+    change(&node, failback("web"), &["fails its probes in pool web", "switches from iad to fra"])
+        .await;
     assert_eq!(node.cluster.state().awaiting_failback.len(), 1);
     for request in [failback("sql"), switchover("fra")] {
         change(&node, request.clone(), &["--accept failing-endpoints"]).await;
-        assert_eq!((site(&node), severity(&node, "has recovered").await), ("iad".into(), Value::Null));
-        let (_, reply) = node.accepting("failing-endpoints", "POST", "/v1/changes", &request.to_string()).await;
+        assert_eq!(
+            (site(&node), severity(&node, "has recovered").await),
+            ("iad".into(), Value::Null)
+        );
+        let (_, reply) =
+            node.accepting("failing-endpoints", "POST", "/v1/changes", &request.to_string()).await;
         assert!(site(&node) == "fra" && reply.to_string().contains("fails its probes"), "{reply}");
         change(&node, switchover("iad"), &["switches from fra to iad"]).await;
     }

@@ -192,8 +192,8 @@ fn compare(
                     excuses(it, &failed).iter().any(|words| notes.contains(words))
                 };
                 // PowerDNS starts a health check only when a query needs it.
-                let deadline = Instant::now()
-                    + Duration::from_secs(if format == "powerdns" { 20 } else { 2 });
+                let deadline =
+                    Instant::now() + Duration::from_secs(if format == "powerdns" { 20 } else { 2 });
                 let mut attempts =
                     std::iter::repeat_with(|| difference(&pair, &name, client, is_noted));
                 match attempts

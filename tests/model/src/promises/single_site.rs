@@ -94,8 +94,12 @@ impl Run {
             let is_planned = matches!(event, Event::Failback | Event::Switchover(_));
             let takes = |it: &Server<'_>| {
                 // The admin of a plan accepts `failing-endpoints`.
-                let is_accepted = is_planned && (it.is_forced_up || it.any(|step| state.held.contains_key(&step.endpoint.id)));
-                !it.is_drained && !it.is_drilled && (it.mode < Mode::Missing || it.is_paused || is_accepted)
+                let is_accepted = is_planned
+                    && (it.is_forced_up
+                        || it.any(|step| state.held.contains_key(&step.endpoint.id)));
+                !it.is_drained
+                    && !it.is_drilled
+                    && (it.mode < Mode::Missing || it.is_paused || is_accepted)
             };
             check(servers(new).iter().all(|pool| pool.iter().any(takes)), "the new site is out")?;
             if is_planned {

@@ -44,8 +44,7 @@ pub(crate) fn install(environment: &Path, packages: &[(&str, &str)], wants_insta
         ["create", "--yes", "--override-channels", "--channel", "conda-forge", "--prefix", &prefix];
     println!("the tests need software from conda-forge, which this command installs:");
     println!("  micromamba {} {}", options.join(" "), packages.join(" "));
-    let Some(installer) = installer()
-    else {
+    let Some(installer) = installer() else {
         println!("stopped; install micromamba, mamba or conda first");
         return false;
     };
@@ -59,7 +58,7 @@ pub(crate) fn install(environment: &Path, packages: &[(&str, &str)], wants_insta
 }
 
 pub(crate) fn installer() -> Option<PathBuf> {
-["micromamba", "mamba", "conda"].into_iter().find_map(programs::find)
+    ["micromamba", "mamba", "conda"].into_iter().find_map(programs::find)
 }
 
 fn is_complete(environment: &Path, packages: &[(&str, &str)]) -> bool {

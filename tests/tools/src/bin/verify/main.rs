@@ -107,7 +107,8 @@ fn main() -> ExitCode {
     let is_stored = arguments.is_whole_run() && Failures::store(&line, &runner.results).is_ok();
     let failed = Vec::from_iter(runner.results.iter().filter(|it| !it.passed).map(|it| it.heading));
     if !failed.is_empty() {
-        let advice = if is_stored { "; repeat only the failures with `cargo verify --failed`" } else { "" };
+        let advice =
+            if is_stored { "; repeat only the failures with `cargo verify --failed`" } else { "" };
         println!("failed: {}{advice}", failed.join(", "));
         return ExitCode::FAILURE;
     }
@@ -133,7 +134,10 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
     if let Some(test) = &arguments.test {
         let steps = selection::steps(test, &arguments.test_arguments);
         if steps.is_empty() {
-            return Err("no test or target matches; pass a part of a test's path, such as `drills::`".into());
+            return Err(
+                "no test or target matches; pass a part of a test's path, such as `drills::`"
+                    .into(),
+            );
         }
         run_selected(runner, &steps);
     } else if arguments.binaries {

@@ -33,6 +33,8 @@ pub(crate) fn set_up(wants_install: bool) -> bool {
     }
     println!("the tests need cargo-nextest, which `cargo install --locked cargo-nextest` builds");
     let mut install = programs::cargo();
-    install.args(["install", "--locked", "--debug", &format!("cargo-nextest@^{VERSION}"), "--root"]).arg(directory());
+    install
+        .args(["install", "--locked", "--debug", &format!("cargo-nextest@^{VERSION}"), "--root"])
+        .arg(directory());
     wants_install && !packages::is_declined() && install.status().is_ok_and(|it| it.success())
 }

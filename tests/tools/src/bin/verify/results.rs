@@ -34,10 +34,13 @@ impl TestResult {
 /// Returns the first lines of a failure, from the first of the `starts` that the output contains.
 fn excerpt(output: &str, starts: &[&str]) -> String {
     let start = starts.iter().find_map(|it| output.find(it)).and_then(|at| output.get(at..));
-    let is_end = |line: &str| ["stack backtrace:", "note: ", "----", "failures:"].iter().any(|it| line.starts_with(it));
+    let is_end = |line: &str| {
+        ["stack backtrace:", "note: ", "----", "failures:"].iter().any(|it| line.starts_with(it))
+    };
     let lines = start.unwrap_or_default().lines().take_while(|line| !is_end(line));
     let lines = lines.filter(|line| !line.is_empty()).take(LINES_MAX);
-    Vec::from_iter(lines.map(|line| String::from_iter(line.chars().take(CHARACTERS_MAX)))).join("\n")
+    Vec::from_iter(lines.map(|line| String::from_iter(line.chars().take(CHARACTERS_MAX))))
+        .join("\n")
 }
 
 fn rest_of_line(output: &str, start: &str) -> Option<String> {
@@ -50,7 +53,9 @@ pub(crate) fn from_harness(output: &str) -> Vec<TestResult> {
         let (name, rest) = line.strip_prefix("test ")?.split_once(" ... ")?;
         let (name, (verdict, time)) = (name.split(' ').next()?, rest.split_once(" <")?);
         let (outcome, detail) = match rest_of_line(output, &format!("SKIPPED {name}: ")) {
-            _ if verdict != "ok" => (Outcome::Failed, excerpt(output, &[&format!("thread '{name}'"), "to reproduce: "])),
+            _ if verdict != "ok" => {
+                (Outcome::Failed, excerpt(output, &[&format!("thread '{name}'"), "to reproduce: "]))
+            }
             Some(reason) => (Outcome::Skipped, reason),
             None => (Outcome::Passed, String::new()),
         };
@@ -64,16 +69,19 @@ pub(crate) fn from_harness(output: &str) -> Vec<TestResult> {
 pub(crate) fn from_junit(xml: &str) -> Option<Vec<TestResult>> {
     let parse = |case: roxmltree::Node<'_, '_>| {
         let child = |tag: &str| case.children().find(|it| it.has_tag_name(tag));
-        let output = String::from_iter(["system-err", "system-out"].iter().filter_map(|tag| child(tag)?.text()));
-        let (outcome, detail) = match (child("failure").or(child("error")), rest_of_line(&output, "SKIPPED ")) {
-            (Some(failure), _) => {
-                let message = excerpt(&output, &["to reproduce: ", "thread '"]);
-                let kind = failure.attribute("type").unwrap_or_default();
-                (Outcome::Failed, if message.is_empty() { kind.to_owned() } else { message })
-            }
-            (None, Some(line)) => (Outcome::Skipped, rest_of_line(&line, ": ").unwrap_or(line)),
-            (None, None) => (Outcome::Passed, String::new()),
-        };
+        let output = String::from_iter(
+            ["system-err", "system-out"].iter().filter_map(|tag| child(tag)?.text()),
+        );
+        let (outcome, detail) =
+            match (child("failure").or(child("error")), rest_of_line(&output, "SKIPPED ")) {
+                (Some(failure), _) => {
+                    let message = excerpt(&output, &["to reproduce: ", "thread '"]);
+                    let kind = failure.attribute("type").unwrap_or_default();
+                    (Outcome::Failed, if message.is_empty() { kind.to_owned() } else { message })
+                }
+                (None, Some(line)) => (Outcome::Skipped, rest_of_line(&line, ": ").unwrap_or(line)),
+                (None, None) => (Outcome::Passed, String::new()),
+            };
         let binary = case.attribute("classname")?.rsplit("::").next()?;
         Some(TestResult {
             name: case.attribute("name")?.to_owned(),
@@ -101,7 +109,12 @@ mod tests {
             <system-err>thread 'c' panicked:\n\n1 &lt; 2\nnote: more</system-err></testcase></testsuites>";
         for results in [from_harness(harness), from_junit(junit).unwrap()] {
             assert_eq!(
-                Vec::from_iter(results.iter().map(|it| (&*it.name, it.outcome, it.seconds, &*it.detail))),
+                Vec::from_iter(results.iter().map(|it| (
+                    &*it.name,
+                    it.outcome,
+                    it.seconds,
+                    &*it.detail
+                ))),
                 [
                     ("a", Outcome::Passed, 1.5, ""),
                     ("b", Outcome::Skipped, 0.0, "no dig"),

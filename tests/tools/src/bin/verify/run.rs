@@ -51,7 +51,8 @@ impl Runner {
         if self.selection(heading).is_some() {
             println!("\n== {heading} ==");
             let start = Instant::now();
-            let result = StepResult { heading, passed: work(), time: start.elapsed(), tests: Vec::new() };
+            let result =
+                StepResult { heading, passed: work(), time: start.elapsed(), tests: Vec::new() };
             println!("{result}");
             self.results.push(result);
         }
@@ -65,9 +66,13 @@ impl Runner {
                 Kind::Build => Some((step, &[][..])),
                 _ => Some((step, this.selection(step.heading)?)),
             });
-            let threads = selected.enumerate().map(|(at, (step, tests))| scope.spawn(move || this.run_step(step, tests, at == 0)));
+            let threads = selected.enumerate().map(|(at, (step, tests))| {
+                scope.spawn(move || this.run_step(step, tests, at == 0))
+            });
             let results = Vec::from_iter(threads).into_iter().map(|thread| thread.join());
-            Vec::from_iter(results.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))))
+            Vec::from_iter(
+                results.map(|it| it.unwrap_or_else(|panic| std::panic::resume_unwind(panic))),
+            )
         });
         self.results.extend(results);
     }
@@ -79,7 +84,10 @@ impl Runner {
         if self.retries && (1..=RETRIES_MAX).contains(&failed.len()) {
             for test in failed.into_iter().filter(|it| it.is_end_to_end) {
                 println!("\nrepeating {} alone", test.name);
-                if self.execute(step, self.command(step, std::slice::from_ref(&test.name)), is_live).0 {
+                if self
+                    .execute(step, self.command(step, std::slice::from_ref(&test.name)), is_live)
+                    .0
+                {
                     test.outcome = Outcome::Flaky;
                 }
             }
@@ -105,12 +113,16 @@ impl Runner {
             (false, String::new())
         });
         let tests = match step.kind {
-            Kind::Nextest => std::fs::read_to_string(nextest::report()).ok().and_then(|xml| results::from_junit(&xml)),
+            Kind::Nextest => std::fs::read_to_string(nextest::report())
+                .ok()
+                .and_then(|xml| results::from_junit(&xml)),
             _ => Some(results::from_harness(&output)),
         };
-        let has_skipped = output.contains("SKIPPED ") || tests.iter().flatten().any(|it| it.outcome == Outcome::Skipped);
+        let has_skipped = output.contains("SKIPPED ")
+            || tests.iter().flatten().any(|it| it.outcome == Outcome::Skipped);
         // Cargo prints a summary line for each crate that has warnings, and repeats it in later steps.
-        let has_warnings = output.lines().any(|it| it.starts_with("warning: `") && it.contains(" generated "));
+        let has_warnings =
+            output.lines().any(|it| it.starts_with("warning: `") && it.contains(" generated "));
         passed &= tests.is_some() && !(has_skipped && self.forbids_skipping);
         (passed && (self.are_built || !has_warnings), tests.unwrap_or_default())
     }
@@ -119,9 +131,13 @@ impl Runner {
     fn command(&self, step: &Step, selected: &[String]) -> Command {
         let (mut command, tools) = (programs::cargo(), tree::root().join("tests/tools"));
         let (line, filter) = step.line.split_once(" -- ").unwrap_or((step.line, ""));
-        command.args(line.split_whitespace()).args((!filter.is_empty() || step.kind.has_tests()).then_some("--"));
+        command
+            .args(line.split_whitespace())
+            .args((!filter.is_empty() || step.kind.has_tests()).then_some("--"));
         match selected {
-            [] => command.args(filter.split_whitespace()).args(step.omitted.iter().flat_map(|name| ["--skip", name])),
+            [] => command
+                .args(filter.split_whitespace())
+                .args(step.omitted.iter().flat_map(|name| ["--skip", name])),
             _ => command.arg("--exact").args(selected),
         };
         match step.kind {
@@ -142,22 +158,32 @@ impl Runner {
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|directory| ("TMPDIR", directory)));
         command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
-        let threads = TESTS_PER_CORE * thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let unset = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"].into_iter().filter(|it| std::env::var_os(it).is_none());
+        let threads =
+            TESTS_PER_CORE * thread::available_parallelism().map_or(1, std::num::NonZero::get);
+        let unset = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"]
+            .into_iter()
+            .filter(|it| std::env::var_os(it).is_none());
         command.envs(unset.map(|name| (name, threads.to_string())));
         command
     }
 }
 
 /// Runs a command, and prints its output below `heading`. Returns whether it succeeded, and the output.
-fn capture(mut command: Command, heading: String, is_live: bool) -> std::io::Result<(bool, String)> {
+fn capture(
+    mut command: Command,
+    heading: String,
+    is_live: bool,
+) -> std::io::Result<(bool, String)> {
     let (reader, writer) = std::io::pipe()?;
     let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
     // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
     drop(command);
     let lines = BufReader::new(reader).split(b'\n').map_while(Result::ok);
-    let lines = [heading].into_iter().chain(lines.map(|line| format!("{}\n", String::from_utf8_lossy(&line))));
-    let output = String::from_iter(lines.inspect(|line| print!("{}", if is_live { line } else { "" })));
+    let lines = [heading]
+        .into_iter()
+        .chain(lines.map(|line| format!("{}\n", String::from_utf8_lossy(&line))));
+    let output =
+        String::from_iter(lines.inspect(|line| print!("{}", if is_live { line } else { "" })));
     print!("{}", if is_live { "" } else { &output });
     Ok((child.wait()?.success(), output))
 }

@@ -39,14 +39,18 @@ pub(crate) const fn step(kind: Kind, heading: &'static str, line: &'static str) 
 pub(crate) const FORMAT: Step = step(Kind::Check, "format", "fmt --all --check");
 
 /// Builds the binaries and all tests. A benchmark is built and linted only by `--full`.
-pub(crate) const BUILD: Step =
-    step(Kind::Build, "build and lints", "test --locked --workspace --no-run --lib --bins --test *");
+pub(crate) const BUILD: Step = step(
+    Kind::Build,
+    "build and lints",
+    "test --locked --workspace --no-run --lib --bins --test *",
+);
 
 /// Builds `gslb-node` and `gslbctl`. Their package's smallest test gives the dependencies the same features as in `BUILD`.
 pub(crate) const BINARIES: Step =
     step(Kind::Build, "binaries", "test --locked --workspace --no-run --test more");
 
-pub(crate) const BENCHMARKS: Step = step(Kind::Check, "benchmark lints", "build --locked --workspace --benches");
+pub(crate) const BENCHMARKS: Step =
+    step(Kind::Check, "benchmark lints", "build --locked --workspace --benches");
 
 /// The unit and property tests that only `--full` runs. Each takes several seconds of CPU time, and together they take
 /// twice as long as all others.
@@ -90,7 +94,8 @@ const LONG_TESTS: &[&str] = &[
 ];
 
 /// The main end-to-end scenarios. They need no other software and no privileges.
-pub(crate) const MAIN_SCENARIOS: Step = step(Kind::Tests,
+pub(crate) const MAIN_SCENARIOS: Step = step(
+    Kind::Tests,
     "end-to-end tests",
     "test --locked --workspace --test e2e -- --exact \
      cluster::backups::backup_is_saved_inspected_and_restored \
@@ -135,7 +140,8 @@ pub(crate) const INSTRUCTION_COUNTS: Step = step(
      --config gslb-node/data-path/benches/answer/profile.toml -- --check",
 );
 
-pub(crate) const DOCUMENTATION: Step = step(Kind::Documentation, "documentation", "test --locked --workspace --doc");
+pub(crate) const DOCUMENTATION: Step =
+    step(Kind::Documentation, "documentation", "test --locked --workspace --doc");
 
 /// Measures the unoptimised binaries that are already built.
 pub(crate) const MANY_NAMES: Step = step(
@@ -149,11 +155,18 @@ pub(crate) const CONDA: Step =
     step(Kind::Tests, "conda-forge", "test --locked --workspace --test e2e -- conda::");
 
 /// The additional step of `cargo verify --release`. It is followed by the installation check.
-pub(crate) const RELEASE: Step =
-    step(Kind::WithoutLints, "a million names", "bench --locked --workspace --bench load -- --size --seconds 2");
+pub(crate) const RELEASE: Step = step(
+    Kind::WithoutLints,
+    "a million names",
+    "bench --locked --workspace --bench load -- --size --seconds 2",
+);
 
 pub(crate) const FIXES: [Step; 2] = [
-    step(Kind::WithoutLints, "clippy", "clippy --workspace --all-targets --fix --allow-dirty --allow-staged"),
+    step(
+        Kind::WithoutLints,
+        "clippy",
+        "clippy --workspace --all-targets --fix --allow-dirty --allow-staged",
+    ),
     step(Kind::Check, "format", "fmt --all"),
 ];
 

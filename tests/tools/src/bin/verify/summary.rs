@@ -33,7 +33,9 @@ pub(crate) fn print(steps: &[StepResult]) {
     tests.iter().take(SLOWEST_TESTS).for_each(|it| println!("{:>7.1} s  {}", it.seconds, it.name));
     let with = |outcome| tests.iter().filter(move |it| it.outcome == outcome);
     let mut counts = format!("{} tests passed", with(Outcome::Passed).count());
-    for (outcome, word) in [(Outcome::Failed, "failed"), (Outcome::Flaky, "flaky"), (Outcome::Skipped, "skipped")] {
+    for (outcome, word) in
+        [(Outcome::Failed, "failed"), (Outcome::Flaky, "flaky"), (Outcome::Skipped, "skipped")]
+    {
         with(outcome).for_each(|it| println!("\n== {word}: {} ==\n{}", it.name, it.detail));
         counts += &format!(", {} {word}", with(outcome).count());
     }
