@@ -45,6 +45,9 @@ struct Arguments {
     /// Only build gslb-node and gslbctl in target/debug.
     #[arg(long, exclusive = true)]
     binaries: bool,
+    /// Record the results of `State::apply` for the newest format generation, as a step of a release.
+    #[arg(long, exclusive = true)]
+    record: bool,
     /// Instead of checking, format the code, apply clippy's fixes and regenerate `docs/reference` (`cargo fixup`).
     #[arg(long)]
     fix: bool,
@@ -121,7 +124,7 @@ fn main() -> ExitCode {
 
 impl Arguments {
     fn is_whole_run(&self) -> bool {
-        self.test.is_none() && !(self.binaries || self.fix)
+        self.test.is_none() && !(self.binaries || self.fix || self.record)
     }
 }
 
@@ -142,6 +145,8 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
         run_selected(runner, &steps);
     } else if arguments.binaries {
         runner.run(&[&steps::BINARIES]);
+    } else if arguments.record {
+        runner.run(&[&steps::RECORD]);
     } else if arguments.fix {
         steps::FIXES.iter().for_each(|step| runner.run(&[step]));
         run_selected(runner, &[steps::REFERENCE]);
@@ -159,7 +164,8 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
     } else if arguments.full || arguments.release || arguments.released.is_some() {
         run_full(runner, arguments)?;
     } else {
-        runner.run(&[&steps::BUILD, &steps::FORMAT]);
+        runner.run(&[&steps::FORMAT]);
+runner.run(&[&steps::BUILD]);
         runner.prepare_tests();
         runner.run(match arguments.quick {
             true => &[&steps::SHORT_UNIT_TESTS],
@@ -202,12 +208,12 @@ fn run_full(runner: &mut Runner, arguments: &Arguments) -> Result<(), &'static s
     }
     // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
     runner.run_fn("released versions", || released::set_up(releases, packed));
-    runner.run(&[&steps::BUILD, &steps::FORMAT]);
+    runner.run(&[&steps::FORMAT]);
+runner.run(&[&steps::BUILD]);
     runner.run(&[&steps::BENCHMARKS]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.prepare_tests();
-    runner.run(&[&tests]);
-    runner.run(&[&steps::DOCUMENTATION, &steps::INSTRUCTION_COUNTS]);
+    runner.run(&[&tests, &steps::DOCUMENTATION, &steps::INSTRUCTION_COUNTS]);
     runner.run(&[&steps::MANY_NAMES]);
     if arguments.release {
         (runner.are_built, runner.temporary) = (false, None);

@@ -7,6 +7,7 @@ use super::{calibration, disk, documentation, nextest};
 use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
 use std::process::Command;
+use std::sync::mpsc;
 use std::thread;
 use std::time::Instant;
 
@@ -32,6 +33,13 @@ pub(crate) struct Runner {
     /// The failures to which this run is limited.
     pub(crate) only: Option<Failures>,
     pub(crate) results: Vec<StepResult>,
+}
+
+/// The destination of a step's output.
+struct Console {
+    is_live: bool,
+    /// Receives a message once cargo has finished building.
+    built: mpsc::Sender<()>,
 }
 
 impl Runner {
@@ -67,7 +75,12 @@ impl Runner {
                 _ => Some((step, this.selection(step.heading)?)),
             });
             let threads = selected.enumerate().map(|(at, (step, tests))| {
-                scope.spawn(move || this.run_step(step, tests, at == 0))
+                let (built, is_built) = mpsc::channel();
+                let console = Console { is_live: at == 0, built };
+                let thread = scope.spawn(move || this.run_step(step, tests, &console));
+                // The next step could otherwise take cargo's lock first.
+                let _ = is_built.recv();
+                thread
             });
             let results = Vec::from_iter(threads).into_iter().map(|thread| thread.join());
             Vec::from_iter(
@@ -77,15 +90,15 @@ impl Runner {
         self.results.extend(results);
     }
 
-    fn run_step(&self, step: &Step, selected: &[String], is_live: bool) -> StepResult {
+    fn run_step(&self, step: &Step, selected: &[String], console: &Console) -> StepResult {
         let (start, heading) = (Instant::now(), step.heading);
-        let (mut passed, mut tests) = self.execute(step, self.command(step, selected), is_live);
+        let (mut passed, mut tests) = self.execute(step, self.command(step, selected), console);
         let failed = Vec::from_iter(tests.iter_mut().filter(|it| it.outcome == Outcome::Failed));
         if self.retries && (1..=RETRIES_MAX).contains(&failed.len()) {
             for test in failed.into_iter().filter(|it| it.is_end_to_end) {
                 println!("\nrepeating {} alone", test.name);
                 if self
-                    .execute(step, self.command(step, std::slice::from_ref(&test.name)), is_live)
+                    .execute(step, self.command(step, std::slice::from_ref(&test.name)), console)
                     .0
                 {
                     test.outcome = Outcome::Flaky;
@@ -103,12 +116,12 @@ impl Runner {
     }
 
     /// Runs the command of a step. Returns whether it passed, and the results of its tests.
-    fn execute(&self, step: &Step, command: Command, is_live: bool) -> (bool, Vec<TestResult>) {
+    fn execute(&self, step: &Step, command: Command, console: &Console) -> (bool, Vec<TestResult>) {
         let heading = format!("\n== {} ==\n", step.heading);
         if step.kind == Kind::Nextest {
             let _ = std::fs::remove_file(nextest::report());
         }
-        let (mut passed, output) = capture(command, heading, is_live).unwrap_or_else(|error| {
+        let (mut passed, output) = capture(command, heading, console).unwrap_or_else(|error| {
             println!("cargo cannot be started: {error}");
             (false, String::new())
         });
@@ -172,7 +185,7 @@ impl Runner {
 fn capture(
     mut command: Command,
     heading: String,
-    is_live: bool,
+    console: &Console,
 ) -> std::io::Result<(bool, String)> {
     let (reader, writer) = std::io::pipe()?;
     let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
@@ -182,8 +195,14 @@ fn capture(
     let lines = [heading]
         .into_iter()
         .chain(lines.map(|line| format!("{}\n", String::from_utf8_lossy(&line))));
-    let output =
-        String::from_iter(lines.inspect(|line| print!("{}", if is_live { line } else { "" })));
-    print!("{}", if is_live { "" } else { &output });
+    let mut output = String::new();
+    for line in lines {
+        if line.trim_start().starts_with("Finished `") {
+            let _ = console.built.send(());
+        }
+        print!("{}", if console.is_live { &line } else { "" });
+        output += &line;
+    }
+    print!("{}", if console.is_live { "" } else { &output });
     Ok((child.wait()?.success(), output))
 }

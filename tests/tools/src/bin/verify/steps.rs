@@ -93,7 +93,7 @@ const LONG_TESTS: &[&str] = &[
     "week_with_one_percent_of_failed_probes_moves_traffic_at_most_once",
 ];
 
-/// The main end-to-end scenarios. They need no other software and no privileges.
+/// The main end-to-end scenarios, and the checks of the manual. They need no other software and no privileges.
 pub(crate) const MAIN_SCENARIOS: Step = step(
     Kind::Tests,
     "end-to-end tests",
@@ -103,6 +103,16 @@ pub(crate) const MAIN_SCENARIOS: Step = step(
      cluster::observers::observers_answer_like_members_and_survive_outages \
      config::changes::all_nodes_serve_operator_changes \
      config::mistaken_apply::mistaken_apply_needs_confirmation_and_can_be_undone \
+     docs::command_reference::gslb_node_reference_matches_help \
+     docs::command_reference::gslbctl_reference_matches_help \
+     docs::openapi::openapi_document_matches_code \
+     docs::readme::manual_commands_parse \
+     docs::readme::manual_links_resolve \
+     docs::readme::summary_lists_every_manual_page_once \
+     docs::reference::api_reference_matches_routes \
+     docs::reference::field_reference_matches_node_config_parser \
+     docs::reference::field_reference_matches_traffic_file_parser \
+     docs::reference::metrics_reference_matches_node \
      failures::crashes::killing_leader_under_load_loses_nothing \
      failures::large_changes::drained_endpoint_leaves_signed_answers_at_once \
      health::endpoints::answers_follow_endpoint_failure_and_recovery \
@@ -173,6 +183,11 @@ pub(crate) const FIXES: [Step; 2] = [
 pub(crate) const REFERENCE: Step = Step {
     flag: Some("GSLB_WRITE_REFERENCE"),
     ..step(Kind::Tests, "reference pages", "test --workspace --test e2e -- reference:: openapi::")
+};
+
+pub(crate) const RECORD: Step = Step {
+    flag: Some("GSLB_RECORD_LOGS"),
+    ..step(Kind::Check, "recorded logs", "test --locked -p gslb-test-model -p gslb-tests --lib -- recorded::")
 };
 
 #[cfg(test)]
