@@ -104,65 +104,60 @@ fn every_route_is_checked() {
     assert_eq!(others, ["/enter", "/undo/{revision}", "/live"], "add the new page to PAGES");
 }
 
-/// axe-core keeps Chromium so busy that other tests would miss their deadlines.
-mod run_alone {
-    use super::*;
-
-    #[test]
-    fn every_page_is_accessible_and_fits_a_phone() {
-        let Some(()) =
-            programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
-        else {
-            return;
-        };
-        let mut scene = Scene::start(Size::Small, 1);
-        let (operator, site) = (&scene.cluster.operator, &scene.visitor.site);
-        operator.run("drill start sin --pool img --for 1h --reason test", &[]);
-        let mut checker = Checker::new(&scene.browser);
-        checker.check(site, "/drills");
-        checker.check(site, "/drills/1");
-        operator.run("drill stop 1 --reason test", &[]);
-        operator.run(
-            "drill schedule add weekly sin --pool img --for 30m --reason test --at",
-            &["tue 10:00"],
-        );
-        operator.run(
-            "apply --app shop -f",
-            &[&scene.cluster.write("shop.toml", crate::cli::console_apps::SHOP)],
-        );
-        operator.run("set-weight sin 90 --reason test", &[]);
-        let audit = operator.json("audit");
-        let change = list(&audit["entries"]).iter().rfind(|entry| entry["reason"] == "test");
-        let undo = format!("/undo/{}", change.unwrap()["revision"].as_str().unwrap());
-        scene.wait_for_queries();
-        for path in PAGES.into_iter().chain([&*undo]) {
-            checker.check(site, path);
-        }
-
-        scene.start_incident();
-        checker.dark_px = DESKTOP_PX;
-        for path in PAGES.into_iter().chain(VARIANTS).chain([&*undo]) {
-            checker.check(site, path);
-        }
-        assert_eq!(load(&scene.browser, site, &format!("/names/{}.example", "x".repeat(63))), 404);
-        checker.check_open_page("the error page");
-
-        let (_console, team) = team_console(&scene.cluster);
-        checker.check(&team, "/sign-in");
-        let viewer = token(&scene.cluster, "wall", "viewer");
-        scene.browser.type_into("[name=token]", &format!("{}\u{e007}", viewer.trim()));
-        scene.browser.wait_for(".top", "Sign out");
-        scene.cluster.nodes[0].kill();
-        scene.browser.wait_for("#lost:not([hidden])", "No data");
-        checker.check_open_page("the team console without a cluster");
-        checker.finish();
-
-        // A field without a label shows that axe-core can fail.
-        scene.browser.run("document.querySelector('main').append(document.createElement('input'))");
-        let mut checker = Checker::new(&scene.browser);
-        checker.check_open_page("a damaged page");
-        assert!(checker.violations.concat().contains("label: <input>"), "{:?}", checker.violations);
+#[test]
+fn every_page_is_accessible_and_fits_a_phone() {
+    let Some(()) =
+        programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+    else {
+        return;
+    };
+    let mut scene = Scene::start(Size::Small, 1);
+    let (operator, site) = (&scene.cluster.operator, &scene.visitor.site);
+    operator.run("drill start sin --pool img --for 1h --reason test", &[]);
+    let mut checker = Checker::new(&scene.browser);
+    checker.check(site, "/drills");
+    checker.check(site, "/drills/1");
+    operator.run("drill stop 1 --reason test", &[]);
+    operator.run(
+        "drill schedule add weekly sin --pool img --for 30m --reason test --at",
+        &["tue 10:00"],
+    );
+    operator.run(
+        "apply --app shop -f",
+        &[&scene.cluster.write("shop.toml", crate::cli::console_apps::SHOP)],
+    );
+    operator.run("set-weight sin 90 --reason test", &[]);
+    let audit = operator.json("audit");
+    let change = list(&audit["entries"]).iter().rfind(|entry| entry["reason"] == "test");
+    let undo = format!("/undo/{}", change.unwrap()["revision"].as_str().unwrap());
+    scene.wait_for_queries();
+    for path in PAGES.into_iter().chain([&*undo]) {
+        checker.check(site, path);
     }
+
+    scene.start_incident();
+    checker.dark_px = DESKTOP_PX;
+    for path in PAGES.into_iter().chain(VARIANTS).chain([&*undo]) {
+        checker.check(site, path);
+    }
+    assert_eq!(load(&scene.browser, site, &format!("/names/{}.example", "x".repeat(63))), 404);
+    checker.check_open_page("the error page");
+
+    let (_console, team) = team_console(&scene.cluster);
+    checker.check(&team, "/sign-in");
+    let viewer = token(&scene.cluster, "wall", "viewer");
+    scene.browser.type_into("[name=token]", &format!("{}\u{e007}", viewer.trim()));
+    scene.browser.wait_for(".top", "Sign out");
+    scene.cluster.nodes[0].kill();
+    scene.browser.wait_for("#lost:not([hidden])", "No data");
+    checker.check_open_page("the team console without a cluster");
+    checker.finish();
+
+    // A field without a label shows that axe-core can fail.
+    scene.browser.run("document.querySelector('main').append(document.createElement('input'))");
+    let mut checker = Checker::new(&scene.browser);
+    checker.check_open_page("a damaged page");
+    assert!(checker.violations.concat().contains("label: <input>"), "{:?}", checker.violations);
 }
 
 /// Checks the pages whose layout depends on the number of regions.

@@ -49,60 +49,55 @@ impl Viewer {
     }
 }
 
-/// axe-core keeps Chromium so busy that other tests would miss their deadlines.
-mod run_alone {
-    use super::*;
+#[test]
+fn viewer_browses_names_and_zones_with_and_without_a_quorum() {
+    let Some(()) =
+        programs::need(&["chromium", "chromedriver", "curl", "dig", &programs::axe_script()])
+    else {
+        return;
+    };
+    let mut cluster = Cluster::form(&Setup { nodes: 3, ..Setup::default() });
+    let silent_primary = UdpSocket::bind("127.0.0.1:0").unwrap();
+    cluster.apply(&traffic_file(silent_primary.local_addr().unwrap()));
+    let visitor = console_of(&cluster, "eve", "viewer");
+    let viewer = Viewer { browser: Browser::start(cluster.directory()), visitor };
+    viewer.browser.open(&viewer.visitor.address);
 
-    #[test]
-    fn viewer_browses_names_and_zones_with_and_without_a_quorum() {
-        let Some(()) =
-            programs::need(&["chromium", "chromedriver", "curl", "dig", &programs::axe_script()])
-        else {
-            return;
-        };
-        let mut cluster = Cluster::form(&Setup { nodes: 3, ..Setup::default() });
-        let silent_primary = UdpSocket::bind("127.0.0.1:0").unwrap();
-        cluster.apply(&traffic_file(silent_primary.local_addr().unwrap()));
-        let visitor = console_of(&cluster, "eve", "viewer");
-        let viewer = Viewer { browser: Browser::start(cluster.directory()), visitor };
-        viewer.browser.open(&viewer.visitor.address);
+    names_are_paged_with_problems_first(&viewer, &cluster);
+    name_links_to_pool_policy_and_explanation(&viewer);
+    zones_are_paged_with_problems_first(&viewer);
+    zone_shows_dnssec_secondaries_and_records(&viewer, &cluster);
+    limited_operator_reads_all_pages(&cluster);
 
-        names_are_paged_with_problems_first(&viewer, &cluster);
-        name_links_to_pool_policy_and_explanation(&viewer);
-        zones_are_paged_with_problems_first(&viewer);
-        zone_shows_dnssec_secondaries_and_records(&viewer, &cluster);
-        limited_operator_reads_all_pages(&cluster);
-
-        cluster.nodes[1..].iter_mut().for_each(Node::kill);
-        viewer.open("/names/shares.shop.example").wait_for("#outdated", "No quorum");
-        cluster.operator.retry("drain fra --for 1h --reason test --emergency", &[]);
-        viewer.browser.wait_for("#share-iad", "75 %");
-        assert_eq!(viewer.browser.texts("#shares tbody th"), ["iad", "sin"]);
-        assert!(
-            cluster.nodes[0]
-                .get("/metrics")
-                .1
-                .contains(r#"gslb_drains{region="fra",scope="region"} 1"#)
-        );
-        let mut checker = Checker::new(&viewer.browser);
-        let long = format!("/names/{}", long_name());
-        for path in [
-            "/names",
-            &long,
-            "/pools/web",
-            "/policies/shares",
-            "/zones",
-            "/zones/shop.example",
-            "/zones/zz.example",
-        ] {
-            checker.check(&viewer.visitor.site, path);
-            assert!(viewer.browser.text("#outdated").contains("No quorum"), "{path}");
-        }
-        for path in ["/", "/nodes", "/change?region=iad&action=drain"] {
-            checker.check(&viewer.visitor.site, path);
-        }
-        checker.finish();
+    cluster.nodes[1..].iter_mut().for_each(Node::kill);
+    viewer.open("/names/shares.shop.example").wait_for("#outdated", "No quorum");
+    cluster.operator.retry("drain fra --for 1h --reason test --emergency", &[]);
+    viewer.browser.wait_for("#share-iad", "75 %");
+    assert_eq!(viewer.browser.texts("#shares tbody th"), ["iad", "sin"]);
+    assert!(
+        cluster.nodes[0]
+            .get("/metrics")
+            .1
+            .contains(r#"gslb_drains{region="fra",scope="region"} 1"#)
+    );
+    let mut checker = Checker::new(&viewer.browser);
+    let long = format!("/names/{}", long_name());
+    for path in [
+        "/names",
+        &long,
+        "/pools/web",
+        "/policies/shares",
+        "/zones",
+        "/zones/shop.example",
+        "/zones/zz.example",
+    ] {
+        checker.check(&viewer.visitor.site, path);
+        assert!(viewer.browser.text("#outdated").contains("No quorum"), "{path}");
     }
+    for path in ["/", "/nodes", "/change?region=iad&action=drain"] {
+        checker.check(&viewer.visitor.site, path);
+    }
+    checker.finish();
 }
 
 fn console_of(cluster: &Cluster, user: &str, role: &str) -> Visitor {

@@ -41,215 +41,210 @@ fn write_picture(browser: &Browser, name: &str) {
     }
 }
 
-/// The probes, queries and browser of a scene would make other tests miss their deadlines.
-mod run_alone {
-    use super::*;
+#[test]
+fn sixty_regions_stay_readable_during_an_incident() {
+    let Some(()) =
+        programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+    else {
+        return;
+    };
+    let scene = Scene::start(Size::Large, 1);
+    let browser = &scene.browser;
+    browser.resize(1440, 1196);
+    scene.wait_for_queries();
+    wait_for_texts(browser, "h1", &["All 60 regions are up."]);
+    assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
+    let grouped: usize =
+        browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
+    assert!(grouped > 20, "{grouped}");
+    assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
+    let rows = browser.texts(ROWS);
+    assert_eq!(rows.len(), 60);
+    browser.run("document.querySelector('#region-fra a').focus()");
 
-    #[test]
-    fn sixty_regions_stay_readable_during_an_incident() {
-        let Some(()) =
-            programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
-        else {
-            return;
+    scene.start_incident();
+    let problems =
+        ["gru is forced up and failing", "iad is drained and down", "nrt is drained"];
+    wait_for_texts(browser, PROBLEMS, &problems);
+    browser.wait_for("#incident-site-fra [data-region=fra]", "fra is down");
+    // Only one application fails in `sin`.
+    browser.wait_for("#incidents", "pool api fails in sin");
+    browser.wait_for("h1", "gru is failing, and ");
+    let height = || number(browser, "document.querySelector('h1').offsetHeight");
+    wait::until_matches("a headline of one line", height, |px| *px < 40.0);
+    assert_eq!(browser.texts(ROWS), rows);
+    assert_eq!(browser.texts(":focus"), ["fra"]);
+    assert_eq!(browser.texts(LABELS), ["fra", "gru", "iad", "nrt"]);
+    let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
+    wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
+    browser.hover("h1");
+    browser.run("document.activeElement.blur()");
+    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
+    write_picture(browser, "console.png");
+
+    updates_are_small(browser);
+    layout_fits_every_screen(browser);
+    browser.resize(390, 1150);
+    write_picture(browser, "console-phone.png");
+    browser.resize(1440, 1196);
+    group_opens_on_click(browser);
+    filter_applies_to_all_pages(&scene);
+
+    // Neighbours with problems compete for the room for labels.
+    for id in
+        ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"]
+    {
+        scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
+    }
+    scene.open("/");
+    let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
+    println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
+    browser.wait_for("#more-regions", "9 more regions");
+    assert!(browser.texts(LABELS).len() > 10);
+    layout_fits_every_screen(browser);
+    scene.open("/paths");
+    browser.wait_for("#paths-sin", "40 of 50 pass");
+    assert_eq!(browser.texts("#paths tbody th").len(), 60);
+    scene.open("/names/www.shop.example");
+    browser.wait_for("#hour-gru", "failed probes at");
+    assert_eq!(browser.texts("#last-hour tbody a").len(), 8);
+    browser.wait_for("#last-hour", "Use the filter for 52 other regions");
+    check_region_lists(&scene);
+}
+
+#[test]
+fn ramp_is_one_entry_of_the_history() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let scene = Scene::start(Size::Small, 1);
+    let browser = &scene.browser;
+    scene.cluster.operator.run("drill start fra --for 1h --ramp 8s --reason DR-1", &[]);
+    browser.click("#events summary");
+    for (path, list) in [(None, "#events"), (Some("/names/www.shop.example"), "#history")] {
+        if let Some(path) = path {
+            scene.open(path);
+            browser.click("#history summary");
+        }
+        let entries = || {
+            let all = browser.texts(&format!("{list} li > div"));
+            Vec::from_iter(all.into_iter().filter(|text| text.starts_with("drill 1: ")))
         };
-        let scene = Scene::start(Size::Large, 1);
-        let browser = &scene.browser;
-        browser.resize(1440, 1196);
-        scene.wait_for_queries();
-        wait_for_texts(browser, "h1", &["All 60 regions are up."]);
-        assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
-        let grouped: usize =
-            browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
-        assert!(grouped > 20, "{grouped}");
-        assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
-        let rows = browser.texts(ROWS);
-        assert_eq!(rows.len(), 60);
-        browser.run("document.querySelector('#region-fra a').focus()");
+        let is_whole =
+            |all: &Vec<String>| matches!(&all[..], [one] if one.contains("gets 0.0 %"));
+        wait::until_matches("one entry for the ramp", entries, is_whole);
+        // On the overview, the entry was expanded before the last steps were added.
+        assert!(!browser.texts(&format!("{list} details[open] p")).is_empty());
+    }
+}
 
-        scene.start_incident();
-        let problems =
-            ["gru is forced up and failing", "iad is drained and down", "nrt is drained"];
-        wait_for_texts(browser, PROBLEMS, &problems);
-        browser.wait_for("#incident-site-fra [data-region=fra]", "fra is down");
-        // Only one application fails in `sin`.
-        browser.wait_for("#incidents", "pool api fails in sin");
-        browser.wait_for("h1", "gru is failing, and ");
-        let height = || number(browser, "document.querySelector('h1').offsetHeight");
-        wait::until_matches("a headline of one line", height, |px| *px < 40.0);
-        assert_eq!(browser.texts(ROWS), rows);
-        assert_eq!(browser.texts(":focus"), ["fra"]);
-        assert_eq!(browser.texts(LABELS), ["fra", "gru", "iad", "nrt"]);
-        let arcs = || browser.texts("#map a:has(.arc.dead)").concat();
-        wait::until_matches("a red arc", arcs, |all| all.starts_with("Brazil to gru"));
-        browser.hover("h1");
-        browser.run("document.activeElement.blur()");
-        wait_for_texts(browser, "#region-fra .load", &["0 %"]);
-        write_picture(browser, "console.png");
+#[test]
+fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let mut scene = Scene::start(Size::European, 3);
+    let browser = &scene.browser;
+    browser.resize(1440, 1012);
+    scene.wait_for_queries();
+    let clients = || number(browser, "document.getElementById('main-clients').points.length");
+    wait::until_matches("the clients' countries", clients, |count| *count > 10.0);
+    scene.open("/");
+    let y = |id: &str| {
+        let marker = format!("document.querySelector('#map [data-region*={id}] .marker')");
+        number(browser, &format!("{marker}.cy.baseVal.value"))
+    };
+    let fitted_px = y("fra") - y("arn");
+    assert!(fitted_px > 70.0, "{fitted_px}");
+    assert_eq!(browser.texts("#map .marker:not(.group)").len(), 3);
+    browser.click("#views [data-view=World]");
+    assert!(y("fra") - y("arn") < fitted_px / 2.0);
+    browser.click("#views a");
 
-        updates_are_small(browser);
-        layout_fits_every_screen(browser);
-        browser.resize(390, 1150);
-        write_picture(browser, "console-phone.png");
-        browser.resize(1440, 1196);
-        group_opens_on_click(browser);
-        filter_applies_to_all_pages(&scene);
+    let before = y("arn");
+    scene.servers.fra.answer_with(503);
+    wait_for_texts(browser, LABELS, &["fra"]);
+    wait::until_true("an arc", || !browser.texts("#map .arc.moved").is_empty());
+    assert!((y("arn") - before).abs() < 5.0, "the map has moved");
 
-        // Neighbours with problems compete for the room for labels.
-        for id in
-            ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"]
-        {
-            scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
-        }
-        scene.open("/");
-        let load_ms = number(browser, "performance.getEntriesByType('navigation')[0].duration");
-        println!("the page was loaded and its map was drawn after {load_ms:.0} ms");
-        browser.wait_for("#more-regions", "9 more regions");
-        assert!(browser.texts(LABELS).len() > 10);
-        layout_fits_every_screen(browser);
-        scene.open("/paths");
-        browser.wait_for("#paths-sin", "40 of 50 pass");
-        assert_eq!(browser.texts("#paths tbody th").len(), 60);
-        scene.open("/names/www.shop.example");
-        browser.wait_for("#hour-gru", "failed probes at");
-        assert_eq!(browser.texts("#last-hour tbody a").len(), 8);
-        browser.wait_for("#last-hour", "Use the filter for 52 other regions");
-        check_region_lists(&scene);
+    scene.open("/names/www.shop.example");
+    browser.wait_for("#hour-fra", "failed probes at");
+    let fra = || browser.text("#hour-fra td");
+    wait::until_matches("no queries in fra", fra, |text| text.starts_with("0 queries/s now"));
+    assert!(!browser.text("#hour-ams td").starts_with("0 queries/s"));
+
+    scene.open("/nodes");
+    browser.click("#state a");
+    wait_for_texts(browser, "h1", &["6 of 9 paths are healthy"]);
+    assert_eq!(browser.texts("#paths thead .num"), ["from n1", "from n2", "from n3"]);
+    assert_eq!(browser.texts("#paths-fra td"), ["fails"; 3]);
+    let times = || browser.texts("#paths-ams td");
+    wait::until_matches("times", times, |all| all.iter().all(|text| text.ends_with(" ms")));
+    scene.cluster.nodes[2].kill();
+    wait_for_texts(browser, "#paths td:last-child", &["unknown"; 3]);
+    browser.type_into("#filter", "arn");
+    wait_for_texts(browser, "#paths tbody th", &["arn"]);
+    assert_eq!(browser.text("h1"), "4 of 9 paths are healthy");
+}
+
+#[test]
+fn three_regions_are_shown_correctly_without_a_quorum() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let mut scene = Scene::start(Size::Small, 3);
+    scene.browser.resize(1440, 1012);
+    scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
+    scene.wait_for_queries();
+    // On a busy machine, the headline can continue with a warning about the nodes.
+    scene.browser.wait_for("h1", "All 3 regions are up");
+
+    region_loss_is_shown(&scene);
+
+    // Draining two nodes also makes the third node the leader.
+    for node in ["n1", "n2"] {
+        scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
+    }
+    scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
+    assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
+    scene.open("/nodes");
+    wait_for_texts(
+        &scene.browser,
+        "#nodes td:nth-of-type(1)",
+        &["follower", "follower", "leader"],
+    );
+    for node in ["n1", "n2"] {
+        scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
     }
 
-    #[test]
-    fn ramp_is_one_entry_of_the_history() {
-        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
-        let scene = Scene::start(Size::Small, 1);
-        let browser = &scene.browser;
-        scene.cluster.operator.run("drill start fra --for 1h --ramp 8s --reason DR-1", &[]);
-        browser.click("#events summary");
-        for (path, list) in [(None, "#events"), (Some("/names/www.shop.example"), "#history")] {
-            if let Some(path) = path {
-                scene.open(path);
-                browser.click("#history summary");
-            }
-            let entries = || {
-                let all = browser.texts(&format!("{list} li > div"));
-                Vec::from_iter(all.into_iter().filter(|text| text.starts_with("drill 1: ")))
-            };
-            let is_whole =
-                |all: &Vec<String>| matches!(&all[..], [one] if one.contains("gets 0.0 %"));
-            wait::until_matches("one entry for the ramp", entries, is_whole);
-            // On the overview, the entry was expanded before the last steps were added.
-            assert!(!browser.texts(&format!("{list} details[open] p")).is_empty());
-        }
-    }
+    scene.cluster.nodes[1].kill();
+    dead_node_is_one_problem(&scene);
+    scene.open("/nodes");
+    scene.cluster.nodes[2].kill();
+    let browser = &scene.browser;
+    wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
+    assert_eq!(browser.texts("#node-n3 td")[..3], ["was leader", "", ""]);
+    assert_eq!(browser.texts("#node-n2 td")[0], "was follower");
 
-    #[test]
-    fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
-        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
-        let mut scene = Scene::start(Size::European, 3);
-        let browser = &scene.browser;
-        browser.resize(1440, 1012);
-        scene.wait_for_queries();
-        let clients = || number(browser, "document.getElementById('main-clients').points.length");
-        wait::until_matches("the clients' countries", clients, |count| *count > 10.0);
-        scene.open("/");
-        let y = |id: &str| {
-            let marker = format!("document.querySelector('#map [data-region*={id}] .marker')");
-            number(browser, &format!("{marker}.cy.baseVal.value"))
-        };
-        let fitted_px = y("fra") - y("arn");
-        assert!(fitted_px > 70.0, "{fitted_px}");
-        assert_eq!(browser.texts("#map .marker:not(.group)").len(), 3);
-        browser.click("#views [data-view=World]");
-        assert!(y("fra") - y("arn") < fitted_px / 2.0);
-        browser.click("#views a");
-
-        let before = y("arn");
-        scene.servers.fra.answer_with(503);
-        wait_for_texts(browser, LABELS, &["fra"]);
-        wait::until_true("an arc", || !browser.texts("#map .arc.moved").is_empty());
-        assert!((y("arn") - before).abs() < 5.0, "the map has moved");
-
-        scene.open("/names/www.shop.example");
-        browser.wait_for("#hour-fra", "failed probes at");
-        let fra = || browser.text("#hour-fra td");
-        wait::until_matches("no queries in fra", fra, |text| text.starts_with("0 queries/s now"));
-        assert!(!browser.text("#hour-ams td").starts_with("0 queries/s"));
-
-        scene.open("/nodes");
-        browser.click("#state a");
-        wait_for_texts(browser, "h1", &["6 of 9 paths are healthy"]);
-        assert_eq!(browser.texts("#paths thead .num"), ["from n1", "from n2", "from n3"]);
-        assert_eq!(browser.texts("#paths-fra td"), ["fails"; 3]);
-        let times = || browser.texts("#paths-ams td");
-        wait::until_matches("times", times, |all| all.iter().all(|text| text.ends_with(" ms")));
-        scene.cluster.nodes[2].kill();
-        wait_for_texts(browser, "#paths td:last-child", &["unknown"; 3]);
-        browser.type_into("#filter", "arn");
-        wait_for_texts(browser, "#paths tbody th", &["arn"]);
-        assert_eq!(browser.text("h1"), "4 of 9 paths are healthy");
-    }
-
-    #[test]
-    fn three_regions_are_shown_correctly_without_a_quorum() {
-        let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
-        let mut scene = Scene::start(Size::Small, 3);
-        scene.browser.resize(1440, 1012);
-        scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");
-        scene.wait_for_queries();
-        // On a busy machine, the headline can continue with a warning about the nodes.
-        scene.browser.wait_for("h1", "All 3 regions are up");
-
-        region_loss_is_shown(&scene);
-
-        // Draining two nodes also makes the third node the leader.
-        for node in ["n1", "n2"] {
-            scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
-        }
-        scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
-        assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
-        scene.open("/nodes");
-        wait_for_texts(
-            &scene.browser,
-            "#nodes td:nth-of-type(1)",
-            &["follower", "follower", "leader"],
-        );
-        for node in ["n1", "n2"] {
-            scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
-        }
-
-        scene.cluster.nodes[1].kill();
-        dead_node_is_one_problem(&scene);
-        scene.open("/nodes");
-        scene.cluster.nodes[2].kill();
-        let browser = &scene.browser;
-        wait_for_texts(browser, "h1", &["1 of 3 nodes answer, and there is no quorum"]);
-        assert_eq!(browser.texts("#node-n3 td")[..3], ["was leader", "", ""]);
-        assert_eq!(browser.texts("#node-n2 td")[0], "was follower");
-
-        scene.open("/");
-        scene.servers.fra.answer_with(503);
-        let german = traffic::www().subnet("10.60.0.0/24");
-        german.until(scene.cluster.nodes[0].dns(), |answer| answer.data() == ["198.18.1.1"]);
-        wait_for_texts(browser, "h1", &["No quorum, and fra is down."]);
-        let arcs = || browser.texts("#map a:has(.arc.moved)").join("\n");
-        wait::until_matches("the arcs to match the answers", arcs, |all| {
-            all.contains("Germany to iad")
-        });
-        assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
-        assert_eq!(browser.texts(LABELS), ["fra"]);
-        assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
-        browser.wait_for("#critical", "changes are refused");
-        browser.wait_for("#figures", "2 of 3");
-        browser.wait_for("#figures", "on 1 of 3 nodes");
-        wait_for_texts(browser, "#node-problems h3", &["nodes n2, n3 are unreachable"]);
-        assert!(!browser.text("#warnings").contains("unreachable"));
-        wait_for_texts(browser, "#region-fra .load", &["0 %"]);
-        write_picture(browser, "console-no-quorum.png");
-        scene.open("/regions/fra");
-        let states = browser.texts("#endpoints td:nth-of-type(1)");
-        assert!(
-            states.len() == 5 && states.iter().all(|state| state.starts_with("down")),
-            "{states:?}"
-        );
-    }
+    scene.open("/");
+    scene.servers.fra.answer_with(503);
+    let german = traffic::www().subnet("10.60.0.0/24");
+    german.until(scene.cluster.nodes[0].dns(), |answer| answer.data() == ["198.18.1.1"]);
+    wait_for_texts(browser, "h1", &["No quorum, and fra is down."]);
+    let arcs = || browser.texts("#map a:has(.arc.moved)").join("\n");
+    wait::until_matches("the arcs to match the answers", arcs, |all| {
+        all.contains("Germany to iad")
+    });
+    assert_eq!(browser.texts(ROWS), ["fra", "iad", "sin"]);
+    assert_eq!(browser.texts(LABELS), ["fra"]);
+    assert!(browser.text("#problems").contains("5 of 5 endpoints fail"));
+    browser.wait_for("#critical", "changes are refused");
+    browser.wait_for("#figures", "2 of 3");
+    browser.wait_for("#figures", "on 1 of 3 nodes");
+    wait_for_texts(browser, "#node-problems h3", &["nodes n2, n3 are unreachable"]);
+    assert!(!browser.text("#warnings").contains("unreachable"));
+    wait_for_texts(browser, "#region-fra .load", &["0 %"]);
+    write_picture(browser, "console-no-quorum.png");
+    scene.open("/regions/fra");
+    let states = browser.texts("#endpoints td:nth-of-type(1)");
+    assert!(
+        states.len() == 5 && states.iter().all(|state| state.starts_with("down")),
+        "{states:?}"
+    );
 }
 
 fn dead_node_is_one_problem(scene: &Scene) {

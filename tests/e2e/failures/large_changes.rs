@@ -130,49 +130,44 @@ fn limit_data(node: &mut Node, kib: u64) {
     assert!(status.unwrap().success());
 }
 
-/// A node checks a large change at a low priority. Beside other tests, the check can outlast the timeout of `gslbctl`.
-mod run_alone {
-    use super::*;
+#[test]
+fn small_observer_skips_large_zone_and_recovers() {
+    let Some(()) = programs::need(&["prlimit"]) else { return };
+    let setup = Setup { nodes: 1, ..Setup::default() };
+    let mut cluster = Cluster::form(&setup);
+    cluster.apply(&traffic::file(&[]));
+    let mut observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
+    www().until(observer.dns(), steers_to(0));
+    wait::until_true("the stored state", || observer.directory.join("data/serving").exists());
+    let limit_kib = data_kib(&mut observer) + (24 << 10);
+    limit_data(&mut observer, limit_kib);
 
-    #[test]
-    fn small_observer_skips_large_zone_and_recovers() {
-        let Some(()) = programs::need(&["prlimit"]) else { return };
-        let setup = Setup { nodes: 1, ..Setup::default() };
-        let mut cluster = Cluster::form(&setup);
-        cluster.apply(&traffic::file(&[]));
-        let mut observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-        www().until(observer.dns(), steers_to(0));
-        wait::until_true("the stored state", || observer.directory.join("data/serving").exists());
-        let limit_kib = data_kib(&mut observer) + (24 << 10);
-        limit_data(&mut observer, limit_kib);
+    // The zone needs 19 MiB of memory while it is received, and another 19 MiB once it is decoded. Together that
+    // exceeds the observer's memory limit.
+    let records = format!("$GENERATE 1-70000 h$ 60 TXT {}\nwww-static", "x".repeat(250));
+    let large = cluster.write("large.toml", traffic::file(&[]).replace("www-static", &records));
+    let operator = &cluster.operator;
+    operator.run("apply -f", &[&large]);
+    wait::until_true("the fallback", || {
+        if observer.process().exit_status().is_some() {
+            observer.kill();
+            observer.start();
+            limit_data(&mut observer, limit_kib);
+        }
+        operator.attempt("status", &[]).out.contains("node o1 died twice")
+    });
+    assert!(observer.log().contains("skipping its large objects"), "{}", observer.log());
+    www().until(observer.dns(), steers_to(0));
+    assert_eq!(Query::new("h7.shop.example.", "TXT").ask(observer.dns()).rcode, "NXDOMAIN");
+    operator.run("drain fra --for 1h --reason test", &[]);
+    www().until(observer.dns(), steers_to(1));
 
-        // The zone needs 19 MiB of memory while it is received, and another 19 MiB once it is decoded. Together that
-        // exceeds the observer's memory limit.
-        let records = format!("$GENERATE 1-70000 h$ 60 TXT {}\nwww-static", "x".repeat(250));
-        let large = cluster.write("large.toml", traffic::file(&[]).replace("www-static", &records));
-        let operator = &cluster.operator;
-        operator.run("apply -f", &[&large]);
-        wait::until_true("the fallback", || {
-            if observer.process().exit_status().is_some() {
-                observer.kill();
-                observer.start();
-                limit_data(&mut observer, limit_kib);
-            }
-            operator.attempt("status", &[]).out.contains("node o1 died twice")
-        });
-        assert!(observer.log().contains("skipping its large objects"), "{}", observer.log());
-        www().until(observer.dns(), steers_to(0));
-        assert_eq!(Query::new("h7.shop.example.", "TXT").ask(observer.dns()).rcode, "NXDOMAIN");
-        operator.run("drain fra --for 1h --reason test", &[]);
-        www().until(observer.dns(), steers_to(1));
-
-        operator.run("undo --confirm-removal 70000", &[]);
-        operator.run("record set later.shop.example TXT recovered", &[]);
-        let later = Query::new("later.shop.example.", "TXT");
-        later.until(observer.dns(), |answer| !answer.answers.is_empty());
-        operator
-            .until("a clean status", "status", |status| !status.to_string().contains("died twice"));
-    }
+    operator.run("undo --confirm-removal 70000", &[]);
+    operator.run("record set later.shop.example TXT recovered", &[]);
+    let later = Query::new("later.shop.example.", "TXT");
+    later.until(observer.dns(), |answer| !answer.answers.is_empty());
+    operator
+        .until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }
 
 #[test]
