@@ -21,10 +21,10 @@ fn cut_off(scene: &mut Scene<'_>, node: usize, other: usize) {
     let name = scene.name(node);
     scene.hosts.cut(node);
     scene.wait_for_changes();
-    let alone = format!("{name} is cut off: check its network");
+    let warning = format!("{name} is cut off: check its network");
     scene.expect_warning(
         node,
-        &["changes are refused", "answers continue from the last committed state", &alone],
+        &["changes are refused", "answers continue from the last committed state", &warning],
     );
     scene.expect_warning(
         other,
@@ -38,8 +38,8 @@ pub(crate) fn cut_one_way(scene: &mut Scene<'_>) {
     let (leader, (deaf, other)) = scene.roles();
     scene.hosts.cut_one_way(leader, deaf);
     let (from, to) = (scene.name(leader), scene.name(deaf));
-    let cut = format!("node {from} cannot reach {to}");
-    scene.expect_warning(other, &[&cut, "although other nodes can", "firewalls"]);
+    let warning = format!("node {from} cannot reach {to}");
+    scene.expect_warning(other, &[&warning, "although other nodes can", "firewalls"]);
     scene.wait_for_changes();
     scene.hosts.repair();
 }
@@ -63,9 +63,9 @@ pub(crate) fn slow_link(scene: &mut Scene<'_>) {
         }
     }
     let names = [scene.name(far), scene.name(near)];
-    let mut words = vec!["high round-trip time between", "Check the network, or "];
-    words.extend(names.iter().map(String::as_str));
-    scene.expect_warning(near, &words);
+    let mut warning = vec!["high round-trip time between", "Check the network, or "];
+    warning.extend(names.iter().map(String::as_str));
+    scene.expect_warning(near, &warning);
     scene.wait_for_changes();
     scene.hosts.repair();
     drop(proxies);

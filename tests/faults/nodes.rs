@@ -25,10 +25,10 @@ pub(crate) fn quorum_lost(scene: &mut Scene<'_>) {
     let (leader, (survivor, other)) = scene.roles();
     scene.kill(leader);
     scene.kill(other);
-    let needed = format!("2 of 3 voters; {} reaches 1", scene.name(survivor));
+    let warning = format!("2 of 3 voters; {} reaches 1", scene.name(survivor));
     scene.expect_warning(
         survivor,
-        &["changes are refused", &needed, "--emergency", "gslbctl cluster take-over"],
+        &["changes are refused", &warning, "--emergency", "gslbctl cluster take-over"],
     );
     scene.start(other);
     scene.mark_majority();

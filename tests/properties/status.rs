@@ -15,7 +15,7 @@ use gslb_tests::load::random::seeds;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The default seeds, which take a few minutes in an unoptimised build.
+/// The default seeds of `cargo verify --full`.
 const SEEDS: Range<u64> = 0..520;
 const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
 const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
@@ -35,9 +35,16 @@ fn every_client_gets_the_best_permitted_endpoint() {
                 SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS).chain(PATH_SEEDS);
             let (paused, mut coverage) = (failure_during_a_pause(), check_seeds(all, check_status));
             coverage.add(&paused);
-            coverage.assert_complete();
+            coverage.assert_all_exceptions_used();
         }
     }
+}
+
+/// Finds outdated expectations and generators in a plain `cargo verify`.
+#[test]
+fn first_seeds_check_status_and_draw_every_feature() {
+    let others = [DATABASE_SEEDS, SLOW_SEEDS, PATH_SEEDS].into_iter().flat_map(|it| it.take(10));
+    check_seeds(SEEDS.take(100).chain(others), check_status).assert_all_drawn();
 }
 
 /// The pauses of generated plans end before the next event is checked.

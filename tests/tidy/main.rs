@@ -6,3 +6,4 @@ mod dependencies;
 mod layers;
 mod metadata;
 mod source;
+mod warnings;

@@ -114,7 +114,7 @@ impl Coverage {
         }
     }
 
-    pub fn assert_complete(&self) {
+    pub fn assert_all_drawn(&self) {
         let mut missing = Vec::new();
         for (file, item) in TYPES {
             let source = read(&format!("gslb-consensus/model/src/{file}.rs"));
@@ -157,7 +157,9 @@ impl Coverage {
             missing.is_empty(),
             "draw these in plan.rs, or exempt them with a reason: {missing:?}"
         );
+    }
 
+    pub fn assert_all_exceptions_used(&self) {
         assert!(self.reasons.len() >= 10, "the moves have too few reasons: {:?}", self.reasons);
 
         let manual = read("docs/behaviour.md");
