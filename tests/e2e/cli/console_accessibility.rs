@@ -106,8 +106,7 @@ fn every_route_is_checked() {
 
 #[test]
 fn every_page_is_accessible_and_fits_a_phone() {
-    let Some(()) =
-        programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
     else {
         return;
     };

@@ -43,8 +43,7 @@ fn write_picture(browser: &Browser, name: &str) {
 
 #[test]
 fn sixty_regions_stay_readable_during_an_incident() {
-    let Some(()) =
-        programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
     else {
         return;
     };
@@ -63,8 +62,7 @@ fn sixty_regions_stay_readable_during_an_incident() {
     browser.run("document.querySelector('#region-fra a').focus()");
 
     scene.start_incident();
-    let problems =
-        ["gru is forced up and failing", "iad is drained and down", "nrt is drained"];
+    let problems = ["gru is forced up and failing", "iad is drained and down", "nrt is drained"];
     wait_for_texts(browser, PROBLEMS, &problems);
     browser.wait_for("#incident-site-fra [data-region=fra]", "fra is down");
     // Only one application fails in `sin`.
@@ -91,9 +89,7 @@ fn sixty_regions_stay_readable_during_an_incident() {
     filter_applies_to_all_pages(&scene);
 
     // Neighbours with problems compete for the room for labels.
-    for id in
-        ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"]
-    {
+    for id in ["ams", "bru", "cdg", "cph", "dub", "lhr", "mrs", "mxp", "prg", "vie", "waw", "zrh"] {
         scene.cluster.operator.run(&format!("force {id} up --for 1h --reason INC-5"), &[]);
     }
     scene.open("/");
@@ -128,8 +124,7 @@ fn ramp_is_one_entry_of_the_history() {
             let all = browser.texts(&format!("{list} li > div"));
             Vec::from_iter(all.into_iter().filter(|text| text.starts_with("drill 1: ")))
         };
-        let is_whole =
-            |all: &Vec<String>| matches!(&all[..], [one] if one.contains("gets 0.0 %"));
+        let is_whole = |all: &Vec<String>| matches!(&all[..], [one] if one.contains("gets 0.0 %"));
         wait::until_matches("one entry for the ramp", entries, is_whole);
         // On the overview, the entry was expanded before the last steps were added.
         assert!(!browser.texts(&format!("{list} details[open] p")).is_empty());
@@ -202,11 +197,7 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
     assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
     scene.open("/nodes");
-    wait_for_texts(
-        &scene.browser,
-        "#nodes td:nth-of-type(1)",
-        &["follower", "follower", "leader"],
-    );
+    wait_for_texts(&scene.browser, "#nodes td:nth-of-type(1)", &["follower", "follower", "leader"]);
     for node in ["n1", "n2"] {
         scene.cluster.operator.retry(&format!("node drain {node} --clear"), &[]);
     }

@@ -166,8 +166,7 @@ fn small_observer_skips_large_zone_and_recovers() {
     operator.run("record set later.shop.example TXT recovered", &[]);
     let later = Query::new("later.shop.example.", "TXT");
     later.until(observer.dns(), |answer| !answer.answers.is_empty());
-    operator
-        .until("a clean status", "status", |status| !status.to_string().contains("died twice"));
+    operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }
 
 #[test]

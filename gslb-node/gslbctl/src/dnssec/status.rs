@@ -21,7 +21,8 @@ pub struct Status {
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.read.params());
-        let (reply, status) = tokio::join!(client.get("/v1/dnssec", &params), client.status());
+        let status = async { if session.output.json { None } else { client.status().await.ok() } };
+        let (reply, status) = tokio::join!(client.get("/v1/dnssec", &params), status);
         let reply: DnssecReply = reply?;
         session.output.show(&reply, |o| {
             let has_plans = reply

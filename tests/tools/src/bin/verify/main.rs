@@ -165,7 +165,7 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
         run_full(runner, arguments)?;
     } else {
         runner.run(&[&steps::FORMAT]);
-runner.run(&[&steps::BUILD]);
+        runner.run(&[&steps::BUILD]);
         runner.prepare_tests();
         runner.run(match arguments.quick {
             true => &[&steps::SHORT_UNIT_TESTS],
@@ -209,7 +209,7 @@ fn run_full(runner: &mut Runner, arguments: &Arguments) -> Result<(), &'static s
     // Build the old releases first, because that overwrites the current `gslb-node` in the target directory.
     runner.run_fn("released versions", || released::set_up(releases, packed));
     runner.run(&[&steps::FORMAT]);
-runner.run(&[&steps::BUILD]);
+    runner.run(&[&steps::BUILD]);
     runner.run(&[&steps::BENCHMARKS]);
     let _ = installing.map(thread::JoinHandle::join);
     runner.prepare_tests();

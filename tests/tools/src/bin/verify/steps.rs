@@ -187,7 +187,11 @@ pub(crate) const REFERENCE: Step = Step {
 
 pub(crate) const RECORD: Step = Step {
     flag: Some("GSLB_RECORD_LOGS"),
-    ..step(Kind::Check, "recorded logs", "test --locked -p gslb-test-model -p gslb-tests --lib -- recorded::")
+    ..step(
+        Kind::Check,
+        "recorded logs",
+        "test --locked -p gslb-test-model -p gslb-tests --lib -- recorded::",
+    )
 };
 
 #[cfg(test)]
