@@ -61,10 +61,12 @@ pub fn cargo() -> Command {
     cargo.current_dir(crate::tree::root());
     // Let the allocator of rustc use huge pages, which saves up to a tenth of the build time.
     cargo.env("MALLOC_CONF", "thp:always,metadata_thp:always");
-    // Remove the variables that the outer cargo has set, because they would make the inner cargo rebuild everything.
+    // Remove the variables of the outer cargo and of `test-runner`, because they would cause a complete rebuild.
     for (name, _) in std::env::vars_os() {
         let text = name.to_string_lossy();
-        if text.starts_with("CARGO_PKG_") || text == "CARGO_MANIFEST_DIR" {
+        if text.starts_with("CARGO_PKG_")
+            || ["CARGO_MANIFEST_DIR", "RUSTC_BOOTSTRAP"].contains(&&*text)
+        {
             cargo.env_remove(&name);
         }
     }

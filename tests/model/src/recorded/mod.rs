@@ -43,7 +43,7 @@ fn record() {
     assert!(!is_released(generation), "generation {generation} is released, so its logs must stay");
     let (collected, mut cargo) = (tempfile::tempdir().unwrap(), programs::cargo());
     cargo.args("test --locked --quiet -p gslb-state -p gslb-tests --lib".split(' '));
-    cargo.env("GSLB_COLLECT_COMMANDS", collected.path()).env_remove("RUSTC_BOOTSTRAP");
+    cargo.env("GSLB_COLLECT_COMMANDS", collected.path());
     assert!(cargo.status().unwrap().success(), "the unit tests of the state fail");
     log::write(&path(generation), &selection::record(generation, &scripts::all(collected.path())));
 }
