@@ -53,7 +53,7 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         let region = site.regions.iter().find(|it| state.has_failed_in(pool, it) && !state.awaits_failback(id, it))?;
         let consequence = match site.outage {
             None | Some(Outage::Total) if state.is_single_site(id) => {
-                "its names have single_site, and every other site is down, drained or not yet readmitted".to_owned()
+                "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted".to_owned()
             }
             Some(Outage::Total) => return None,
             Some(Outage::Unverified { .. }) => "the switch waits for current probe results".to_owned(),

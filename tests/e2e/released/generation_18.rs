@@ -35,7 +35,7 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     assert!(snapshot.undone_moves.contains_key("undone"));
     assert!(snapshot.unprobed.contains_key("from-hall"));
     assert!(snapshot.degraded_addresses.contains_key("half-slow-east"));
-    assert_eq!((snapshot.continents.len(), snapshot.retired_directories.len()), (3, 1));
+    assert_eq!((snapshot.continents.len(), snapshot.retired_directories.len()), (4, 1));
     retired_directory_stays_closed(&directory.join("retired"));
 }
 

@@ -1,6 +1,7 @@
 //! Finds a failback or switchover to a region that fails its probes, and is up only by an override or the brake.
 
 use super::Case;
+use crate::context::ApiError;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::safety::Risk;
@@ -11,10 +12,18 @@ const LISTED_POOLS_MAX: usize = 3;
 
 pub(super) fn check(case: &mut Case) {
     let before = Arc::clone(&case.before);
+    if needs_finished_upgrade(case) {
+        let advice = "a region that fails its probes can become active only after gslbctl cluster finish-upgrade";
+        return case.block(ApiError::conflict(advice));
+    }
     let Some((region, mut pools)) = destination(&before, case) else { return };
     pools.retain(|pool| !before.is_eligible(pool, &region));
     if pools.is_empty() {
         return;
+    } else if matches!(&case.command, Command::Resume(it) if it.as_standby) {
+        return case.report.notes.push(format!(
+            "{region} takes over automatically only once it is in service and passes its probes, even if it is forced up"
+        ));
     }
     let problem = format!(
         "region {region} fails its probes in {} {}, so its clients may get failed endpoints. Unless the probes pass \
@@ -37,11 +46,20 @@ pub(super) fn check(case: &mut Case) {
     }
 }
 
-/// Returns the region to which a change switches, and the pools that switch. Returns `None` for other changes.
+/// Returns whether only the formats of 0.7 refuse a switch.
+fn needs_finished_upgrade(Case { before, after, command, .. }: &Case) -> bool {
+    let generation = Feature::ForcedSwitches.generation();
+    matches!(command, Command::Resume(_) | Command::Switchover(_))
+        && after.is_none()
+        && before.generation == Feature::Switchovers.generation()
+        && State { generation, ..State::clone(before) }.dry_run(command).is_ok()
+}
+
+/// Returns the region that a change makes active or readmits, and its pools. Returns `None` for other changes.
 fn destination<'s>(before: &'s State, case: &Case) -> Option<(RegionId, Vec<&'s Pool>)> {
     let after = case.after.as_ref()?;
     match &case.command {
-        Command::Resume(resume) if !resume.as_standby => {
+        Command::Resume(resume) => {
             let ended = before.awaiting_failback.keys().filter(|(pool, region)| {
                 *region == resume.region && !after.awaits_failback(pool, region)
             });

@@ -426,7 +426,9 @@ fn no_effect_reason(
             pool.regions().into_iter().filter(|id| after.awaits_failback(&pool.id, id));
         waiting.find(|id| *id != region && after.is_eligible(pool, id)).cloned()
     };
-    match shares.get(region) {
+    // The shares cover all names, and mean nothing if the concerned pools have left the region.
+    let has_left = pools().all(|pool| after.awaits_failback(&pool.id, region));
+    match shares.get(region).filter(|_| keeps_clients || !has_left) {
         Some(own) if own.after > 1.0 - NEGLIGIBLE_SHARE => match pools().find_map(recovered) {
             Some(other) => format!("{region} keeps its clients while {other} awaits failback"),
             None => format!("{region} is the only region that is up for its clients"),

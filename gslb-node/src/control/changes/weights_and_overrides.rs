@@ -139,7 +139,7 @@ pub(crate) fn override_notes(state: &State, after: &State, command: &Command) ->
     match set {
         Some(set) if set.kind == OverrideKind::ForceUp => {
             notes.extend(wider_override(state, target));
-            let consequence = "clients are sent there although the health checks fail";
+            let consequence = "clients can be sent there although the health checks fail";
             notes.extend(still_down(state, target, consequence));
             notes.extend(awaiting_failback(state, target));
         }

@@ -171,9 +171,15 @@ async fn site_with_a_wrong_check_becomes_active_once_it_is_forced_up() {
     node.report_down(&["f", "web-fra-1"]).await;
     change(&node, failback("web"), &["force fra up --pool web"]).await;
     change(&node, set_override("force_up", "fra"), &[]).await;
+    assert_eq!(severity(&node, "if the check is wrong, fail back").await, "warning");
+    let standby =
+        json!({ "resume": { "region": "fra", "pool": "sql", "standby": true, "reason": "x" } });
+    let plan = node.request_ok("POST", "/v1/plan", &standby.to_string()).await.to_string();
+    assert!(plan.contains("takes over automatically only once"), "{plan}");
     change(&node, failback("web"), &["fails its probes in pool web", "switches from iad to fra"])
         .await;
     assert_eq!(node.cluster.state().awaiting_failback.len(), 1);
+    assert!(severity(&node, "clients of pool web are still sent there").await.is_string());
     for request in [failback("sql"), switchover("fra")] {
         change(&node, request.clone(), &["--accept failing-endpoints"]).await;
         assert_eq!(

@@ -75,16 +75,18 @@ pub(crate) fn forced_warnings(state: &State, app: Option<&AppId>) -> Vec<Finding
         let (count, (pool, entry, target)) = (all.len(), all.first()?);
         let (endpoints, are) = if count == 1 { ("endpoint", "is") } else { ("endpoints", "are") };
         let pools = BTreeSet::from_iter(all.iter().map(|it| it.0));
+        let is_standby = |id: &&PoolId| {
+            state.active_sites.get(*id).is_some_and(|it| !it.regions.contains(region))
+        };
+        let (standby, active): (BTreeSet<_>, BTreeSet<_>) = pools.into_iter().partition(is_standby);
+        let (pools, verb) =
+            if active.is_empty() { (standby, "may be") } else { (active, "are still") };
         let covers_others = matches!(target, OverrideTarget::Region(id) if app.is_some()
             || state.config.pools.values().any(|it| it.reaches(id) && !pools.contains(&it.id)));
         let advice = match !covers_others && all.iter().all(|it| it.2 == *target) {
             true => format!("To end the override: gslbctl clear {}", clear_arguments(target)),
             false => "To list the overrides: gslbctl overrides".to_owned(),
         };
-        let is_standby = |id: &&PoolId| {
-            state.active_sites.get(*id).is_some_and(|it| !it.regions.contains(region))
-        };
-        let verb = if pools.iter().all(is_standby) { "may be" } else { "are still" };
         let text = format!(
             "{count} {endpoints} of region {region} {are} forced up despite failing health checks: \
              clients of pool {} {verb} sent there{}. {advice}",

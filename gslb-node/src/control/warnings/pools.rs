@@ -141,6 +141,14 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
                 "is still out in a linked pool; after it returns, fail back with"
             }
             true => "has recovered; to fail back:",
+            false
+                if declared
+                    .endpoints
+                    .iter()
+                    .any(|it| it.region == *region && state.is_forced_up(declared, it)) =>
+            {
+                "is forced up, but fails its probes; if the check is wrong, fail back with"
+            }
             false if state.is_only_taken_out(declared, region) => {
                 "is taken out; once that ends, fail back with"
             }
