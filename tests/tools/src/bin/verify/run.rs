@@ -35,9 +35,11 @@ pub(crate) struct Runner {
     pub(crate) results: Vec<StepResult>,
 }
 
-/// The destination of a step's output.
-struct Console {
+/// The place of a step among those that run at the same time.
+struct Slot {
     is_live: bool,
+    /// Whether the step only uses the CPU time that the tests leave.
+    is_background: bool,
     /// Receives a message once cargo has finished building.
     built: mpsc::Sender<()>,
 }
@@ -76,8 +78,12 @@ impl Runner {
             });
             let threads = selected.enumerate().map(|(at, (step, tests))| {
                 let (built, is_built) = mpsc::channel();
-                let console = Console { is_live: at == 0, built };
-                let thread = scope.spawn(move || this.run_step(step, tests, &console));
+                let slot = Slot {
+                    is_live: at == 0,
+                    is_background: at > 0 && !step.kind.has_tests(),
+                    built,
+                };
+                let thread = scope.spawn(move || this.run_step(step, tests, &slot));
                 // The next step could otherwise take cargo's lock first.
                 let _ = is_built.recv();
                 thread
@@ -90,16 +96,14 @@ impl Runner {
         self.results.extend(results);
     }
 
-    fn run_step(&self, step: &Step, selected: &[String], console: &Console) -> StepResult {
+    fn run_step(&self, step: &Step, selected: &[String], slot: &Slot) -> StepResult {
         let (start, heading) = (Instant::now(), step.heading);
-        let (mut passed, mut tests) = self.execute(step, self.command(step, selected), console);
+        let (mut passed, mut tests) = self.execute(step, self.command(step, selected), slot);
         let failed = Vec::from_iter(tests.iter_mut().filter(|it| it.outcome == Outcome::Failed));
         if self.retries && (1..=RETRIES_MAX).contains(&failed.len()) {
             for test in failed.into_iter().filter(|it| it.is_end_to_end) {
                 println!("\nrepeating {} alone", test.name);
-                if self
-                    .execute(step, self.command(step, std::slice::from_ref(&test.name)), console)
-                    .0
+                if self.execute(step, self.command(step, std::slice::from_ref(&test.name)), slot).0
                 {
                     test.outcome = Outcome::Flaky;
                 }
@@ -116,12 +120,12 @@ impl Runner {
     }
 
     /// Runs the command of a step. Returns whether it passed, and the results of its tests.
-    fn execute(&self, step: &Step, command: Command, console: &Console) -> (bool, Vec<TestResult>) {
+    fn execute(&self, step: &Step, command: Command, slot: &Slot) -> (bool, Vec<TestResult>) {
         let heading = format!("\n== {} ==\n", step.heading);
         if step.kind == Kind::Nextest {
             let _ = std::fs::remove_file(nextest::report());
         }
-        let (mut passed, output) = capture(command, heading, console).unwrap_or_else(|error| {
+        let (mut passed, output) = capture(command, heading, slot).unwrap_or_else(|error| {
             println!("cargo cannot be started: {error}");
             (false, String::new())
         });
@@ -176,21 +180,22 @@ impl Runner {
         let unset = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"]
             .into_iter()
             .filter(|it| std::env::var_os(it).is_none());
-        command.envs(unset.map(|name| (name, threads.to_string())));
+        command.envs(unset.map(|name| {
+            (name, (threads / self.slowdown.unwrap_or(1) as usize).max(2).to_string())
+        }));
         command
     }
 }
 
 /// Runs a command, and prints its output below `heading`. Returns whether it succeeded, and the output.
-fn capture(
-    mut command: Command,
-    heading: String,
-    console: &Console,
-) -> std::io::Result<(bool, String)> {
+fn capture(mut command: Command, heading: String, slot: &Slot) -> std::io::Result<(bool, String)> {
     let (reader, writer) = std::io::pipe()?;
     let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
     // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
     drop(command);
+    if slot.is_background {
+        let _ = Command::new("renice").args(["-n", "19", "-p", &child.id().to_string()]).output();
+    }
     let lines = BufReader::new(reader).split(b'\n').map_while(Result::ok);
     let lines = [heading]
         .into_iter()
@@ -198,11 +203,11 @@ fn capture(
     let mut output = String::new();
     for line in lines {
         if line.trim_start().starts_with("Finished `") {
-            let _ = console.built.send(());
+            let _ = slot.built.send(());
         }
-        print!("{}", if console.is_live { &line } else { "" });
+        print!("{}", if slot.is_live { &line } else { "" });
         output += &line;
     }
-    print!("{}", if console.is_live { "" } else { &output });
+    print!("{}", if slot.is_live { "" } else { &output });
     Ok((child.wait()?.success(), output))
 }
