@@ -13,13 +13,13 @@ pub(crate) fn wrong(scene: &mut Scene<'_>) {
     scene.start(node);
     scene.expect_warning(
         other,
-        &[&format!("the clock of node {name} is"), "days ahead of", "Correct the clock"],
+        &[&format!("the clock of node {name} is"), "days", "ahead of", "Correct the clock"],
     );
     scene.wait_for_changes();
     set("-400d");
     scene.expect_warning(
         other,
-        &[&format!("the clock of node {name} is"), "days behind", "Correct the clock"],
+        &[&format!("the clock of node {name} is"), "days", "behind", "Correct the clock"],
     );
     scene.wait_for_changes();
     scene.stop(node);

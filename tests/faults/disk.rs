@@ -8,6 +8,9 @@ use std::io::Write as _;
 /// Duration of each sync on a slow disk, in ms. It exceeds half of the heartbeat interval of every timer preset.
 const SLOW_MS: u32 = 700;
 
+/// The C library's text for the injected error.
+const EIO: &str = "Input/output error";
+
 pub(crate) fn full(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
@@ -42,7 +45,7 @@ pub(crate) fn failing(scene: &mut Scene<'_>) {
     let name = scene.name(leader);
     let injection = inject(scene, leader, Injection::failing_disk);
     let warning = format!("node {name} gets no updates, but still answers DNS queries");
-    scene.expect_warning(other, &[&warning, "Input/output error", "dmesg"]);
+    scene.expect_warning(other, &[&warning, EIO, "dmesg"]);
     scene.expect_warning(leader, &[&warning]);
     scene.wait_for_changes();
     drop(injection);

@@ -35,6 +35,7 @@ fn every_client_gets_the_best_permitted_endpoint() {
                 SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS).chain(PATH_SEEDS);
             let (paused, mut coverage) = (failure_during_a_pause(), check_seeds(all, check_status));
             coverage.add(&paused);
+            coverage.assert_all_drawn(&[]);
             coverage.assert_all_exceptions_used();
         }
     }
@@ -44,7 +45,8 @@ fn every_client_gets_the_best_permitted_endpoint() {
 #[test]
 fn first_seeds_check_status_and_draw_every_feature() {
     let others = [DATABASE_SEEDS, SLOW_SEEDS, PATH_SEEDS].into_iter().flat_map(|it| it.take(10));
-    check_seeds(SEEDS.take(100).chain(others), check_status).assert_all_drawn();
+    check_seeds(SEEDS.take(100).chain(others), check_status)
+        .assert_all_drawn(&["AcceptBrake", "ClearOverride"]);
 }
 
 /// The pauses of generated plans end before the next event is checked.

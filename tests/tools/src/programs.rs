@@ -30,6 +30,9 @@ impl Programs {
 /// another build.
 pub const ARE_BUILT: &str = "GSLB_PROGRAMS_ARE_BUILT";
 
+/// The script that starts each test binary. The path is relative, because cargo splits it at spaces.
+pub const TEST_RUNNER: &str = "tests/tools/test-runner";
+
 /// The directory of the binaries under test.
 static BUILT: OnceLock<PathBuf> = OnceLock::new();
 
@@ -62,10 +65,11 @@ pub fn cargo() -> Command {
     // Let the allocator of rustc use huge pages, which saves up to a tenth of the build time.
     cargo.env("MALLOC_CONF", "thp:always,metadata_thp:always");
     // Remove the variables of the outer cargo and of `test-runner`, because they would cause a complete rebuild.
-    for (name, _) in std::env::vars_os() {
+    for (name, value) in std::env::vars_os() {
         let text = name.to_string_lossy();
         if text.starts_with("CARGO_PKG_")
             || ["CARGO_MANIFEST_DIR", "RUSTC_BOOTSTRAP"].contains(&&*text)
+            || value == TEST_RUNNER
         {
             cargo.env_remove(&name);
         }

@@ -114,7 +114,8 @@ impl Coverage {
         }
     }
 
-    pub fn assert_all_drawn(&self) {
+    /// Asserts that the plans have drawn everything except the `rare` commands, which need hundreds of seeds.
+    pub fn assert_all_drawn(&self, rare: &[&str]) {
         let mut missing = Vec::new();
         for (file, item) in TYPES {
             let source = read(&format!("gslb-consensus/model/src/{file}.rs"));
@@ -153,6 +154,7 @@ impl Coverage {
         }
         missing
             .retain(|name| !EXEMPT.iter().any(|(names, _)| names.split(' ').any(|it| it == name)));
+        missing.retain(|name| !rare.contains(&name.as_str()));
         assert!(
             missing.is_empty(),
             "draw these in plan.rs, or exempt them with a reason: {missing:?}"

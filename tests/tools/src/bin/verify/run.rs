@@ -165,7 +165,7 @@ impl Runner {
         }
         if step.kind.has_tests() {
             let platform = programs::platform().to_uppercase().replace('-', "_");
-            command.env(format!("CARGO_TARGET_{platform}_RUNNER"), "tests/tools/test-runner");
+            command.env(format!("CARGO_TARGET_{platform}_RUNNER"), programs::TEST_RUNNER);
         }
         if step.kind != Kind::WithoutLints {
             command.env("RUSTC_WORKSPACE_WRAPPER", tools.join("rustc-wrapper"));
