@@ -68,12 +68,7 @@ fn build(commit: &str, directory: &Path) -> Result<()> {
     let profile = sources.path().join("profile.toml");
     let text = fs::read_to_string(tree::root().join("Cargo.toml"))?;
     let sections = text.split("\n[").filter(|section| section.starts_with("profile.dev"));
-    // Few tests run the old crates, so optimising them would not pay.
-    let sections = sections.map(|section| match section.starts_with("profile.dev.package.gslb-") {
-        true => format!("[{}\n", section.replace("opt-level = 1", "opt-level = 0")),
-        false => format!("[{section}\n"),
-    });
-    fs::write(&profile, sections.collect::<String>())?;
+    fs::write(&profile, sections.map(|section| format!("[{section}\n")).collect::<String>())?;
     let (target, _) = programs::target();
     let mut cargo = programs::cargo();
     cargo.current_dir(sources.path()).env("CARGO_INCREMENTAL", "0").env("GSLB_COMMIT", commit);
