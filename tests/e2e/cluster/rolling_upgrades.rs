@@ -56,7 +56,7 @@ impl MixedCluster {
         zone.zone("large.example.").records(lines);
         let file = self.cluster.directory().join("large.toml");
         std::fs::write(&file, zone.finish() + &traffic::file(&[])).unwrap();
-        let before = self.newest_snapshot(next_leader);
+        let before = self.first_log_index(next_leader);
         assert_ne!(
             self.cluster.leader(),
             next_leader,
@@ -65,19 +65,18 @@ impl MixedCluster {
         // Ignore the exit code of `apply`, because on a busy machine the command may report an unknown outcome.
         let file = file.display().to_string();
         let output = self.cluster.operator.attempt("apply --timeout 60s -f", &[&file]);
-        wait::until("a snapshot with the large change", || {
-            if self.newest_snapshot(next_leader) > before { Ok(()) } else { Err(&output) }
+        wait::until("the purge of the large change", || {
+            if self.first_log_index(next_leader) > before { Ok(()) } else { Err(&output) }
         });
         self.make_lead(next_leader);
         self.write();
     }
 
-    /// Returns the file name of a node's newest snapshot. Snapshot names sort by log index.
-    fn newest_snapshot(&self, index: usize) -> Option<String> {
-        let dir = self.cluster.nodes[index].directory.join("data/snapshots");
-        let names = std::fs::read_dir(dir).unwrap().flatten();
-        let names = names.map(|entry| entry.file_name().to_string_lossy().into_owned());
-        names.filter(|name| name.ends_with(".snp")).max()
+    /// Returns the index below which a node has purged its log. A snapshot alone does not force a node to install it.
+    fn first_log_index(&self, index: usize) -> i64 {
+        let manifest = self.cluster.nodes[index].directory.join("data/data.toml");
+        let manifest: toml::Table = std::fs::read_to_string(manifest).unwrap().parse().unwrap();
+        manifest["purged_below"].as_integer().unwrap()
     }
 
     /// Restarts a node with another version, while the other nodes answer queries and accept changes.

@@ -64,26 +64,41 @@ fn udp_worker_only_calls_recvmmsg_and_sendmmsg() {
     assert!(others.is_empty(), "{calls:?}");
 }
 
-#[test]
-fn only_dns_threads_keep_a_real_time_class() {
-    let Some(()) = programs::need(&["chrt"]) else { return };
-    if !Command::new("chrt").args(["--rr", "1", "true"]).status().unwrap().success() {
-        return programs::skip(&programs::current_test_name(), "real-time classes are not allowed");
+/// The isolation of concurrent tests forbids real-time classes.
+mod run_alone {
+    use super::*;
+
+    #[test]
+    fn only_dns_threads_keep_a_real_time_class() {
+        let Some(()) = programs::need(&["chrt"]) else { return };
+        if !Command::new("chrt").args(["--rr", "1", "true"]).status().unwrap().success() {
+            return programs::skip(
+                &programs::current_test_name(),
+                "real-time classes are not allowed",
+            );
+        }
+        let cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
+        let node = &cluster.nodes[0];
+        node.edit_config(|text| format!("{text}\n[query_log]\n"));
+        let mut command = Command::new("chrt");
+        command.args(["--rr", "1"]).arg(&node.program).args(["--end-with-stdin", "--config"]);
+        let process =
+            Process::start("n1", command.arg(node.config()), &node.directory.join("log.txt"));
+        let real_time_threads = || {
+            let tasks =
+                std::fs::read_dir(format!("/proc/{}/task", process.id())).unwrap().flatten();
+            let stats =
+                tasks.filter_map(|task| std::fs::read_to_string(task.path().join("stat")).ok());
+            // The 2nd field is the thread's name, and the 41st is its scheduling class.
+            let real_time = stats.filter(|stat| stat.split(' ').nth(40) != Some("0"));
+            real_time
+                .map(|stat| stat.split(' ').nth(1).unwrap().to_owned())
+                .collect::<BTreeSet<_>>()
+        };
+        // The last two threads only wait for the end of the node.
+        let expected = ["(dns-tcp)", "(dns-udp-0)", "(gslb-ending)", "(gslb-node)"];
+        wait::until_matches("the DNS threads", real_time_threads, |names| {
+            names.iter().eq(expected)
+        });
     }
-    let cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
-    let node = &cluster.nodes[0];
-    node.edit_config(|text| format!("{text}\n[query_log]\n"));
-    let mut command = Command::new("chrt");
-    command.args(["--rr", "1"]).arg(&node.program).args(["--end-with-stdin", "--config"]);
-    let process = Process::start("n1", command.arg(node.config()), &node.directory.join("log.txt"));
-    let real_time_threads = || {
-        let tasks = std::fs::read_dir(format!("/proc/{}/task", process.id())).unwrap().flatten();
-        let stats = tasks.filter_map(|task| std::fs::read_to_string(task.path().join("stat")).ok());
-        // The 2nd field is the thread's name, and the 41st is its scheduling class.
-        let real_time = stats.filter(|stat| stat.split(' ').nth(40) != Some("0"));
-        real_time.map(|stat| stat.split(' ').nth(1).unwrap().to_owned()).collect::<BTreeSet<_>>()
-    };
-    // The last two threads only wait for the end of the node.
-    let expected = ["(dns-tcp)", "(dns-udp-0)", "(gslb-ending)", "(gslb-node)"];
-    wait::until_matches("the DNS threads", real_time_threads, |names| names.iter().eq(expected));
 }
