@@ -11,6 +11,9 @@ use std::process::Output;
 /// minutes.
 const DEFAULT_TIMEOUT_S: u32 = 10;
 
+/// The longest `--timeout` that every release accepts, in seconds.
+const TIMEOUT_S_MAX: u32 = 300;
+
 /// A `gslbctl` binary together with a context file.
 #[derive(Clone, Debug)]
 pub struct Operator {
@@ -125,7 +128,7 @@ fn scale_timeout<'a>(arguments: impl Iterator<Item = &'a str>, factor: u32) -> V
     let (timeout, wait, geo) = (position("--timeout"), position("--wait"), position("geo"));
     if let Some(value) = timeout.and_then(|index| arguments.get_mut(index + 1)) {
         if let Some(seconds) = value.strip_suffix('s').and_then(|text| text.parse::<u32>().ok()) {
-            *value = format!("{}s", seconds * factor);
+            *value = format!("{}s", (seconds * factor).min(TIMEOUT_S_MAX));
         }
     } else if let Some(index) = wait.filter(|_| factor > 1 && geo != Some(0)) {
         arguments.insert(index, format!("--timeout={}s", DEFAULT_TIMEOUT_S * factor));
@@ -151,6 +154,7 @@ mod tests {
     fn explicit_and_default_timeouts_are_scaled() {
         let scale = |line: &str, factor| scale_timeout(line.split(' '), factor).join(" ");
         assert_eq!(scale("undo --wait --timeout 30s", 3), "undo --wait --timeout 90s");
+        assert_eq!(scale("undo --timeout 180s", 2), "undo --timeout 300s");
         assert_eq!(scale("undo --wait", 3), "undo --timeout=30s --wait");
         assert_eq!(scale("undo --wait", 1), "undo --wait");
         assert_eq!(scale("geo rollback --wait", 3), "geo rollback --wait");
