@@ -341,3 +341,16 @@ fn failover_time_includes_summaries_and_degradation() {
         ["a0", "a1"].map(|app| of_app(&report, app)).map(|it| (it.failovers, it.failover_total_ms));
     assert_eq!(totals, [(30, 60_000), (1, scene.0.time_ms - START_MS + 2_000)]);
 }
+
+#[test]
+fn the_timeline_of_an_app_has_the_changes_that_were_recorded_with_its_first_name() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(2));
+    let mut node = Node::start(dir.path());
+    node.look(&Scene::new(1));
+    scene.set([1], "fra", true);
+    scene.drain("a1-fra");
+    node.look(&scene);
+    let selection = Selection { name: None, app: "a1".parse().ok() };
+    let (reply, _) = timeline(&node.history, whole(&scene), &selection, 100).unwrap();
+    assert!(reply.events.iter().any(|it| it.detail == "CHG-1"), "{reply:?}");
+}

@@ -52,17 +52,21 @@ pub(super) fn timeline(
     let (mut selected, mut listed) = (Conditions::new(), HashMap::new());
     let mut answers =
         AnswerHistory { name: selection.name.as_ref(), periods: VecDeque::new(), limit };
+    // A change precedes the names that it adds to an app, so it may turn out to concern the selection.
+    let mut undecided = Vec::<Record>::new();
     history.replay(period, |record| {
         while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
             add(describe_gap(gap));
             answers.start(gap.0, None);
         }
         answers.note(record.at_ms.max(period.0), &record.fact);
-        if concerns(&record.fact, selection, &mut selected)
-            && record.at_ms >= period.0
-            && !is_repeated(&record, &mut listed)
-        {
-            describe(record).into_iter().for_each(&mut add);
+        undecided.retain(|it| it.at_ms == record.at_ms);
+        if !concerns(&record.fact, selection, &mut selected) {
+            undecided.extend(matches!(record.fact, Fact::Change { .. }).then_some(record));
+        } else if record.at_ms >= period.0 && !is_repeated(&record, &mut listed) {
+            let causes =
+                Vec::from_iter(undecided.extract_if(.., |it| has_changed(&it.fact, &record.fact)));
+            causes.into_iter().chain([record]).filter_map(describe).for_each(&mut add);
         }
     })?;
     for gap in gaps {
@@ -112,6 +116,12 @@ impl AnswerHistory<'_> {
         let clipped = |it: PastAnswers| PastAnswers { from_ms: it.from_ms.max(from_ms), ..it };
         self.periods.into_iter().skip(ended).map(clipped).collect()
     }
+}
+
+/// Returns whether a change covers the name of a later fact.
+fn has_changed(change: &Fact, later: &Fact) -> bool {
+    let Fact::Name { name, condition: Some(condition), .. } = later else { return false };
+    matches!(change, Fact::Change { scope, .. } if scope.includes(name, condition))
 }
 
 /// Returns whether a fact concerns the selection, and keeps the `selected` names up to date.
