@@ -45,6 +45,8 @@ mod probe_first;
 pub mod query_log;
 mod rollback;
 mod serving;
+#[cfg(test)]
+mod situations;
 mod sso;
 mod table_cache;
 mod takeover;

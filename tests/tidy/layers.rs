@@ -70,6 +70,7 @@ const NODE: &[Row] = &[
     ),
     ("trial", &["compiling", "config", "context", "dnssec", "geoip"]),
     ("anycast", &["capacity", "config", "context", "probe", "telemetry"]),
+    ("situations", &["capacity", "probe"]),
     ("drills", &["capacity", "context", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),

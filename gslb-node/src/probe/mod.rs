@@ -37,6 +37,8 @@ mod reporter;
 #[cfg(test)]
 mod reporter_tests;
 mod schedule;
+#[cfg(test)]
+pub(crate) mod simulated;
 mod stopwatch;
 mod symptoms;
 mod target;

@@ -7,12 +7,12 @@
 use super::failure::{Evidence, Failure};
 use super::observation::{Observation, Passed};
 use super::path_watch::PathWatch;
+use super::simulated::{Dice, vote};
 use super::verdict::{Surroundings, Verdict};
-use gslb_model::EndpointId;
-use gslb_state::command::{PassTime, PutConfig, ReportProbes};
+use gslb_state::Continent;
+use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::sites::PathState;
-use gslb_state::{Command, Generation, NodeRecord, Report, State};
-use gslb_state::{Continent, Degradation};
+use gslb_state::{Command, Generation, NodeRecord, State};
 use gslb_tools::random::{Random, seeds};
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -43,21 +43,7 @@ struct Event {
     size: f64,
 }
 
-struct Dice(Random);
-
 impl Dice {
-    fn unit(&mut self) -> f64 {
-        (self.0.below(1 << 30) as f64 + 0.5) / f64::from(1 << 30)
-    }
-
-    fn between(&mut self, low: f64, high: f64) -> f64 {
-        low * (high / low).powf(self.unit())
-    }
-
-    fn log_normal(&mut self, sigma: f64) -> f64 {
-        (sigma * (-2.0 * self.unit().ln()).sqrt() * (TAU * self.unit()).cos()).exp()
-    }
-
     /// Returns the times of a week's events, packed into one day.
     fn times(&mut self, per_week: f64) -> Vec<f64> {
         let next = |at: &f64| {
@@ -202,25 +188,6 @@ fn cluster(setting: &str) -> State {
         ..State::default()
     };
     empty.dry_run(Command::PutConfig(PutConfig::new(Arc::new(config)))).unwrap()
-}
-
-fn vote(
-    state: &State,
-    site: usize,
-    id: &EndpointId,
-    up: bool,
-    cause: Option<Degradation>,
-) -> Command {
-    let (node, changes) = (site as u64 + 1, vec![(id.clone(), up, String::new())]);
-    let seq = state.health.probing_nodes.get(&node).map_or(1, |it| it.seq + 1);
-    let report = ReportProbes::new(
-        state,
-        Report { node, incarnation: 1, seq, changes },
-        [].into(),
-        Vec::new(),
-    );
-    let degraded = cause.map(|it| (id.clone(), it)).into_iter().collect();
-    Command::ReportProbes(ReportProbes { degraded, ..report })
 }
 
 /// Returns whether all clients leave a region, and whether those of some continent do.

@@ -45,10 +45,7 @@ pub(crate) async fn watch(capacity: &Capacity) {
             .probes
             .measures
             .highest_error_rate(own.map(|(id, monitor)| (id.into(), monitor.clone())));
-        if state.error_shares.is_empty()
-            && shedder.pools.is_empty()
-            && highest.is_some_and(|it| it <= LIMIT)
-        {
+        if shedder.is_idle(&state, highest) {
             continue;
         }
         let steps = shedder.adjust(&state, &capacity.cluster_probes().await, Instant::now());
@@ -60,7 +57,7 @@ pub(crate) async fn watch(capacity: &Capacity) {
 }
 
 #[derive(Default)]
-pub(super) struct Shedder {
+pub(crate) struct Shedder {
     /// The log index of the state that `balancers` comes from.
     index: Option<u64>,
     balancers: Balancers,
@@ -76,7 +73,7 @@ struct PoolSteps {
 
 impl Shedder {
     /// Finds the load balancers whose errors count.
-    pub(super) fn follow(&mut self, state: &State) {
+    pub(crate) fn follow(&mut self, state: &State) {
         let config = &state.config;
         if self.index.replace(state.index) == Some(state.index) {
             return;
@@ -107,8 +104,15 @@ impl Shedder {
         }
     }
 
+    /// Returns whether there is nothing to decide, given the highest error rate that this node has read.
+    pub(crate) fn is_idle(&self, state: &State, highest: Option<u16>) -> bool {
+        state.error_shares.is_empty()
+            && self.pools.is_empty()
+            && highest.is_some_and(|it| it <= LIMIT)
+    }
+
     /// Returns the shares that must change.
-    pub(super) fn adjust(
+    pub(crate) fn adjust(
         &mut self,
         state: &State,
         probes: &[ProbeResult],
