@@ -304,7 +304,8 @@ mod tests {
     #[test]
     fn environment_errors_include_line_numbers() {
         let dir = dir_with_identity();
-        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
+        // DNS also needs the TCP port, which the connections of other tests can occupy on 127.0.0.1.
+        let udp = UdpSocket::bind("127.53.0.1:0").unwrap();
         let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
         let (udp, tcp_address) = (udp.local_addr().unwrap(), tcp.local_addr().unwrap());
         fs::write(dir.path().join("file"), "").unwrap();
