@@ -108,6 +108,14 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     if verdict.broken.is_none() {
         verdict.broken = find_forged_report(&audit, &state).await?;
     }
+    if let Some(oldest) = state.audit.after(0).next()
+        && audit.context.cluster.acceptance().is_refused()
+    {
+        let why = "the other members refuse this node's data directory, so its records may not be the cluster's \
+                   (gslbctl status)";
+        let place = "the state".to_owned();
+        verdict.broken.get_or_insert(Broken { number: oldest.number, place, why: why.to_owned() });
+    }
     let node = audit.context.identity.name.clone();
     let mut missing = audit.repair.unrepaired_gap().map(|gap| gap.message);
     let absent = verdict.first.saturating_sub(1);

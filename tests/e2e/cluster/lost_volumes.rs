@@ -124,6 +124,8 @@ fn lone_founder_serves_a_configuration_until_the_cluster_objects() {
     cluster.operator.retry("token add kept --role viewer", &[]);
     let status = cluster.operator.wait_for("status", "gslbctl node readmit n1");
     assert!(!status.contains("split"), "{status}");
+    let verified = cluster.operator.attempt("audit verify", &[]);
+    assert!(verified.out.contains("refuse this node's data directory"), "{verified:?}");
     let refused = cluster.operator.attempt("node readmit n1", &[]);
     assert!(refused.err.contains("the data directory of n1 is not empty"), "{refused:?}");
 }
