@@ -21,7 +21,7 @@ use gslb_model::percent::Rounding;
 use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
-use gslb_state::command::{AddressAction, SetOverride};
+use gslb_state::command::AddressAction;
 use gslb_state::{Command, Override, OverrideKind, OverrideTarget, Revision, State};
 use jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -376,11 +376,15 @@ fn no_effect_reason(
     keeps_clients: bool,
 ) -> String {
     let app = before.app_of(command);
-    let is_concerned = |pool: &Pool| match command {
-        Command::SetOverride(SetOverride { target: OverrideTarget::Pool(id, _), .. }) => {
-            pool.id == *id
-        }
-        _ => app.is_none() || before.apps.owner_of_pool(&pool.id) == app.as_ref(),
+    let targets = command.override_targets(before);
+    let is_target = |pool: &Pool, target: &OverrideTarget| match target {
+        OverrideTarget::Region(_) => true,
+        OverrideTarget::Pool(id, _) => pool.id == *id,
+        OverrideTarget::Endpoint(id) => pool.endpoints.iter().any(|it| it.id == *id),
+    };
+    let is_concerned = |pool: &Pool| {
+        (targets.is_empty() || targets.iter().any(|it| is_target(pool, it)))
+            && (app.is_none() || before.apps.owner_of_pool(&pool.id) == app.as_ref())
     };
     let pools =
         || before.config.pools.values().filter(|pool| pool.reaches(region) && is_concerned(pool));
@@ -511,7 +515,7 @@ mod tests {
 
     fn drain(target: OverrideTarget) -> Command {
         let (kind, reason, for_ms) = (OverrideKind::Drain, "x".to_owned(), Some(60_000));
-        Command::SetOverride(SetOverride { target, kind, reason, for_ms })
+        Command::SetOverride(gslb_state::command::SetOverride { target, kind, reason, for_ms })
     }
 
     fn summary_of(before: &State, command: &Command) -> String {

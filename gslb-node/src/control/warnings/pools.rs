@@ -12,7 +12,7 @@ use gslb_data_path::outlook::shortage::{
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::State;
+use gslb_state::{Feature, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -121,6 +121,13 @@ pub(crate) fn tier_warnings(state: &State) -> Vec<Finding> {
     warnings.collect()
 }
 
+fn is_forced_up(state: &State, pool: &PoolId, region: &RegionId) -> bool {
+    let pool = state.config.pools.get(pool);
+    pool.is_some_and(|pool| {
+        pool.endpoints.iter().any(|it| it.region == *region && state.is_forced_up(pool, it))
+    })
+}
+
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
         let declared = state.config.pools.get(pool)?;
@@ -141,13 +148,17 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
                 "is still out in a linked pool; after it returns, fail back with"
             }
             true => "has recovered; to fail back:",
-            false
-                if declared
-                    .endpoints
-                    .iter()
-                    .any(|it| it.region == *region && state.is_forced_up(declared, it)) =>
-            {
-                "is forced up, but fails its probes; if the check is wrong, fail back with"
+            false if is_forced_up(state, pool, region) => {
+                match state.pools_linked_to(pool).into_iter().filter(is_down_in).all(|it| is_forced_up(state, it, region)) {
+                    _ if state.generation == Feature::Switchovers.generation() => {
+                        "is forced up, but fails its probes; if the check is wrong, finish the upgrade, and fail back with"
+                    }
+                    true => "is forced up, but fails its probes; if the check is wrong, fail back with",
+                    false => {
+                        "is forced up, but fails its probes; if the check is wrong, force it up in the linked pools \
+                         too, and fail back with"
+                    }
+                }
             }
             false if state.is_only_taken_out(declared, region) => {
                 "is taken out; once that ends, fail back with"
