@@ -158,6 +158,7 @@ const NODE: &[Row] = &[
             "drills",
             "features",
             "geoip",
+            "health",
             "hosts",
             "incidents",
             "latency",

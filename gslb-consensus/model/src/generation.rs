@@ -159,6 +159,9 @@ generations! {
     ]
     NINETEENTH = 19 { release: "0.8", first_kind: 295, state: 14, feed: 10, backup: 4 } [
         ForcedSwitches: "`failback` and `switchover` can choose a region that is forced up while its probes fail.",
+        ReceivedMoves: "A move away from slowness is undone only if the region that got the clients becomes worse, \
+            and at first for ten minutes.",
+        ResponseTimeFile: "Nodes keep their learned response times across a restart.",
     ]
 }
 

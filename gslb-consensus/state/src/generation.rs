@@ -89,6 +89,9 @@ impl State {
         let recounts_votes = [Feature::SiteVotes, Feature::ActiveSites, Feature::JudgedChecks]
             .iter()
             .any(|it| !self.has(*it) && to.has(*it));
+        if to.has(Feature::ReceivedMoves) {
+            self.slow_since = Arc::default();
+        }
         self.generation = to;
         self.resolve_own_hosts();
         self.derive_active_sites();

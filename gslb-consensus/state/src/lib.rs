@@ -95,7 +95,7 @@ pub use gslb_model::{Feature, Generation};
 pub use health::{
     AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,
     HealthTable, HealthTransition, HealthTransitions, ProbePause, ProbingNode, ProbingNodes,
-    Report, Severity, UndoneMove, Unsettled, Vote,
+    Report, Severity, UndoMoves, UndoneMove, Unsettled, Vote,
 };
 pub use history::Revert;
 pub use hosts::Hosts;

@@ -64,6 +64,7 @@ mod tests {
     fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<String> {
         let latest = LatestErrors { permille: Some(latest), is_idle, ..LatestErrors::default() };
         let probe = ProbeResult {
+            node: 1,
             endpoint: "web-fra-1".parse().unwrap(),
             monitor: "lb".parse().unwrap(),
             is_down: false,

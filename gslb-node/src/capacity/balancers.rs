@@ -18,6 +18,7 @@ pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
 
 /// The parts of one node's probe result that describe a load balancer.
 pub(crate) struct ProbeResult {
+    pub(crate) node: u64,
     pub(crate) endpoint: EndpointId,
     pub(crate) monitor: MonitorId,
     pub(crate) is_down: bool,
@@ -30,6 +31,7 @@ impl ProbeResult {
     /// Converts a result that another node has sent. Returns `None` if an ID is invalid.
     pub(super) fn from_peer(line: ProbeLine) -> Option<Self> {
         Some(Self {
+            node: line.node,
             endpoint: line.endpoint.parse().ok()?,
             monitor: line.monitor.parse().ok()?,
             is_down: line.phase == ProbePhase::Down,
@@ -49,6 +51,7 @@ impl Capacity {
         let results =
             self.probes.measures.all().into_iter().map(|((endpoint, monitor), measured)| {
                 ProbeResult {
+                    node: self.context.node_id(),
                     endpoint,
                     monitor,
                     is_down: ProbePhase::from(measured.phase) == ProbePhase::Down,
@@ -90,27 +93,34 @@ fn has_balancer_monitor(state: &State) -> bool {
     state.config.monitors.values().any(|monitor| matches!(monitor.check, Check::Balancer(_)))
 }
 
-/// Sums the load in `probes` by region. Omits a region if the load of one of its balancers is unknown. Balancers that
-/// are down are ignored.
-pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
+/// Groups the results of all nodes by load balancer, which is identified by its region, monitor and target.
+pub(super) fn by_balancer<'p>(
+    state: &'p State,
+    probes: &'p [ProbeResult],
+) -> BTreeMap<(&'p RegionId, &'p MonitorId, String), Vec<&'p ProbeResult>> {
     let config = &state.config;
     let is_balancer_monitor = |monitor: &MonitorId| {
         let monitor = config.monitors.get(monitor);
         monitor.is_some_and(|monitor| matches!(monitor.check, Check::Balancer(_)))
     };
     // A load balancer that is in several pools is counted once.
-    let mut balancers: BTreeMap<(&RegionId, &MonitorId, String), Vec<&ProbeResult>> =
-        BTreeMap::new();
+    let mut balancers = BTreeMap::<_, Vec<_>>::new();
     for probe in probes.iter().filter(|probe| is_balancer_monitor(&probe.monitor)) {
         if let Some((_, endpoint)) = config.endpoint(&probe.endpoint) {
             let target = format!("{:?} {:?}", endpoint.probe_target(), endpoint.probe);
             balancers.entry((&endpoint.region, &probe.monitor, target)).or_default().push(probe);
         }
     }
+    balancers
+}
+
+/// Sums the load in `probes` by region. Omits a region if the load of one of its balancers is unknown. Balancers that
+/// are down are ignored.
+pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
     let mut regions: BTreeMap<&RegionId, Vec<Option<BalancerLoad>>> = BTreeMap::new();
     // The shared connections that are already counted for each statistics page.
     let mut counted: BTreeMap<(&RegionId, String, Option<u16>), u64> = BTreeMap::new();
-    for ((region, monitor, target), results) in balancers {
+    for ((region, monitor, target), results) in by_balancer(state, probes) {
         let mut loads: Vec<BalancerLoad> =
             results.iter().filter_map(|result| result.load).collect();
         if loads.is_empty() && results.iter().all(|result| result.is_down) {
@@ -119,7 +129,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         }
         // Use the median of the loads that the nodes measured.
         loads.order_by_key(|load| (load.connections, load.errors_permille));
-        let port = config.monitors.get(monitor).and_then(|monitor| monitor.port());
+        let port = state.config.monitors.get(monitor).and_then(|monitor| monitor.port());
         let counted = counted.entry((region, target, port)).or_default();
         let latest_errors = newest_errors(&loads);
         let load = loads.get(loads.len() / 2).map(|load| BalancerLoad { latest_errors, ..*load });

@@ -20,6 +20,7 @@ pub(crate) mod reports;
 pub(crate) mod routes;
 pub(crate) mod secret_headers;
 pub(crate) mod site_warnings;
+pub(crate) mod undone_moves;
 pub(crate) mod uplink;
 pub(crate) mod warnings;
 

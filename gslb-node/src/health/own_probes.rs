@@ -1,10 +1,11 @@
 //! Collects the facts with which a node answers while it cannot commit its votes. `gslb_state::served` has the rules.
 
 use gslb_consensus::raft::{Cluster, Origin};
+use gslb_data_path::outlook::MoveWatch;
 use gslb_model::EndpointId;
 use gslb_state::command::AcceptBrake;
 use gslb_state::served::{Connectivity, Contact, Facts, Survivor};
-use gslb_state::{Command, State};
+use gslb_state::{Command, State, UndoMoves};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,6 +40,9 @@ pub struct OwnProbes {
     /// The term of the leader, and the time since which this node knows it.
     leader: (Option<u64>, Instant),
     unfreezing: JoinSet<()>,
+    move_watch: MoveWatch,
+    /// The moves that the next update undoes or forgets.
+    moves: Option<UndoMoves>,
 }
 
 impl OwnProbes {
@@ -64,6 +68,8 @@ impl OwnProbes {
             uncommitted,
             leader,
             unfreezing,
+            move_watch: MoveWatch::default(),
+            moves: None,
         }
     }
 
@@ -115,17 +121,21 @@ impl OwnProbes {
         let (view, now_ms, hears_leader) =
             (self.cluster.emergency_view(), self.cluster.time_ms(), contact.hears_leader);
         let hosts = if is_lost { self.lookups.changed(self.node, &view.served) } else { [].into() };
+        let (node, moves) = (self.node, self.moves.take().unwrap_or_default());
         let facts =
-            Facts { node: self.node, now_ms, results, hosts, connectivity, contact, only_removes };
+            Facts { node, now_ms, results, hosts, connectivity, contact, moves, only_removes };
         let step = survivor
             .advance(&view.state, facts)
             .map(|at_ms| Duration::from_millis(at_ms.saturating_sub(now_ms)));
         self.cluster.set_local_changes(Arc::clone(&survivor.changes), hears_leader);
         if hears_leader {
             self.unfreeze(survivor, &view.state);
+        } else if !only_removes {
+            self.moves = self.move_watch.decide(&self.cluster.served_state(), now_ms);
         }
         sleep(began.elapsed().min(PAUSE_MAX)).await;
-        let interval = if is_lost || hears_leader { POLL_INTERVAL } else { ELECTION_POLL_INTERVAL };
+        let is_settled = (is_lost || hears_leader) && self.moves.is_none();
+        let interval = if is_settled { POLL_INTERVAL } else { ELECTION_POLL_INTERVAL };
         Some(began + step.map_or(interval, |it| it.min(interval)))
     }
 
@@ -155,6 +165,9 @@ impl OwnProbes {
             &contact,
             self.cluster.time_ms(),
         );
+        if is_done {
+            (self.move_watch, self.moves) = Default::default();
+        }
         if is_done && had_changes {
             self.cluster.set_local_changes(Arc::default(), true);
         }

@@ -10,7 +10,9 @@ use crate::control::admission::propose;
 use crate::control::changes::Changes;
 use crate::drills::leader::Supervisor;
 use crate::features::Features;
-use crate::{anycast, capacity, dnssec, drills, geoip, hosts, latency, rollback, webhooks, zones};
+use crate::{
+    anycast, capacity, dnssec, drills, geoip, health, hosts, latency, rollback, webhooks, zones,
+};
 use futures::{FutureExt, TryFutureExt};
 use gslb_consensus::raft::Role;
 use std::sync::Arc;
@@ -40,7 +42,8 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = hosts::leader::commit_addresses(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,
-            () = capacity::leader::pool_errors::watch(capacity) => return,
+            () = capacity::leader::errors::pools::watch(capacity) => return,
+            () = health::undone_moves::watch(context) => return,
             () = anycast::leader::record_observers(context) => return,
             () = geoip::leader::run(&reports) => return,
             () = zones::secondary::leader::run(zones, capacity) => return,

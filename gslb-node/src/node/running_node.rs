@@ -36,7 +36,8 @@ use crate::health::metrics::prune_probe_metrics;
 use crate::health::own_probes::{OwnProbes, publish_served, relay_upstream_changes};
 use crate::probe::workload::ProbeThreads;
 use crate::probe::{
-    Network, OneOffProber, Outlets, ReferenceHosts, Reporter, Scheduler, TlsSettings, Watcher,
+    Histories, Network, OneOffProber, Outlets, ReferenceHosts, Reporter, Scheduler, TlsSettings,
+    Watcher,
 };
 use crate::serving::{Lanes, Serving, Sources};
 use crate::telemetry::Metrics;
@@ -386,7 +387,10 @@ impl RunningNode {
         let watcher: Watcher = Arc::new(move |endpoint, observation, up| {
             metrics.probed(endpoint.as_str(), observation.ok, observation.took, up);
         });
+        let histories = Arc::new(Histories::read(&self.config.data));
+        self.tasks.spawn(Arc::clone(&histories).write(self.config.data.clone(), cluster.watch()));
         let outlets = Outlets {
+            histories,
             board: Arc::clone(&board),
             measures: Arc::clone(&self.features.probes.measures),
             heartbeats: Arc::clone(&self.features.probes.pushed),

@@ -3,7 +3,7 @@
 //! A fixed window would follow a failure slowly, and would be empty once the traffic has moved away. This window holds
 //! the latest requests instead, however old they are, and ends at the last clear change of the rate.
 
-use gslb_api::{BalancerLoad, LatestErrors};
+use gslb_api::{BalancerLoad, LatestErrors, RequestTotals};
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
@@ -65,6 +65,7 @@ impl Count {
 
 /// The requests between two probes.
 struct Interval {
+    start: Instant,
     end: Instant,
     count: Count,
     /// Whether the rate changed. The interval then mixes requests from before and after the change.
@@ -73,7 +74,8 @@ struct Interval {
 
 #[derive(Default)]
 pub(crate) struct ErrorHistory {
-    counters: Option<Count>,
+    counters: Option<(Instant, Count)>,
+    total: RequestTotals,
     /// The intervals with requests, newest first.
     window: VecDeque<Interval>,
     changed_at: Option<Instant>,
@@ -84,19 +86,28 @@ impl ErrorHistory {
     pub(crate) fn record(&mut self, now: Instant, requests: u64, errors: u64) -> LatestErrors {
         let age = |at: Instant| now.saturating_duration_since(at);
         let counters = Count { requests, errors };
-        let added = self.counters.replace(counters).and_then(|before| counters.minus(before));
+        let before = self.counters.replace((now, counters));
+        let added = before.and_then(|(start, before)| Some((start, counters.minus(before)?)));
+        if let Some((start, Count { requests, errors })) = added {
+            self.total.requests = self.total.requests.saturating_add(requests);
+            self.total.errors = self.total.errors.saturating_add(errors);
+            self.total.span_ms += age(start).as_millis() as u64;
+        }
         self.window.retain(|interval| age(interval.end) < REQUEST_MAX_AGE);
         self.changed_at = self.changed_at.filter(|at| age(*at) <= WINDOW);
-        if let Some(count) = added.filter(|count| count.requests > 0) {
+        if let Some((start, count)) = added.filter(|(_, count)| count.requests > 0) {
             let (before, successes) = (self.total(), count.requests - count.errors);
             let has_change = (count.errors >= CHANGE_MIN && count.clearly_exceeds(before))
                 || (successes >= CHANGE_MIN && before.clearly_exceeds(count));
             self.changed_at = self.changed_at.or(has_change.then_some(now));
-            self.window.push_front(Interval { end: now, count, has_change });
+            self.window.push_front(Interval { start, end: now, count, has_change });
             self.drop_replaced(now);
         }
         let total = self.total();
+        let span_ms = self.window.back().map_or(0, |oldest| age(oldest.start).as_millis() as u64);
         LatestErrors {
+            window: RequestTotals { requests: total.requests, errors: total.errors, span_ms },
+            total: self.total,
             permille: total.is_enough().then(|| (total.rate() * 1_000.0) as u16),
             requests: total.requests,
             is_idle: self.window.front().is_none_or(|newest| age(newest.end) > IDLE_AFTER),

@@ -20,12 +20,14 @@
 //! Probing never waits for a leader. Without one, the unreported changes accumulate into a single report.
 
 mod addresses;
+mod alternatives;
 mod board;
 mod check;
 pub(crate) mod error_rate;
 mod failure;
 mod heartbeats;
 mod hints;
+mod histories;
 mod measured;
 mod network;
 mod observation;
@@ -57,6 +59,7 @@ pub use failure::{Evidence, Failure};
 pub use heartbeats::Heartbeats;
 pub(crate) use hints::with_suspects;
 pub use hints::{Hints, Suspects};
+pub use histories::Histories;
 pub use measured::{Measured, Measures};
 pub use network::Network;
 pub(crate) use observation::REASON_LEN_MAX;

@@ -1,12 +1,13 @@
 //! Three probing nodes in simulated time, for tests that need thousands of runs. The verdicts are the real ones, but
 //! the probes follow a simple schedule of whole seconds.
 
+use super::alternatives::Alternatives;
 use super::board::{OwnVerdict, Rule};
 use super::error_rate::{ErrorHistory, aged};
 use super::observation::Observation;
 use super::verdict::{Surroundings, Verdict};
 use gslb_api::BalancerLoad;
-use gslb_model::{Check, EndpointId, Monitor};
+use gslb_model::{Check, EndpointId, Monitor, MonitorId};
 use gslb_state::command::ReportProbes;
 use gslb_state::{Command, Degradation, Report, State, Subject};
 use gslb_tools::random::Random;
@@ -67,6 +68,16 @@ pub(crate) fn vote(
     Command::ReportProbes(ReportProbes { degraded, ..report })
 }
 
+pub(super) fn surroundings<'v>(
+    state: &State,
+    own @ (subject, _, verdict): (&Subject, &Monitor, &Verdict),
+    probe: &Observation,
+    verdict_of: impl Fn(Subject, &MonitorId) -> Option<&'v Verdict>,
+) -> Surroundings {
+    let alternatives = Alternatives::find(state, own, probe, verdict_of);
+    Surroundings::new(state, subject, verdict, probe.ok, alternatives)
+}
+
 /// The servers behind the endpoints of a pool, which are identified by their position.
 pub(crate) trait Servers {
     fn probe(&mut self, node: usize, endpoint: usize, check: &Check) -> Observation;
@@ -123,7 +134,7 @@ impl Probers {
     pub(crate) fn restart(&mut self, node: usize, state: &State, second: u64) {
         let now = self.start + Duration::from_secs(second);
         for task in self.tasks.iter_mut().filter(|it| it.node == node) {
-            task.verdict = Verdict::new(now);
+            task.verdict = Verdict::with_history(task.verdict.history().cloned(), now);
             let own = state.vote_on(&task.subject, node as u64 + 1).and_then(|it| it.degraded);
             if let Some(cause) = own.or(state
                 .degradation_of(&task.subject)
@@ -160,8 +171,12 @@ impl Probers {
     fn finish(&mut self, at: usize, state: &mut State, second: u64) {
         let now = self.start + Duration::from_secs(second);
         let Some(result) = self.tasks[at].running.take() else { return };
-        let Task { node, endpoint, ref subject, ref verdict, .. } = self.tasks[at];
-        let around = Surroundings::new(state, subject, verdict, result.ok, second * 1_000);
+        let Task { node, endpoint, ref subject, ref monitor, ref verdict, .. } = self.tasks[at];
+        let around =
+            surroundings(state, (subject, monitor, verdict), &result, |subject, monitor| {
+                let mut own = self.tasks.iter().filter(|it| it.node == node);
+                Some(&own.find(|it| it.subject == subject && it.monitor.id == *monitor)?.verdict)
+            });
         let Task { verdict, monitor, began_s, due_s, .. } = &mut self.tasks[at];
         let was_healthy = verdict.is_healthy();
         let has_changed = verdict.observe(&result, monitor, around, now).is_some();
@@ -196,12 +211,17 @@ impl Probers {
     pub(crate) fn loads(
         &self,
         second: u64,
-    ) -> impl Iterator<Item = (&EndpointId, &Monitor, BalancerLoad)> {
+    ) -> impl Iterator<Item = (usize, &EndpointId, &Monitor, BalancerLoad)> {
         self.tasks.iter().filter_map(move |it| {
             let load = it.load?;
             let age = Duration::from_secs(second - it.began_s);
             let latest_errors = load.latest_errors.map(|errors| aged(errors, age));
-            Some((&it.subject.endpoint, &*it.monitor, BalancerLoad { latest_errors, ..load }))
+            Some((
+                it.node,
+                &it.subject.endpoint,
+                &*it.monitor,
+                BalancerLoad { latest_errors, ..load },
+            ))
         })
     }
 }

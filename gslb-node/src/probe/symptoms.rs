@@ -1,5 +1,6 @@
 //! Detects partial failures of an endpoint that is up: failed or slow probes, and a load balancer's failed requests.
 
+use super::alternatives::{Alternatives, is_clearly_faster};
 use super::error_rate::{IDLE_AFTER, clearly_exceeds_limit, has_just_changed};
 use super::failure::Evidence;
 use super::observation::Observation;
@@ -22,6 +23,10 @@ const SLOW_SPAN_MS: u64 = 20_000;
 const OUTLIER_PROBES: u32 = 5;
 /// Number of separate errors among the last 128 probes that degrade an endpoint with `"auto"`.
 const RARE_ERRORS: u32 = 6;
+/// The number of good probes after which extra probes check whether occasional errors have ended.
+const RARE_PASSES: u32 = 6;
+/// The number of such checks that may fail in a row. If only extra probes fail, they probably trip a rate limit.
+const RARE_CHECKS_MAX: u8 = 12;
 /// The `max_errors` of a load balancer with `"auto"`, per mille. Load hardly explains such a rate, so the endpoint is
 /// degraded, which also works without a quorum. Pools shed lower rates.
 const BROKEN_PER_MILLE: u16 = 800;
@@ -42,9 +47,20 @@ pub(super) struct Symptoms {
 }
 
 impl Symptoms {
-    /// Returns the symptoms of an endpoint that has just become degraded.
-    pub(super) fn restored(cause: Degradation, monitor: &Monitor) -> Self {
-        let (mut symptoms, reason) = (Self::default(), format!("{cause} before this node started"));
+    pub(super) fn with_history(history: Option<UsualTime>) -> Self {
+        let probes = RecentProbes { usual: history.map(Box::new), ..RecentProbes::default() };
+        Self { probes, ..Self::default() }
+    }
+
+    pub(super) fn history(&self) -> Option<&UsualTime> {
+        self.probes.usual.as_deref()
+    }
+
+    /// Returns the symptoms of an endpoint that has just become degraded. A history with a usual time stays.
+    pub(super) fn restored(&self, cause: Degradation, monitor: &Monitor) -> Self {
+        let mut symptoms =
+            Self::with_history(self.history().filter(|it| it.usual_ms().is_some()).cloned());
+        let reason = format!("{cause} before this node started");
         let (bad, degradation, limits) =
             ((1 << bad_needed(monitor).min(WINDOW)) - 1, Some(cause), monitor.degrade);
         match cause {
@@ -57,7 +73,8 @@ impl Symptoms {
                 symptoms.probes = RecentProbes { slow: bad, degradation, reason, ..symptoms.probes }
             }
             Degradation::SlowerThanUsual { usual, .. } if is_measured_by(cause, monitor) => {
-                let usual = Some(Box::new(UsualTime::starting_at(usual.ms())));
+                let known = symptoms.probes.usual.take();
+                let usual = known.or_else(|| Some(Box::new(UsualTime::starting_at(usual.ms()))));
                 symptoms.probes = RecentProbes {
                     slow: bad,
                     degradation,
@@ -69,7 +86,11 @@ impl Symptoms {
             Degradation::RareErrors => {
                 // Assume an error in every 20th probe.
                 let errors = (0..RARE_ERRORS).map(|at| 1 << (20 * at)).sum();
-                symptoms.rare = Some(Box::new(RareErrors { errors, reason: Some(reason) }));
+                symptoms.rare = Some(Box::new(RareErrors {
+                    errors,
+                    reason: Some(reason),
+                    ..RareErrors::default()
+                }));
             }
             Degradation::RequestErrors => {
                 symptoms.requests.reason = Some(reason);
@@ -91,6 +112,24 @@ impl Symptoms {
 
     pub(super) fn was_slow(&self) -> bool {
         self.probes.slow & 1 == 1
+    }
+
+    /// Returns whether the last probe exceeded the limit, even if it did not count as slow.
+    pub(super) fn was_late(&self) -> bool {
+        self.probes.was_late
+    }
+
+    pub(super) fn occasional_errors(&self) -> u32 {
+        self.rare.as_ref().map_or(0, |it| it.errors.count_ones())
+    }
+
+    /// Returns whether extra probes could soon show that occasional errors have ended.
+    pub(super) fn may_have_ended(&self) -> bool {
+        self.rare.as_ref().is_some_and(|it| {
+            it.reason.is_some()
+                && it.errors.trailing_zeros() >= RARE_PASSES
+                && it.failed_checks < RARE_CHECKS_MAX
+        })
     }
 
     pub(super) fn is_growing(&self) -> bool {
@@ -118,13 +157,20 @@ impl Symptoms {
                     probe,
                     monitor,
                     self.probes.failed & 1 == 1,
+                    around.alternatives,
                 );
                 self.rare.take_if(|it| it.errors == 0);
             }
             // An overload after a move must show quickly, so that the move is undone.
-            let waits = monitor.learns_response_time() && !around.follows_move;
+            let waits = monitor.learns_response_time() && !around.alternatives.follows_move;
             let span_ms = if waits { SLOW_SPAN_MS.min(2 * monitor.interval_ms) } else { 0 };
-            self.probes.record(probe, monitor, Duration::from_millis(span_ms), now);
+            self.probes.record(
+                probe,
+                monitor,
+                around.alternatives,
+                Duration::from_millis(span_ms),
+                now,
+            );
             self.probes.learn(probe, monitor, around.keeps_clients, now);
         }
         let latest = probe.load.and_then(|load| load.latest_errors);
@@ -132,10 +178,9 @@ impl Symptoms {
         self.has_new_errors = self.is_changing
             && monitor.sheds_errors()
             && latest.is_some_and(|it| it.permille > Some(DegradeLimits::AUTO_ERRORS_PER_MILLE));
-        match (
-            monitor.degrade.errors_per_mille.or(monitor.sheds_errors().then_some(BROKEN_PER_MILLE)),
-            latest,
-        ) {
+        // In a region that sheds most of its clients, a few stray requests would look like a broken load balancer.
+        let automatic = (monitor.sheds_errors() && !around.sheds_most).then_some(BROKEN_PER_MILLE);
+        match (monitor.degrade.errors_per_mille.or(automatic), latest) {
             (Some(limit), Some(latest)) => self.requests.record(latest, limit, monitor),
             (Some(_), None) if !probe.ok => {}
             _ => self.requests = RecentRequests::default(),
@@ -167,11 +212,11 @@ impl Symptoms {
 
     /// Returns whether more results could soon change the degradation.
     pub(super) fn is_suspect(&self) -> bool {
-        let RecentProbes { failed, slow, degradation, ref usual, .. } = self.probes;
+        let RecentProbes { failed, slow, degradation, ref usual, slow_needed, .. } = self.probes;
         let bad = failed | slow;
         let was_outlier = usual.is_some()
             && failed == 0
-            && slow.count_ones() == 1
+            && slow.count_ones() <= u32::from(slow_needed / 4).max(1)
             && slow.trailing_zeros() >= OUTLIER_PROBES;
         // While the probes of a degraded endpoint stay bad, extra probes would only add to its load.
         let is_open = match degradation {
@@ -200,6 +245,9 @@ struct RecentProbes {
     /// The time of the first probe in the current series of bad ones.
     bad_since: Option<Instant>,
     last_slow_ms: u16,
+    was_late: bool,
+    /// The number of slow probes that chance does not explain, given their usual share.
+    slow_needed: u8,
     usual: Option<Box<UsualTime>>,
     degradation: Option<Degradation>,
     reason: String,
@@ -207,16 +255,33 @@ struct RecentProbes {
 
 impl RecentProbes {
     fn limit_ms(&self, monitor: &Monitor) -> Option<u32> {
-        monitor.degrade.response_time_ms.or_else(|| self.usual.as_ref()?.limit_ms())
+        monitor
+            .degrade
+            .response_time_ms
+            .or_else(|| self.usual.as_ref()?.limit_ms(monitor.timeout_ms))
     }
 
     /// Records a probe. Slow probes count once they have continued for `span`.
-    fn record(&mut self, probe: &Observation, monitor: &Monitor, span: Duration, now: Instant) {
-        let max_time = self.limit_ms(monitor).map(|ms| Duration::from_millis(ms.into()));
+    fn record(
+        &mut self,
+        probe: &Observation,
+        monitor: &Monitor,
+        others: Alternatives,
+        span: Duration,
+        now: Instant,
+    ) {
+        let (limit_ms, took_ms) = (self.limit_ms(monitor), millis(probe.took));
         let has_failed = !probe.ok && monitor.degrade.bad_probes.is_some();
-        let is_slow = probe.ok && max_time.is_some_and(|max| probe.took > max);
+        self.was_late =
+            probe.ok && limit_ms.is_some_and(|ms| probe.took > Duration::from_millis(ms.into()));
+        let is_slow = self.was_late && is_clearly_faster(others.usual_ms, took_ms);
         if is_slow {
-            self.last_slow_ms = millis(probe.took);
+            let share = self
+                .usual
+                .as_ref()
+                .zip(limit_ms)
+                .map(|(it, ms)| it.share_above(ms).max(others.slow_share));
+            (self.last_slow_ms, self.slow_needed) = (took_ms, share.map_or(0, unusual_count));
         }
         let earlier = self.failed | self.slow;
         if earlier.count_ones() <= 1 && earlier.trailing_zeros() >= OUTLIER_PROBES {
@@ -227,14 +292,16 @@ impl RecentProbes {
 
         let needed = bad_needed(monitor);
         let (failed, slow) = (self.failed.count_ones(), self.slow.count_ones());
+        // Slow probes need the larger number only if some of them are usual.
+        let bad_needed = if slow > 0 { needed.max(self.slow_needed.into()) } else { needed };
         let has_lasted =
             (is_slow || has_failed) && self.bad_since.is_none_or(|at| at + span <= now);
         let has_new_cause = match self.degradation {
-            None => failed >= needed || (failed + slow >= needed && has_lasted),
-            Some(Degradation::FailedProbes) => failed <= needed / 4 && slow >= needed,
+            None => failed >= needed || (failed + slow >= bad_needed && has_lasted),
+            Some(Degradation::FailedProbes) => failed <= needed / 4 && slow >= bad_needed,
             Some(_) => failed >= needed,
         };
-        if failed + slow <= needed / 4 {
+        if failed <= needed / 4 && failed + slow <= bad_needed / 4 {
             self.degradation = None;
         } else if has_new_cause {
             let recent =
@@ -274,11 +341,13 @@ impl RecentProbes {
             let (usual, is_slow) = (self.usual.get_or_insert_default(), self.slow & 1 == 1);
             match self.degradation {
                 Some(_) if is_slow => usual.record_slowness(probe.took, keeps_clients, now),
-                None if self.slow.count_ones() < 3 => {
-                    usual.record_recovery();
+                None => {
+                    if self.slow.count_ones() < 3 {
+                        usual.record_recovery();
+                    }
                     usual.learn(
                         probe.took,
-                        is_slow,
+                        (is_slow, self.last_slow_ms),
                         Duration::from_millis(monitor.interval_ms),
                         now,
                     );
@@ -293,16 +362,29 @@ impl RecentProbes {
 #[derive(Clone, Debug, Default)]
 struct RareErrors {
     errors: u128,
+    /// The errors in a row that came while extra probes checked for the end of the degradation.
+    failed_checks: u8,
     /// Set while the endpoint is degraded.
     reason: Option<String>,
 }
 
 impl RareErrors {
     /// Records a probe. Consecutive errors are one short outage, and timeouts often come from this node's path.
-    fn record(&mut self, probe: &Observation, monitor: &Monitor, follows_failure: bool) {
+    fn record(
+        &mut self,
+        probe: &Observation,
+        monitor: &Monitor,
+        follows_failure: bool,
+        others: Alternatives,
+    ) {
         let is_error = !probe.ok
             && !follows_failure
             && matches!(probe.evidence, Evidence::Refusal | Evidence::Doubtful);
+        if is_error && self.reason.is_some() {
+            let was_checking =
+                self.errors.trailing_zeros() >= RARE_PASSES && self.failed_checks < RARE_CHECKS_MAX;
+            self.failed_checks = if was_checking { self.failed_checks + 1 } else { 0 };
+        }
         self.errors = self.errors << 1 | u128::from(is_error);
         let (count, passes) = (self.errors.count_ones(), self.errors.trailing_zeros());
         // Frequent errors are over once the earlier rate would have caused six more.
@@ -311,7 +393,7 @@ impl RareErrors {
             count <= 1 || (passes >= WINDOW - 1 && passes * (count - 1) >= RARE_ERRORS * span);
         if !monitor.degrade.is_auto || (self.reason.is_some() && has_ended) {
             *self = Self::default();
-        } else if count >= RARE_ERRORS && self.reason.is_none() {
+        } else if is_error && count >= RARE_ERRORS + 2 * others.errors && self.reason.is_none() {
             self.reason = Some(format!(
                 "occasional errors: {count} of the last {span} probes failed ({})",
                 probe.reason
@@ -324,6 +406,12 @@ impl RareErrors {
 fn bad_needed(monitor: &Monitor) -> u32 {
     let share = monitor.degrade.bad_probes.unwrap_or(Share::FIFTH);
     (share.ceil_of(WINDOW as usize) as u32).max(u32::from(monitor.fall) + 1)
+}
+
+/// Returns the number of slow probes in the window that is five standard deviations above their usual share.
+fn unusual_count(share: f64) -> u8 {
+    let mean = f64::from(WINDOW) * share;
+    (mean + 5.0 * (mean * (1.0 - share)).sqrt()).ceil().min(f64::from(WINDOW) * 0.6) as u8
 }
 
 fn describe_slow(limit_ms: Option<u32>, failed: u32) -> String {

@@ -1,8 +1,10 @@
 //! One node's verdict on one endpoint, after applying the rise and fall thresholds and the cooldown.
 
+use super::alternatives::Alternatives;
 use super::failure::Evidence;
 use super::observation::Observation;
 use super::symptoms::Symptoms;
+use super::usual_time::UsualTime;
 use gslb_api::ProbePhase;
 use gslb_model::{Check, Monitor};
 use gslb_state::health::SETTLING_MS;
@@ -53,8 +55,9 @@ pub(super) struct Surroundings {
     pub(super) has_region_stayed_up: bool,
     /// Whether the endpoint is slow, and clients get it all the same.
     pub(super) keeps_clients: bool,
-    /// Whether the endpoint may just have taken the clients of a slow region.
-    pub(super) follows_move: bool,
+    /// Whether the endpoint's region keeps at most a quarter of its traffic because of failed requests.
+    pub(super) sheds_most: bool,
+    pub(super) alternatives: Alternatives,
 }
 
 impl Surroundings {
@@ -64,19 +67,22 @@ impl Surroundings {
         subject: &Subject,
         verdict: &Verdict,
         passes: bool,
-        now_ms: u64,
+        alternatives: Option<Alternatives>,
     ) -> Self {
         let can_degrade = state
             .has(subject.address.map_or(Feature::DegradedState, |_| Feature::DegradedAddresses));
         let is_rising = can_degrade && passes && verdict.phase.up() == Some(false);
+        let share = || {
+            let (pool, endpoint) = state.config.endpoint(&subject.endpoint)?;
+            state.error_share(&pool.id, &endpoint.region)
+        };
         Self {
             can_degrade,
             has_region_stayed_up: is_rising && state.has_region_stayed_up(subject),
             keeps_clients: matches!(verdict.degradation, Some(Degradation::SlowerThanUsual { .. }))
                 && state.keeps_clients_while_slow(subject),
-            follows_move: verdict.is_healthy()
-                && verdict.was_slow()
-                && state.follows_move(&subject.endpoint, now_ms.max(state.time_ms)),
+            sheds_most: !state.error_shares.is_empty() && share().is_some_and(|it| it.kept <= 250),
+            alternatives: alternatives.unwrap_or_default(),
         }
     }
 }
@@ -110,6 +116,11 @@ impl Verdict {
             is_rate_limited: false,
             symptoms: Symptoms::default(),
         }
+    }
+
+    /// Returns a verdict that starts with the response times from before this node started.
+    pub(super) fn with_history(history: Option<UsualTime>, now: Instant) -> Self {
+        Self { symptoms: Symptoms::with_history(history), ..Self::new(now) }
     }
 
     /// Records a probe result. Returns `Some(up)` if this changed the verdict or its degradation, or produced the first
@@ -176,7 +187,7 @@ impl Verdict {
 
     /// Continues the degradation that the endpoint had before this node started.
     pub(super) fn restore(&mut self, cause: Degradation, monitor: &Monitor, now: Instant) {
-        self.symptoms = Symptoms::restored(cause, monitor);
+        self.symptoms = self.symptoms.restored(cause, monitor);
         if cause == Degradation::Cooldown {
             self.held_until = now.checked_add(self.hold(monitor));
         }
@@ -191,7 +202,9 @@ impl Verdict {
     /// Returns the time until an extra probe, if one could shorten a degradation or an outage.
     pub(super) fn extra_pause(&self, monitor: &Monitor, now: Instant) -> Option<Duration> {
         let is_watched = self.watched_until.is_some_and(|until| now < until);
-        let is_suspect = self.phase == Phase::Up && self.symptoms.is_suspect();
+        // After a relapse, only the regular probes end occasional errors.
+        let may_have_ended = self.flaps <= 1 && self.symptoms.may_have_ended();
+        let is_suspect = self.phase == Phase::Up && (self.symptoms.is_suspect() || may_have_ended);
         let is_wanted = matches!(self.phase, Phase::Up | Phase::Down)
             && !self.is_rate_limited
             && (is_watched || is_suspect);
@@ -226,6 +239,18 @@ impl Verdict {
 
     pub(super) fn was_slow(&self) -> bool {
         self.symptoms.was_slow()
+    }
+
+    pub(super) fn was_late(&self) -> bool {
+        self.symptoms.was_late()
+    }
+
+    pub(super) fn history(&self) -> Option<&UsualTime> {
+        self.symptoms.history()
+    }
+
+    pub(super) fn occasional_errors(&self) -> u32 {
+        self.symptoms.occasional_errors()
     }
 
     pub(super) fn is_degraded_by_probes(&self) -> bool {

@@ -327,8 +327,8 @@ fn learned_limit_is_twice_the_usual_time_or_half_a_second_more() {
 
 #[test]
 fn learned_slowness_must_span_twenty_seconds_unless_it_follows_a_move() {
-    let mut refuge = automatic("....");
-    refuge.around.follows_move = true;
+    let mut refuge = automatic(&".".repeat(30));
+    refuge.around.alternatives.follows_move = true;
     refuge.probe("SSSSSS");
     assert!(!refuge.is_healthy());
 
@@ -343,6 +343,36 @@ fn learned_slowness_must_span_twenty_seconds_unless_it_follows_a_move() {
     );
     target.probe(&"xS".repeat(6));
     assert_eq!(target.verdict.degradation(), Some(FailedProbes));
+}
+
+#[test]
+fn slow_probes_count_only_beyond_their_usual_share() {
+    let mut target = automatic(&("q".repeat(17) + "S").repeat(300));
+    target.probe(&"qqqS".repeat(8));
+    assert!(target.is_healthy());
+    target.probe(&"qS".repeat(15));
+    assert!(!target.is_healthy());
+
+    let mut without_tail = automatic(&"q".repeat(100));
+    without_tail.probe(&"qqqS".repeat(8));
+    assert!(!without_tail.is_healthy());
+}
+
+#[test]
+fn probe_is_slow_only_if_the_receivers_are_usually_faster() {
+    for (usual_ms, is_healthy) in [(2_272, false), (2_273, true)] {
+        let mut target = automatic("....");
+        target.around.alternatives.usual_ms = usual_ms;
+        target.probe(&"S".repeat(25));
+        assert_eq!(target.is_healthy(), is_healthy);
+    }
+}
+
+#[test]
+fn learned_limit_stays_below_the_timeout() {
+    let mut target = automatic("....");
+    target.monitor.timeout_ms = 1_000;
+    assert_eq!(target.verdict.slow_above_ms(&target.monitor), Some(900));
 }
 
 #[test]
@@ -369,7 +399,14 @@ fn six_separate_errors_of_128_degrade_until_the_errors_have_stopped() {
     );
     let mut rare = errors("x", 24, 6);
     assert_eq!(rare.verdict.degradation(), Some(Degradation::RareErrors));
-    assert_eq!([rare.recover() / 60, errors("x", 1, 20).recover() / 60], [17, 0]);
+    assert_eq!([rare.recover() / 60, errors("x", 1, 20).recover() / 60], [2, 0]);
+    rare.probe(&format!("{}x", ".".repeat(24)).repeat(6));
+    assert_eq!(rare.recover() / 60, 17, "a relapse");
+
+    let mut shared = automatic("");
+    shared.around.alternatives.errors = 2;
+    shared.probe(&format!("{}x", ".".repeat(14)).repeat(20));
+    assert!(shared.is_healthy());
 }
 
 #[test]

@@ -7,8 +7,9 @@
 use super::failure::{Evidence, Failure};
 use super::observation::{Observation, Passed};
 use super::path_watch::PathWatch;
-use super::simulated::{Dice, vote};
-use super::verdict::{Surroundings, Verdict};
+use super::simulated::{Dice, surroundings, vote};
+use super::verdict::Verdict;
+use gslb_data_path::outlook::MoveWatch;
 use gslb_state::Continent;
 use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::sites::PathState;
@@ -220,19 +221,22 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
     let (mut due, mut began, mut verdicts) = (slots, slots, slots.map(|_| Verdict::new(start)));
     let (mut running, mut left, mut moves, mut probes) =
         (slots.map(|_| None), [[false; 2]; 2], Vec::new(), 0);
-    let mut paths = slots.map(|_| None);
+    let (mut paths, mut watch) = (slots.map(|_| None), MoveWatch::default());
     while let Some(n) =
         (0..6).min_by(|a, b| f64::total_cmp(&due[*a], &due[*b])).filter(|n| due[*n] < counted.end)
     {
-        let (at, region, site, verdict) = (due[n], n / 3, n % 3, &mut verdicts[n]);
+        let (at, region, site) = (due[n], n / 3, n % 3);
         let Some(result) = running[n].take() else {
             let took = running[n].insert(app.probe(at, region, site)).took;
             (began[n], due[n], probes) = (at, at + took.as_secs_f64(), probes + 1);
             continue;
         };
-        let (id, now, was_healthy) =
-            (&pool.endpoints[region].id, start + Duration::from_secs_f64(at), verdict.is_healthy());
-        let around = Surroundings::new(&state, &id.into(), verdict, result.ok, (at * 1e3) as u64);
+        let (id, now) = (&pool.endpoints[region].id, start + Duration::from_secs_f64(at));
+        let around =
+            surroundings(&state, (&id.into(), &monitor, &verdicts[n]), &result, |it, _| {
+                verdicts.get(usize::from(it.endpoint.as_str() == "e1") * 3 + site)
+            });
+        let (was_healthy, verdict) = (verdicts[n].is_healthy(), &mut verdicts[n]);
         let (path, was_down) = (&mut paths[n], verdict.phase().up() == Some(false));
         let before = path.as_ref().and_then(PathWatch::cause);
         if monitor.degrade.is_auto && (!result.ok || was_down) {
@@ -270,6 +274,9 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
             continue;
         };
         state = state.dry_run(command).unwrap();
+        if let Some(moves) = watch.decide(&Arc::new(state.clone()), state.time_ms) {
+            state = state.dry_run(Command::UndoMoves(moves)).unwrap();
+        }
         moves.extend(
             app.new_moves(&state, at, &mut left).into_iter().filter(|_| counted.contains(&at)),
         );

@@ -3,12 +3,12 @@
 use super::situation::{CONTINENTS, Kind, Situation};
 use super::world::{Answers, World};
 use crate::capacity::balancers::ProbeResult;
-use crate::capacity::leader::pool_errors::Shedder;
+use crate::capacity::leader::errors::pools::Shedder;
 use crate::probe::parse_config;
 use crate::probe::simulated::{NODES, Probers};
 use geo::Place;
 use gslb_data_path::compile::names_by_group;
-use gslb_data_path::outlook::Outlook;
+use gslb_data_path::outlook::{MoveWatch, Outlook};
 use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::{Command, Generation, NodeRecord, ShedErrors, State};
 use std::sync::Arc;
@@ -24,6 +24,7 @@ pub(super) struct Cluster<'s> {
     state: State,
     probers: Probers,
     shedder: Shedder,
+    move_watch: MoveWatch,
     /// The answers, and the log index of their state.
     answers: (Answers, u64),
 }
@@ -37,9 +38,9 @@ impl<'s> Cluster<'s> {
         let empty = State { generation: Generation::NEWEST, nodes, ..State::default() };
         let config = parse_config(&situation.traffic_file(is_auto));
         let state = empty.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap();
-        let (start, (shedder, answers)) = (Instant::now(), Default::default());
+        let (start, (shedder, move_watch, answers)) = (Instant::now(), Default::default());
         let probers = Probers::new(&state, start.into_std());
-        Self { situation, start, state, probers, shedder, answers }
+        Self { situation, start, state, probers, shedder, move_watch, answers }
     }
 
     /// Returns the number of log entries so far.
@@ -57,12 +58,18 @@ impl<'s> Cluster<'s> {
             let age_s = second.wrapping_sub(cause.during_s.start);
             if cause.during_s.contains(&second) && age_s.is_multiple_of(30) {
                 self.probers.restart((age_s / 30) as usize, &self.state, second);
-                self.shedder = Shedder::default();
+                (self.shedder, self.move_watch) = Default::default();
             }
         }
         self.probers.advance(&mut self.state, world, second);
         if second.is_multiple_of(POLL_INTERVAL_S) {
             self.shed_errors(second);
+        }
+        if (self.answers.1 != self.state.index || second.is_multiple_of(20))
+            && let Some(moves) =
+                self.move_watch.decide(&Arc::new(self.state.clone()), second * 1_000)
+        {
+            self.commit(Command::UndoMoves(moves));
         }
         if self.answers.1 != self.state.index {
             self.answers = (self.decide(), self.state.index);
@@ -80,13 +87,15 @@ impl<'s> Cluster<'s> {
         if self.shedder.is_idle(&self.state, Some(rates.max().unwrap_or(0))) {
             return;
         }
-        let probes = self.probers.loads(second).map(|(endpoint, monitor, load)| ProbeResult {
-            endpoint: endpoint.clone(),
-            monitor: monitor.id.clone(),
-            is_down: false,
-            servers_up: None,
-            load: Some(load),
-        });
+        let probes =
+            self.probers.loads(second).map(|(node, endpoint, monitor, load)| ProbeResult {
+                node: node as u64,
+                endpoint: endpoint.clone(),
+                monitor: monitor.id.clone(),
+                is_down: false,
+                servers_up: None,
+                load: Some(load),
+            });
         self.shedder.follow(&self.state);
         let now = self.start + Duration::from_secs(second);
         let steps = self.shedder.adjust(&self.state, &Vec::from_iter(probes), now);

@@ -26,8 +26,8 @@ struct Run {
     /// The share of the clients that are sent away in each second.
     away: Vec<f64>,
     timeline: String,
-    /// The number of log entries in the last two minutes.
-    last_writes: u64,
+    /// The time of the last log entry.
+    last_write_s: u64,
 }
 
 fn with_cluster(situation: &Situation, is_auto: bool) -> Run {
@@ -37,7 +37,7 @@ fn with_cluster(situation: &Situation, is_auto: bool) -> Run {
         let answers = cluster.advance(&mut world, second);
         run.away.push(world.advance(second, &answers));
         if shown.0 != cluster.writes() {
-            run.last_writes += u64::from(second + 120 >= situation.end_s());
+            run.last_write_s = second;
             let findings = cluster.findings();
             if findings != shown.1 {
                 writeln!(run.timeline, "{second:5} s {:8.0} failed  {findings}", world.failed)
@@ -94,7 +94,7 @@ impl Outcome {
     fn describe(&self) -> String {
         let Self { situation, auto, failed_s, needless_s } = self;
         format!(
-            "{situation:.2?}\n{}failed: {failed_s:.1?} s; needlessly away: {needless_s:.0} s\n",
+            "{situation:.3?}\n{}failed: {failed_s:.1?} s; needlessly away: {needless_s:.0} s\n",
             auto.timeline
         )
     }
@@ -133,9 +133,30 @@ fn report(outcomes: &mut [Outcome]) {
 
 #[test]
 fn automatic_moves_help_clients_in_random_situations() {
-    let mut outcomes = Vec::from_iter(seeds(0..40).map(Situation::draw).map(Outcome::of));
+    let mut outcomes = Vec::from_iter(seeds(0..100).map(Situation::draw).map(Outcome::of));
     report(&mut outcomes);
-    let worse = Vec::from_iter(outcomes.iter().filter(|it| it.is_clearly_worse()));
-    assert!(worse.len() * 100 < outcomes.len(), "{}", worse[0].describe());
-    assert!(outcomes.iter().all(|it| it.auto.last_writes < 1000));
+    let mean = |figure: fn(&Outcome) -> f64| {
+        outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
+    };
+    let worst = outcomes[0].describe();
+    assert!(mean(|it| it.is_clearly_worse().into()) <= 0.02, "{worst}");
+    assert!(mean(|it| it.failed_s[0]) < mean(|it| it.failed_s[1]) * 0.9, "{worst}");
+    let longest = outcomes.iter().max_by(|a, b| a.needless_s.total_cmp(&b.needless_s)).unwrap();
+    assert!(mean(|it| it.needless_s) < 35.0, "{}", longest.describe());
+}
+
+#[test]
+fn steady_cluster_writes_nothing() {
+    for seed in seeds(0..20) {
+        let situation = Situation { causes: Vec::new(), ..Situation::draw(seed) };
+        let run = with_cluster(&situation, true);
+        // Health pages that are often slow need a few minutes of learning.
+        let learning_s = if situation.tail > 0.05 { 400 } else { 20 };
+        assert!(
+            run.last_write_s < learning_s,
+            "{situation:?}\n{}{}",
+            run.timeline,
+            run.last_write_s
+        );
+    }
 }

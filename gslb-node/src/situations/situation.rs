@@ -140,6 +140,7 @@ impl Situation {
         let (count, earliest_s) =
             (pick(&mut dice.0, &[1, 1, 2, 3]), 120 + dice.0.below(200) as u64);
         let causes = (0..count).map(|_| Cause::draw(dice, regions.len(), earliest_s)).collect();
+        let has_balancers = !one_in(&mut dice.0, 4);
         Self {
             seed,
             policy,
@@ -149,8 +150,9 @@ impl Situation {
             retries: pick(&mut dice.0, &[0.0, 0.0, 1.0, 2.0]),
             usual_errors: pick(&mut dice.0, &[0.0, 0.001, 0.005]),
             tail: pick(&mut dice.0, &[0.0, 0.0, 0.0, 0.02, 0.1, 0.2]),
-            page_shows_load: one_in(&mut dice.0, 2),
-            has_balancers: !one_in(&mut dice.0, 4),
+            // Without either sign of an overload, the manual requires declared capacities.
+            page_shows_load: one_in(&mut dice.0, 2) || !has_balancers,
+            has_balancers,
             causes,
         }
     }

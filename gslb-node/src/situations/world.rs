@@ -9,9 +9,8 @@ use std::time::Duration;
 
 /// The number of caches of each continent. Each holds one region.
 const CACHES: usize = 40;
-/// A client gives up on a slower response, which its load balancer does not count as an error.
-const DEADLINE_S: f64 = 2.0;
-const PROBE_TIMEOUT_S: f64 = 3.0;
+/// The timeout of probes and of clients. A load balancer counts no error if a client gives up.
+const TIMEOUT_S: f64 = 3.0;
 const CONNECTION_LIFETIME_S: f64 = 600.0;
 
 pub(super) type PerRegion = [f64; REGIONS_MAX];
@@ -165,8 +164,10 @@ impl<'s> World<'s> {
             let errors = now.errors[at] + now.release[at] + doomed / load.max(1e-9);
             let failing = 1.0 - served * (1.0 - errors.min(1.0));
             (self.failing[at], self.is_overloaded[at]) = (failing, served < 1.0);
-            let is_lost = now.is_down[at] || self.response_s(at) > DEADLINE_S;
-            self.failed += load * if is_lost { 1.0 } else { failing };
+            // The response times scatter by about a third around their median.
+            let in_time = 1.0 / (1.0 + (self.response_s(at) / TIMEOUT_S).powi(6));
+            self.failed +=
+                load * if now.is_down[at] { 1.0 } else { 1.0 - in_time * (1.0 - failing) };
             (self.requests, total) = (self.requests + load, total + region.demand);
             if !now.is_down[at] {
                 let errors = self.dice.poisson(offered * failing + now.stray[at]);
@@ -228,7 +229,7 @@ impl Servers for World<'_> {
         }
         let (evidence, took) = match self.effects.is_down[region] {
             true => (Evidence::Refusal, 0.1),
-            false if took >= PROBE_TIMEOUT_S => (Evidence::Silence, PROBE_TIMEOUT_S),
+            false if took >= TIMEOUT_S => (Evidence::Silence, TIMEOUT_S),
             false => {
                 return Observation::passed(Passed::with_reason(""), Duration::from_secs_f64(took));
             }

@@ -142,7 +142,16 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
         list(&health["probes"]).iter().filter(is_learned).count() == 2
     };
     cluster.operator.until("the limits", "health --probes", has_limits);
+
+    // The slowness begins while the node is stopped.
+    let stored = cluster.nodes[0].directory.join("data/response-times");
+    let read = || std::fs::read_to_string(&stored).unwrap_or_default();
+    wait::until_matches("the stored times", read, |it| {
+        it.contains("web-fra") && it.contains("web-iad")
+    });
+    cluster.nodes[0].kill();
     fra.answer_after(Duration::from_millis(1_200));
+    cluster.nodes[0].start();
     expect(IAD);
 
     // Neither a restart during an outage nor a new timeout makes the slowness normal.
@@ -159,6 +168,8 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
     });
     cluster.apply(&file.replace("\"5s\"", "\"4s\""));
     cluster.operator.until("the same limits", "health --probes", has_limits);
+    cluster.apply(&file.replace("\"5s\"", "\"4s\"\npath = \"/new\""));
+    cluster.operator.until("the same limits for a new path", "health --probes", has_limits);
     let shows = |cause: &str| {
         for command in ["status", "explain www.shop.example --client 192.0.2.9", "events"] {
             let output = || cluster.operator.attempt(&format!("{command} --json"), &[]).out;
@@ -168,5 +179,5 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
     shows("slower than usual: ");
     iad.answer_after(Duration::from_millis(1_200));
     expect(FRA);
-    shows("the move was undone for 1 h, because iad became worse after fra was degraded");
+    shows("the move was undone for up to 10m, because iad became worse after fra was degraded");
 }

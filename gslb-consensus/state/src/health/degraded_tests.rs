@@ -173,8 +173,9 @@ impl Bench {
 }
 
 #[test]
-fn undone_move_lasts_twice_as_long_each_time_up_to_a_day() {
+fn undone_move_of_generation_18_lasts_twice_as_long_each_time_up_to_a_day() {
     let mut bench = healthy(1, AUTO, "slow_start = \"10m\"");
+    bench.state.generation = Generation::EIGHTEENTH;
     bench.vote_degraded(1, SLOW, &FRA);
     for (calm_hours, hours) in [(0, 1), (0, 2), (23, 4), (0, 8), (0, 16), (0, 24), (0, 24), (24, 1)]
     {
@@ -188,7 +189,7 @@ fn undone_move_lasts_twice_as_long_each_time_up_to_a_day() {
 }
 
 #[test]
-fn only_a_later_problem_of_another_region_undoes_a_move() {
+fn only_a_later_problem_of_another_region_undoes_a_move_of_generation_18() {
     for (first, has_recovered, delay_ms, second, is_undone) in [
         (SLOW, false, 5_001, &IAD[..], true),
         (SLOW, false, 5_000, &IAD, false),
@@ -200,6 +201,7 @@ fn only_a_later_problem_of_another_region_undoes_a_move() {
         (FailedProbes, false, 60_000, &IAD, false),
     ] {
         let mut bench = healthy(1, AUTO, "");
+        bench.state.generation = Generation::EIGHTEENTH;
         bench.vote_degraded(1, first, &FRA);
         if has_recovered {
             bench.vote(1, true, &FRA);

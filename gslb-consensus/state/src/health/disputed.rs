@@ -20,7 +20,7 @@ pub enum Unsettled {
     Disputed(EndpointId),
     /// An endpoint has failed or become degraded in the last minute.
     RecentFailure(EndpointId),
-    /// A region's traffic is ramping down or up because of a drill or a slow start.
+    /// A region's traffic is ramping down or up because of a drill, a slow start or failed requests.
     Ramping(RegionId),
 }
 
@@ -41,11 +41,15 @@ impl State {
     /// Returns why a pool's answers may change soon, or `None` if they are stable.
     pub fn unsettled(&self, pool: &Pool) -> Option<Unsettled> {
         let is_partial = |keep: u16| (1..FULL_SHARE).contains(&keep);
-        if !(self.slow_starts.is_empty() && self.drills.running.is_empty()) {
+        if !(self.slow_starts.is_empty()
+            && self.drills.running.is_empty()
+            && self.error_shares.is_empty())
+        {
             let ramps = |region: &&RegionId| {
                 let drill = self.drill_on(&pool.id, region);
                 drill.is_some_and(|drill| is_partial(drill.keep))
                     || is_partial(self.slow_start_share(&pool.id, region))
+                    || self.error_share(&pool.id, region).is_some()
             };
             if let Some(region) = pool.regions().into_iter().find(ramps) {
                 return Some(Unsettled::Ramping(region.clone()));

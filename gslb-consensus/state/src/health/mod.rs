@@ -30,6 +30,7 @@ mod report_health;
 mod report_probes;
 mod rough_time;
 mod undone_moves;
+mod undone_moves_18;
 
 #[cfg(test)]
 mod degraded_tests;
@@ -60,5 +61,5 @@ pub use report_health::Report;
 pub use report_probes::{ProbedTarget, ReportProbes};
 pub use rough_time::RoughTime;
 pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
-pub use undone_moves::UndoneMove;
+pub use undone_moves::{UndoMoves, UndoneMove};
 pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

@@ -81,6 +81,7 @@ impl LocalChanges {
             copy.reconcile_addresses();
         }
         if !facts.only_removes {
+            copy.record_undone_moves(&facts.moves);
             copy.evaluate_drills();
             copy.end_drains_as_last_resort();
         }

@@ -8,7 +8,7 @@
 
 use super::LocalChanges;
 use crate::addresses::{AddressVerdict, HostHealth};
-use crate::{Degradation, Hosts, State, Subject};
+use crate::{Degradation, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -77,6 +77,8 @@ pub struct Facts {
     pub hosts: Hosts,
     pub connectivity: Connectivity,
     pub contact: Contact,
+    /// The moves that the node undoes or forgets by itself.
+    pub moves: UndoMoves,
     /// Whether the node has `when_stale = "subtract"`.
     pub only_removes: bool,
 }

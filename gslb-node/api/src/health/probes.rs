@@ -146,6 +146,23 @@ pub struct LatestErrors {
     /// The time since a probe first saw a clear change of the rate, in ms; null if that was over 30 s before the
     /// counters were read.
     pub changed_ms_ago: Option<u64>,
+    /// The requests that `permille` is based on. Empty for a region.
+    #[serde(default)]
+    pub window: RequestTotals,
+    /// All requests that the node has counted since it began to read this load balancer. Empty for a region.
+    #[serde(default)]
+    pub total: RequestTotals,
+}
+
+/// The requests that a load balancer has counted in a period.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RequestTotals {
+    /// The number of requests.
+    pub requests: u64,
+    /// The number of requests that ended with a server error.
+    pub errors: u64,
+    /// The length of the period, in ms.
+    pub span_ms: u64,
 }
 
 /// A pool whose verdicts are frozen by the mass-failure brake.

@@ -6,13 +6,16 @@
 //! ```
 //!
 //! The files here derive reports from these answers: clients that have `moved`, are `stuck` or `diverted`, a `shortage`
-//! of regions, the `detours` of continents, and the `lost_settings` of a new configuration.
+//! of regions, the `detours` of continents, and the `lost_settings` of a new configuration. The `receivers` of a
+//! move show whether it can help, and `move_watch` undoes it if they become worse.
 
 mod detours;
 mod diverted;
 mod lost_settings;
+mod move_watch;
 mod moved;
 mod new_rules;
+mod receivers;
 
 pub mod shortage;
 mod stuck;
@@ -26,8 +29,9 @@ pub(crate) use crate::compile::prediction::{
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};
+pub use move_watch::MoveWatch;
 pub(crate) use moved::baseline_state;
 pub use moved::{Moved, moved};
 pub use new_rules::{names_losing_aaaa, names_moving};
-
+pub use receivers::{receivers, receivers_while_slow};
 pub use stuck::stuck_names;

@@ -4,15 +4,17 @@
 //! reports are a few seconds old. Each step therefore waits until the previous step has taken effect, and a region only
 //! gets back as much traffic as fits within its limits. Each region has its own timer.
 //!
-//! Failed requests cannot wait for small steps, so a region above its error limit sheds its failing share at once.
+//! Failed requests cannot wait for small steps, so `errors` decides on the error limits. Only pools with manual failback
+//! follow its shares in small steps.
 
-use super::error_limits::{Relief, failing_regions};
-use super::load_shedding::{Shares, committed};
+use super::errors::regions::ErrorLimits;
+use super::load_shedding::{Shares, cap_shares, committed};
 use crate::capacity::Capacity;
-use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
+use crate::capacity::balancers::{ProbeResult, RegionLoads, by_region, highest_load_ratio};
+use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
 use gslb_model::small_code::CollectMap;
-use gslb_model::{PoolId, RegionId};
+use gslb_model::{LoadLimits, PoolId, RegionId};
 use gslb_state::{Feature, State};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,9 +23,9 @@ use tokio::time::Instant;
 
 /// Time that an adjustment of the traffic shares needs in addition to the TTL to take effect. It lets connections close
 /// and load reports arrive.
-pub(super) const SETTLE_TIME: Duration = Duration::from_secs(45);
+const SETTLE_TIME: Duration = Duration::from_secs(45);
 /// Maximum interval between two adjustments of the traffic shares, regardless of the TTL.
-pub(super) const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
+const STEP_INTERVAL_MAX: Duration = Duration::from_secs(600);
 /// How long a region's traffic share stays unchanged while its load reports are missing.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(600);
 /// A region has headroom while its ratio of load to limit is below this value. It then accepts traffic from other
@@ -32,8 +34,6 @@ pub(super) const HEADROOM_THRESHOLD: f64 = 0.9;
 /// Limits how fast a region sheds load. After one adjustment, the region keeps at least this fraction of its previous
 /// traffic share.
 const DECREASE_FACTOR_MIN: f64 = 0.8;
-/// Smallest amount by which a step grows with the error rate, in per mille. It keeps noise out of the log.
-const DECREASE_MIN: f64 = 50.0;
 /// Largest and smallest increase of a region's share in one step, in per mille of its full traffic.
 const INCREASE_MAX: f64 = 100.0;
 const INCREASE_MIN: f64 = 10.0;
@@ -44,7 +44,7 @@ const SHARE_FULL: f64 = 1_000.0;
 
 /// The load of a region relative to its limits.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Utilization {
+enum Utilization {
     /// The highest ratio of load to limit.
     Ratio(f64),
     /// Load reports have been missing for less than `REPORT_TIMEOUT`.
@@ -68,6 +68,9 @@ pub(crate) struct LoadLimiter {
     ordinary: Steps,
     /// The shares in pools with manual failback, which never shed a failing share at once.
     manual: Steps,
+    errors: ErrorLimits,
+    /// The shares that `errors` sets in ordinary pools.
+    by_errors: KeptShares,
     last_report_at: BTreeMap<RegionId, Instant>,
     /// Description of the limits that were exceeded at the last adjustment of the traffic shares.
     pub(crate) exceeded_limits: Option<String>,
@@ -75,187 +78,163 @@ pub(crate) struct LoadLimiter {
 
 /// The traffic shares of the regions, and the steps that led to them.
 #[derive(Default)]
-pub(super) struct Steps {
+struct Steps {
     /// The share of its traffic that each region keeps, in per mille. Regions that are not listed keep all of it.
-    pub(super) shares: KeptShares,
-    /// The time of each region's last step, and the larger of its shares before and after that step.
-    last: BTreeMap<RegionId, (Instant, f64)>,
+    shares: KeptShares,
+    /// The time of each region's last step.
+    last: BTreeMap<RegionId, Instant>,
 }
 
 impl LoadLimiter {
-    /// Creates a limiter that continues from the shares that the previous leader committed.
+    /// Creates a limiter that continues from the shares that the previous leader committed. Each region waits first,
+    /// because its last step may not have taken effect yet.
     pub(crate) fn from_state(state: &State) -> Self {
-        let [ordinary, manual] =
-            committed(state).map(|shares| Steps::continuing(shares, Instant::now()));
+        let [ordinary, manual] = committed(state).map(|shares| Steps {
+            last: shares.keys().map(|id| (id.clone(), Instant::now())).collect_map(),
+            shares,
+        });
         Self { ordinary, manual, ..Self::default() }
     }
 
     pub(super) fn shares(&self) -> Shares {
-        [self.ordinary.shares.clone(), self.manual.shares.clone()]
+        [cap_shares(self.ordinary.shares.clone(), &self.by_errors), self.manual.shares.clone()]
     }
 
     pub(super) fn is_shedding(&self) -> bool {
-        !self.ordinary.shares.is_empty()
+        !(self.ordinary.shares.is_empty() && self.by_errors.is_empty())
     }
 
-    /// Adjusts the traffic shares if an adjustment is due.
-    pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) {
-        // Regions whose limits were removed no longer shed load.
-        for steps in [&mut self.ordinary, &mut self.manual] {
-            steps.shares.retain(|region, _| is_limited(state, region));
+    /// Adjusts the traffic shares if an adjustment is due. Returns whether failed requests have changed a share.
+    pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) -> bool {
+        if state.config.regions.values().all(|region| region.limits.is_none()) {
+            *self = Self::default();
+            return false;
         }
-        if state.config.regions.values().any(|region| region.limits.is_some()) {
-            self.adjust(state, capacity.balancer_loads(state).await, Instant::now());
-        }
+        let before = self.by_errors.clone();
+        self.adjust(state, &capacity.balancer_probes(state).await, Instant::now());
+        before != self.by_errors
     }
 
-    pub(super) fn adjust(&mut self, state: &State, mut loads: RegionLoads, now: Instant) {
-        let sheds_errors = state.has(Feature::ErrorShedding);
-        for load in loads.values_mut().filter(|_| sheds_errors) {
-            // A region with too few requests for an error rate has reported all the same.
-            load.errors_permille = load.latest_errors.map(|errors| errors.permille.unwrap_or(0));
-        }
-        let (mut utilizations, mut over) = (BTreeMap::new(), Vec::new());
-        for region in state.config.regions.values().filter(|region| state.is_enabled(&region.id)) {
-            let ratio = region
-                .limits
-                .as_ref()
-                .map(|limits| highest_load_ratio(limits, loads.get(&region.id)?));
-            let since = *self.last_report_at.entry(region.id.clone()).or_insert(now);
+    pub(super) fn adjust(&mut self, state: &State, probes: &[ProbeResult], now: Instant) {
+        let (loads, before) = (by_region(state, probes), self.shares());
+        let judges_errors = state.has(Feature::ErrorShedding);
+        let stepped_limits = |region: &RegionId| {
+            let limits = state.config.regions.get(region)?.limits?;
+            let errors_per_mille = limits.errors_per_mille.filter(|_| !judges_errors);
+            Some(LoadLimits { errors_per_mille, ..limits })
+                .filter(|it| *it != LoadLimits::default())
+        };
+        let mut utilizations = BTreeMap::new();
+        for id in state.config.regions.keys().filter(|id| state.is_enabled(id)) {
+            let ratio =
+                stepped_limits(id).map(|limits| highest_load_ratio(&limits, loads.get(id)?));
+            let since = self.last_report_at.entry(id.clone()).or_insert(now);
             let utilization = match ratio {
-                None => Utilization::Unknown,
-                Some(Some((ratio, description))) => {
-                    self.last_report_at.insert(region.id.clone(), now);
-                    if ratio > 1.0 {
-                        over.push(format!("{} has {description}", region.id));
-                    }
+                Some(Some((ratio, _))) => {
+                    *since = now;
                     Utilization::Ratio(ratio)
                 }
-                Some(None) if now - since < REPORT_TIMEOUT => Utilization::Stale,
-                Some(None) => Utilization::Unknown,
+                Some(None) if now - *since < REPORT_TIMEOUT => Utilization::Stale,
+                _ => Utilization::Unknown,
             };
-            utilizations.insert(region.id.clone(), utilization);
+            utilizations.insert(id.clone(), utilization);
         }
-        let is_known = |region: &RegionId| {
-            utilizations.get(region).is_some_and(|utilization| *utilization != Utilization::Stale)
-        };
-        let failing =
-            if sheds_errors { failing_regions(state, &loads, is_known) } else { BTreeMap::new() };
-        let before = self.shares();
-        self.manual.step_due_regions(state, &utilizations, &failing, now);
-        self.ordinary.step_due_regions(state, &utilizations, &failing, now);
-        for (region, relief) in &failing {
-            if let Relief::AtOnce { failing_share } = relief {
-                self.ordinary.shed_failing_share(region, *failing_share, now);
+        if judges_errors {
+            self.errors.adjust(state, probes, &loads, now);
+        }
+        self.by_errors = self.errors.shares();
+        // Regions whose limits were removed no longer shed load.
+        self.ordinary.shares.retain(|id, _| stepped_limits(id).is_some());
+        self.manual
+            .shares
+            .retain(|id, _| stepped_limits(id).is_some() || self.by_errors.contains_key(id));
+        self.ordinary.step_due_regions(state, &utilizations, now);
+        for (id, &wanted) in &self.by_errors {
+            let kept = self.manual.shares.get(id).map_or(SHARE_FULL, |kept| f64::from(*kept));
+            let ratio = kept / f64::from(wanted);
+            utilizations.entry(id.clone()).and_modify(|it| {
+                *it = Utilization::Ratio(if let Utilization::Ratio(own) = *it {
+                    own.max(ratio)
+                } else {
+                    ratio
+                });
+            });
+        }
+        self.manual.step_due_regions(state, &utilizations, now);
+        for (id, kept) in &mut self.by_errors {
+            let mut pools = state.config.pools.values().filter(|it| it.reaches(id));
+            if pools.all(|it| state.has_manual_failback(&it.id)) {
+                *kept = self.manual.shares.get(id).map_or(*kept, |own| *own.max(kept));
             }
         }
         if self.shares() != before {
-            self.exceeded_limits = (!over.is_empty()).then(|| over.join(", "));
+            self.exceeded_limits = exceeded_limits(state, &loads);
         }
     }
 }
 
+/// Describes the limits that are exceeded, if there are any.
+fn exceeded_limits(state: &State, loads: &RegionLoads) -> Option<String> {
+    let exceeded = loads.iter().filter_map(|(id, load)| {
+        let errors_permille = load.latest_errors.map_or(load.errors_permille, |it| it.permille);
+        let limits = state.config.regions.get(id)?.limits?;
+        let (ratio, description) =
+            highest_load_ratio(&limits, &BalancerLoad { errors_permille, ..*load })?;
+        (ratio > 1.0).then(|| format!("{id} has {description}"))
+    });
+    Some(Vec::from_iter(exceeded).join(", ")).filter(|it| !it.is_empty())
+}
+
 impl Steps {
-    /// Continues from committed shares. Each region waits first, because its last step may not have taken effect yet.
-    pub(super) fn continuing(shares: KeptShares, now: Instant) -> Self {
-        Self { last: shares.keys().map(|id| (id.clone(), (now, SHARE_FULL))).collect_map(), shares }
-    }
-
-    fn share(&self, region: &RegionId) -> f64 {
-        self.shares.get(region).map_or(SHARE_FULL, |kept| f64::from(*kept))
-    }
-
     /// Adjusts the share of each region whose previous adjustment has taken effect.
     fn step_due_regions(
         &mut self,
         state: &State,
         utilizations: &BTreeMap<RegionId, Utilization>,
-        failing: &BTreeMap<RegionId, Relief>,
         now: Instant,
     ) {
         let is_calm = |utilization: &Utilization| !matches!(utilization, Utilization::Ratio(ratio) if *ratio > 1.0);
         if self.shares.is_empty() && utilizations.values().all(is_calm) {
             return;
         }
-        let intervals = LazyCell::new(|| step_intervals(state));
+        let ttls = LazyCell::new(|| region_ttls(state));
         let has_headroom = LazyCell::new(|| regions_able_to_shed(state, utilizations));
-        let waits = |region: &RegionId, age| {
-            age < SETTLE_TIME || (*intervals).get(region).is_some_and(|least| age < *least)
-        };
-        self.advance(utilizations, now, waits, |region| match failing.get(region) {
-            Some(relief) => *relief != Relief::None,
-            None => has_headroom.contains(region),
+        self.last.retain(|region, at| {
+            let ttl = || (*ttls).get(region).copied().unwrap_or_default();
+            now - *at < SETTLE_TIME || now - *at < STEP_INTERVAL_MAX.min(ttl() + SETTLE_TIME)
         });
-    }
-
-    /// Takes a step in each region, unless `waits` is true for the age of its last step.
-    pub(super) fn advance(
-        &mut self,
-        utilizations: &BTreeMap<RegionId, Utilization>,
-        now: Instant,
-        waits: impl Fn(&RegionId, Duration) -> bool,
-        can_shed: impl Fn(&RegionId) -> bool,
-    ) {
-        self.last.retain(|region, (at, _)| waits(region, now - *at));
         let mut due = utilizations.clone();
         due.retain(|region, _| !self.last.contains_key(region));
-        let kept = step(&self.shares, &due, can_shed);
-        for region in due.into_keys() {
-            if kept.get(&region) != self.shares.get(&region) {
-                let after = kept.get(&region).map_or(SHARE_FULL, |kept| f64::from(*kept));
-                let larger = self.share(&region).max(after);
-                self.last.insert(region, (now, larger));
-            }
-        }
+        let kept = step(&self.shares, &due, |region| has_headroom.contains(region));
+        let stepped = due.into_keys().filter(|region| kept.get(region) != self.shares.get(region));
+        self.last.extend(stepped.map(|region| (region, now)));
         self.shares = kept;
     }
-
-    /// Enlarges a region's last step to its failing share. The first error rate after a failure includes earlier
-    /// requests, so the step can grow several times, but an unchanged rate sheds nothing more until the next step.
-    pub(super) fn shed_failing_share(
-        &mut self,
-        region: &RegionId,
-        failing_share: f64,
-        now: Instant,
-    ) {
-        let current = self.share(region);
-        let from = self.last.get(region).map_or(current, |(_, from)| *from);
-        let target = (from * (1.0 - failing_share)).round().max(SHARE_MIN);
-        if target <= (current - DECREASE_MIN).max(SHARE_MIN) && target < current {
-            self.shares.insert(region.clone(), target as u16);
-            self.last.insert(region.clone(), (now, from));
-        }
-    }
 }
 
-fn is_limited(state: &State, region: &RegionId) -> bool {
-    state.config.regions.get(region).is_some_and(|region| region.limits.is_some())
-}
-
-/// Returns the longest TTL among the names of each pool, in seconds.
-pub(super) fn pool_ttls(state: &State) -> BTreeMap<&PoolId, u64> {
-    let mut ttls = BTreeMap::<&PoolId, u64>::new();
+/// Returns the longest `ttl` and `ttl_min` among the names of each pool.
+pub(super) fn pool_ttls(state: &State) -> BTreeMap<&PoolId, [Duration; 2]> {
+    let mut ttls = BTreeMap::<&PoolId, [Duration; 2]>::new();
     for name in state.config.names.values() {
+        let [ttl, ttl_min] = [name.ttl, name.ttl_min()].map(|it| Duration::from_secs(it.into()));
         for pool in name.pool_ids() {
-            let ttl = ttls.entry(pool).or_default();
-            *ttl = u64::from(name.ttl).max(*ttl);
+            let longest = ttls.entry(pool).or_default();
+            *longest = [ttl.max(longest[0]), ttl_min.max(longest[1])];
         }
     }
     ttls
 }
 
-/// Returns how long an adjustment of each region's share needs to take effect, given the TTLs of the region's names.
-fn step_intervals(state: &State) -> BTreeMap<&RegionId, Duration> {
-    let pool_ttls = pool_ttls(state);
-    let mut intervals = BTreeMap::<&RegionId, Duration>::new();
-    for pool in state.config.pools.values() {
-        let ttl = Duration::from_secs(pool_ttls.get(&pool.id).copied().unwrap_or(0));
-        for region in pool.regions() {
-            let interval = intervals.entry(region).or_default();
-            *interval = (ttl + SETTLE_TIME).clamp(*interval, STEP_INTERVAL_MAX);
+/// Returns the longest TTL among the names of each region.
+pub(super) fn region_ttls(state: &State) -> BTreeMap<&RegionId, Duration> {
+    let mut ttls = BTreeMap::<&RegionId, Duration>::new();
+    for (id, [own, _]) in pool_ttls(state) {
+        for region in state.config.pools.get(id).into_iter().flat_map(|it| it.regions()) {
+            let ttl = ttls.entry(region).or_default();
+            *ttl = own.max(*ttl);
         }
     }
-    intervals
+    ttls
 }
 
 /// Returns the regions that can shed load. A region can do so if another region in one of its pools has headroom.
@@ -522,7 +501,7 @@ mod tests {
         ] {
             let utilizations = (0..REGIONS).map(|at| (id(at), Utilization::Ratio(ratios[at])));
             let now = start + Duration::from_secs(second);
-            limiter.step_due_regions(&state, &utilizations.collect(), &[].into(), now);
+            limiter.step_due_regions(&state, &utilizations.collect(), now);
             let shares = [0, 1].map(|at| limiter.shares.get(&id(at)).copied().unwrap_or(1_000));
             assert_eq!(shares, expected, "after {second} s");
         }

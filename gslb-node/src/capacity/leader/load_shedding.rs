@@ -34,7 +34,10 @@ pub(crate) async fn watch(capacity: &Capacity) {
     let mut limiter = LoadLimiter::from_state(&states.borrow());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        limiter.update(capacity, &state).await;
+        if limiter.update(capacity, &state).await {
+            // The steps away from failed requests and back have their own pace.
+            last_change = None;
+        }
         let is_idle = capacities(&state).is_empty() && state.load_shedding.is_empty();
         if !is_idle || limiter.is_shedding() {
             let demand = capacity.demand().await;
@@ -165,7 +168,7 @@ fn share(kept: &KeptShares, region: &RegionId) -> u16 {
 }
 
 /// Caps each region's share at its value in `caps`. Used when the demand is incomplete, and to apply load limits.
-fn cap_shares(mut kept: KeptShares, caps: &KeptShares) -> KeptShares {
+pub(super) fn cap_shares(mut kept: KeptShares, caps: &KeptShares) -> KeptShares {
     for (region, cap) in caps {
         kept.entry(region.clone()).and_modify(|now| *now = (*now).min(*cap)).or_insert(*cap);
     }
@@ -208,7 +211,7 @@ mod tests {
     fn only_regions_with_a_manual_pool_get_a_second_share() {
         let by_limits = [kept(&[("fra", 50)]), kept(&[("fra", 800)])];
         for (resume, manual) in [("auto", 50), ("manual", 800)] {
-            let state = super::super::error_limits_tests::two_regions(&[resume]);
+            let state = super::super::errors::regions_tests::two_regions(&[resume]);
             let lowered = lowered_by_limits(&state, &by_limits);
             assert_eq!(lowered, Some([kept(&[("fra", 50)]), kept(&[("fra", manual)])]));
         }

@@ -3,18 +3,13 @@
 //! load balancer.
 //!
 //! ```text
-//! demand above a capacity -------------------------------------+-> load_shedding -> SetLoadShedding
-//! load balancers above a limit -> error_limits -> load_limits -'
-//! failed requests with degrade = "auto" -> pool_errors, with the steps of load_limits -> ShedErrors
+//! demand above a capacity --------------------------+-> load_shedding -> SetLoadShedding
+//! load balancers above a limit -> load_limits ------'
+//! failed requests -> errors -> load_limits for `limits.errors`, or ShedErrors for `degrade = "auto"`
 //! servers that load balancers report as up -> server_shares -> PutServerShares
 //! ```
 
-mod error_limits;
-#[cfg(test)]
-mod error_limits_tests;
+pub(crate) mod errors;
 mod load_limits;
 pub(crate) mod load_shedding;
-pub(crate) mod pool_errors;
-#[cfg(test)]
-mod pool_errors_tests;
 pub(crate) mod server_shares;

@@ -78,6 +78,7 @@ mod tests {
     fn shares_follow_median_and_ignore_small_changes() {
         let committed = BTreeMap::from([("a".parse().unwrap(), 50), ("gone".parse().unwrap(), 30)]);
         let line = |endpoint: &str, share| ProbeResult {
+            node: 1,
             endpoint: endpoint.parse().unwrap(),
             monitor: "lb".parse().unwrap(),
             is_down: false,

@@ -11,7 +11,7 @@ use gslb_model::{Config, DnsName, EndpointId, Monitor, RegionId, differing};
 use gslb_state::addresses::Exclusions;
 use gslb_state::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use gslb_state::legacy::Legacy;
-use gslb_state::{EndpointState, Generation, Hosts, ProbingNodes, State, Subject};
+use gslb_state::{Degradation, EndpointState, Generation, Hosts, ProbingNodes, State, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -168,10 +168,18 @@ impl Scheduler {
         };
         let ended = self.tasks.keys().filter(|id| is_changed(&id.0.endpoint) && !stays(id));
         let ended = BTreeSet::from_iter(ended.cloned());
+        // Another request, such as a new path, must not make the time of a slow server its usual time.
+        let is_still_slow = |task: &&Task| {
+            matches!(task.verdict.degradation(), Some(Degradation::SlowerThanUsual { .. }))
+                && wanted
+                    .get(&task.id)
+                    .is_some_and(|new| new.address.ip() == task.target.address.ip())
+        };
+        let carried = |id| continued(id).or_else(|| self.task(id).filter(is_still_slow));
         let restarted = Vec::from_iter(
             ended
                 .iter()
-                .filter_map(|id| Some((id, continued(id)?.verdict.restarted(gslb_clock::now())))),
+                .filter_map(|id| Some((id, carried(id)?.verdict.restarted(gslb_clock::now())))),
         );
         ended.iter().for_each(|id| self.end_task(id));
         self.outlets.board.replace_rules(is_changed, rules);
@@ -215,7 +223,10 @@ impl Scheduler {
         }
         let task = match self.detach(&id) {
             Some(task) => Task { target, ..task },
-            None => Task::new(id.clone(), target, may_restore, &self.state),
+            None => {
+                let history = self.outlets.histories.take(&id, &target);
+                Task::new(id.clone(), target, may_restore, history, &self.state)
+            }
         };
         self.checks.get_mut(&number)?.add(task);
         self.tasks.insert(id, number);
@@ -227,6 +238,7 @@ impl Scheduler {
         self.outbox.forget(id);
         self.outlets.board.forget(subject.clone(), monitor);
         self.outlets.measures.forget(id);
+        self.outlets.histories.put(id, None);
     }
 
     /// Takes a task from its check, and ends a check without tasks.

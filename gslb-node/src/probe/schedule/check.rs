@@ -6,6 +6,7 @@ use super::task::{Reading, Task};
 use super::turns::{period, shared_hash};
 use super::{Scheduler, TaskId};
 use crate::probe::addresses::Addresses;
+use crate::probe::alternatives::Alternatives;
 use crate::probe::check::{Checker, Prober};
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::heartbeats::{Heartbeats, wait_for_heartbeat};
@@ -15,10 +16,10 @@ use crate::probe::tls::{Bundle, TlsSettings, system_bundle};
 use crate::probe::verdict::Phase;
 use futures::FutureExt;
 use gslb_model::monitor::QuorumRule;
-use gslb_model::{Check, Monitor};
+use gslb_model::{Check, Monitor, MonitorId};
 use gslb_state::ManualSites;
 use gslb_state::Vote;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -302,8 +303,21 @@ impl Scheduler {
         check.running = Some(self.running.spawn(probe));
     }
 
+    /// Returns the alternatives of the tasks of a check that need them for a result, by the position of the task.
+    fn alternatives(&self, id: CheckId, result: &Observation) -> BTreeMap<usize, Alternatives> {
+        let verdict_of =
+            |subject, monitor: &MonitorId| Some(&self.task(&(subject, monitor.clone()))?.verdict);
+        let tasks = self.checks.get(&id).into_iter().flat_map(|it| &it.tasks).enumerate();
+        let found = tasks.filter_map(|(at, it)| {
+            let own = (&it.id.0, &*it.target.monitor, &it.verdict);
+            Some((at, Alternatives::find(&self.state, own, result, verdict_of)?))
+        });
+        found.collect()
+    }
+
     /// Passes the result of a probe to the tasks of its check.
     pub(super) fn finish(&mut self, id: CheckId, result: &Observation) {
+        let mut alternatives = self.alternatives(id, result);
         let Some(check) = self.checks.get_mut(&id) else { return };
         self.queue.finish(id);
         (check.running, check.idle_since) = (None, Instant::now());
@@ -336,8 +350,9 @@ impl Scheduler {
             outlets: &self.outlets,
         };
         let (mut has_counted, mut hint, mut failing) = (false, None, Vec::new());
-        for task in &mut check.tasks {
-            let effect = task.record(&reading, &mut self.outbox, &mut self.proven);
+        for (at, task) in check.tasks.iter_mut().enumerate() {
+            let effect =
+                task.record(&reading, alternatives.remove(&at), &mut self.outbox, &mut self.proven);
             has_counted |= effect.has_counted;
             if self.outbox.set_suspect(&task.id, effect.is_suspect && check.key.sends_probes()) {
                 hint.get_or_insert_with(|| task.id.clone());

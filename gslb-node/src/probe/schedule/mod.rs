@@ -24,6 +24,7 @@ use super::board::Board;
 use super::check::Checker;
 use super::heartbeats::Heartbeats;
 use super::hints::Hints;
+use super::histories::Histories;
 use super::measured::Measures;
 use super::observation::Observation;
 use super::tls::TlsSettings;
@@ -59,6 +60,7 @@ pub struct Outlets {
     pub measures: Arc<Measures>,
     pub heartbeats: Arc<Heartbeats>,
     pub hints: Arc<Hints>,
+    pub histories: Arc<Histories>,
     pub watcher: Option<Watcher>,
 }
 

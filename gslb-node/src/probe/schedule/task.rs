@@ -2,12 +2,14 @@
 
 use super::outbox::Outbox;
 use super::{Outlets, TaskId};
+use crate::probe::alternatives::Alternatives;
 use crate::probe::board::OwnVerdict;
 use crate::probe::failure::Evidence;
 use crate::probe::observation::Observation;
 use crate::probe::path_watch::PathWatch;
 use crate::probe::symptoms::is_measured_by;
 use crate::probe::target::Target;
+use crate::probe::usual_time::UsualTime;
 use crate::probe::verdict::{Phase, Surroundings, Verdict};
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
@@ -31,6 +33,8 @@ pub(super) struct Task {
     pub(super) rejections: u8,
     /// Set only during a failure that could move the clients of this node's continent.
     pub(super) path: Option<Box<PathWatch>>,
+    /// The milestone at which the verdict's history was last stored.
+    pub(super) stored: Option<(u8, u8)>,
 }
 
 /// A probe result with its circumstances.
@@ -55,13 +59,20 @@ pub(super) struct Effect {
 }
 
 impl Task {
-    pub(super) fn new(id: TaskId, target: Target, may_restore: bool, state: &State) -> Self {
+    pub(super) fn new(
+        id: TaskId,
+        target: Target,
+        may_restore: bool,
+        history: Option<UsualTime>,
+        state: &State,
+    ) -> Self {
         let has_passed = target.monitor.check == Check::Push
             && state.health.agreed.contains_key(&target.endpoint);
         Self {
             id,
             target,
-            verdict: Verdict::new(clock::now()),
+            stored: history.as_ref().and_then(UsualTime::milestone),
+            verdict: Verdict::with_history(history, clock::now()),
             has_passed,
             may_restore,
             rejections: 0,
@@ -73,6 +84,7 @@ impl Task {
     pub(super) fn record(
         &mut self,
         reading: &Reading<'_>,
+        alternatives: Option<Alternatives>,
         outbox: &mut Outbox,
         proven: &mut ProvenChecks,
     ) -> Effect {
@@ -87,8 +99,7 @@ impl Task {
         }
         let &Reading { result, state, outlets, .. } = reading;
         let (is_whole, now) = (self.id.0.address.is_none(), clock::now());
-        let around =
-            Surroundings::new(state, &self.id.0, &self.verdict, result.ok, clock::unix_ms());
+        let around = Surroundings::new(state, &self.id.0, &self.verdict, result.ok, alternatives);
         if self.may_restore && around.can_degrade {
             self.restore(reading);
         }
@@ -130,6 +141,10 @@ impl Task {
             outlets.measures.record_symptom(id);
         }
         let is_first_failure = !result.ok && matches!(before, Phase::Up | Phase::Unknown(0));
+        let milestone = verdict.history().and_then(UsualTime::milestone);
+        if std::mem::replace(&mut self.stored, milestone) != milestone {
+            outlets.histories.put(&self.id, self.verdict.history().map(|it| (&self.target, it)));
+        }
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
     }
 

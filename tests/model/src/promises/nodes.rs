@@ -3,6 +3,7 @@
 use super::plan::{Layout, Mode, Plan};
 use crate::states::Fixture;
 use geo::Continent;
+use gslb_data_path::outlook::MoveWatch;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{AcceptBrake, ExpireProbingNode, PassTime, ReportProbes, SetSite};
@@ -39,6 +40,7 @@ pub struct Nodes {
     emergency: Vec<Arc<EmergencyChange>>,
     failovers: Vec<LocalFailover>,
     survivor: Survivor,
+    move_watch: MoveWatch,
     facts: Facts,
     /// The time at which `survivor` must advance without any new fact.
     deadline_ms: Option<u64>,
@@ -90,6 +92,7 @@ impl Nodes {
             emergency,
             failovers,
             survivor,
+            move_watch: MoveWatch::default(),
             facts,
             deadline_ms,
         };
@@ -338,8 +341,24 @@ impl Nodes {
         }
     }
 
-    /// Does the work of the daemon's task for its own probes.
+    /// Does the work of the daemon's tasks for its own probes, and for moves that spread a problem.
     fn advance(&mut self) {
+        self.advance_survivor();
+        let state = if self.is_alone() {
+            self.view().served.into()
+        } else {
+            Arc::new(self.fixture.state.clone())
+        };
+        if let Some(moves) = self.move_watch.decide(&state, self.fixture.now_ms)
+            && !self.commit(Command::UndoMoves(moves.clone()).into())
+        {
+            self.facts.moves = moves;
+            self.advance_survivor();
+            self.facts.moves.pools.clear();
+        }
+    }
+
+    fn advance_survivor(&mut self) {
         self.view().remember_failovers(&mut self.failovers);
         let (base, now_ms) = (self.view().state, self.fixture.now_ms);
         if self.survivor.hand_over(&base, &self.facts.contact, now_ms) {
@@ -353,7 +372,7 @@ impl Nodes {
             self.commit(Command::AcceptBrake(AcceptBrake { pool, reason: reason() }).into());
         }
         if !self.view().state.has_same_traffic(&base) {
-            self.advance();
+            self.advance_survivor();
         }
     }
 

@@ -57,6 +57,7 @@ pub(crate) const BENCHMARKS: Step =
 const LONG_TESTS: &[&str] = &[
     "acknowledged_commits_survive_any_disk_failure",
     "answers_scopes_and_explain_follow_the_model",
+    "automatic_moves_help_clients_in_random_situations",
     "changed_large_config_is_sent_as_delta",
     "chunked_config_gives_same_state_and_export",
     "comparison_agrees_with_answer_engine",
@@ -80,7 +81,6 @@ const LONG_TESTS: &[&str] = &[
     "preview_and_commit_agree",
     "ranking_maximum_regions_does_not_allocate",
     "regions_are_the_sites_in_every_format",
-    "shared_failure_tries_an_idle_standby_once",
     "small_change_overtakes_a_large_one_on_a_slow_link",
     "snapshot_resumes_on_a_new_connection",
     "staged_config_equals_direct_config",

@@ -1,10 +1,9 @@
 //! Tests the shedding of failed requests with three regions in failover order, behind resolvers with a TTL of 30 s.
 
-use super::error_limits_tests::Balancer;
-use super::pool_errors::Shedder;
-use crate::capacity::balancers::ProbeResult;
+use super::pools::Shedder;
+use super::regions_tests::Balancer;
 use crate::probe::parse_config;
-use gslb_state::{Command, Generation, Health, ShedErrors, State};
+use gslb_state::{Command, ErrorStep, Generation, Health, ShedErrors, State};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,15 +54,7 @@ fn run(
             left -= requests;
             balancer.requests += requests;
             balancer.errors += fails(second, at, requests);
-            let (endpoint, load) =
-                (pool.endpoints[at].id.clone(), Some(balancer.report(second - 30, now)));
-            probes.push(ProbeResult {
-                endpoint,
-                monitor: "m".parse().unwrap(),
-                is_down: false,
-                servers_up: None,
-                load,
-            });
+            probes.push(balancer.report(pool.endpoints[at].id.as_str(), second - 30, now));
         }
         // The leader changes from time to time.
         if second.is_multiple_of(500) {
@@ -94,18 +85,90 @@ fn overload_is_spread_and_not_passed_on() {
     assert!(shares.iter().all(|it| it[0] > 200 && it[1] > 300), "{:?}", shares.iter().min());
 }
 
-#[test]
-fn errors_that_two_steps_do_not_reduce_leave_a_trial_until_they_end() {
-    let mut steps =
-        Vec::from_iter(run(state("", ""), 1_300, first_fails(10, 400)).0.iter().map(|it| it[0]));
+fn steps_of_first(shares: &[[u16; 3]]) -> Vec<u16> {
+    let mut steps = Vec::from_iter(shares.iter().map(|it| it[0]));
     steps.dedup();
-    assert_eq!(steps, [1_000, 800, 640, 50, 150, 250, 350, 450, 550, 650, 750, 850, 950, 1_000]);
+    steps
+}
+
+/// Returns the time for which the first region sheds traffic, in seconds of all of its traffic.
+fn away_s(shares: &[[u16; 3]]) -> usize {
+    shares.iter().map(|it| usize::from(1_000 - it[0])).sum::<usize>() / 1_000
 }
 
 #[test]
-fn errors_that_all_regions_share_keep_no_traffic_away() {
+fn bad_release_loses_its_traffic_in_doubling_steps_and_gets_it_back_in_three() {
+    let (shares, _) = run(state("", ""), 490, first_fails(10, 400));
+    assert_eq!(steps_of_first(&shares), [1_000, 800, 400, 50, 288, 763, 1_000]);
+}
+
+#[test]
+fn errors_that_end_before_the_first_step_acts_need_no_ramp() {
+    let (shares, _) = run(state("", ""), 130, first_fails(70, 108));
+    assert!(
+        matches!(steps_of_first(&shares)[..], [1_000, ..=400, 1_000]),
+        "{:?}",
+        steps_of_first(&shares)
+    );
+}
+
+#[test]
+fn relapse_doubles_the_wait_and_halves_the_step() {
+    let fails = |second, at, requests| {
+        first_fails(10, 200)(second % 200, at, requests) * u64::from(second < 400)
+    };
+    let (shares, _) = run(state("", ""), 499, fails);
+    assert_eq!(steps_of_first(&shares[300..]), [1_000, 800, 400, 50, 169, 347]);
+}
+
+#[test]
+fn failures_that_stay_behind_are_background_until_they_rise() {
+    let fails = |second, at, requests: u64| match (at, second) {
+        (0, 400..) => 40 + requests / 5,
+        (0, 100..) => requests.min(40),
+        _ => 0,
+    };
+    let (shares, _) = run(state("", ""), 490, fails);
+    assert_eq!(steps_of_first(&shares[..400]).last(), Some(&1_000));
+    assert!(away_s(&shares[..400]) < 60 && shares[489][0] < 200, "{:?}", steps_of_first(&shares));
+}
+
+#[test]
+fn rising_errors_keep_the_clients_away() {
+    for seconds in [100, 200, 400] {
+        let fails = |second: usize, at, requests| {
+            let per_mille = (second.saturating_sub(100) * 300 / seconds).min(300);
+            if at == 0 { requests * per_mille as u64 / 1_000 } else { 0 }
+        };
+        let steps = steps_of_first(&run(state("", ""), 490, fails).0);
+        assert!(
+            steps.is_sorted_by(|a, b| a > b) && steps.ends_with(&[50]),
+            "{seconds} s: {steps:?}"
+        );
+    }
+}
+
+#[test]
+fn missing_reports_keep_the_share() {
+    let mut state = state("", "");
+    let key = ("web".parse().unwrap(), "fra".parse().unwrap());
+    let steps = vec![ErrorStep { key, kept: 50, errors_per_mille: 100 }];
+    state = state.dry_run(Command::ShedErrors(ShedErrors { steps })).unwrap();
+    let (start, mut shedder) = (Instant::now(), Shedder::default());
+    for (minute, is_up) in (0..120).zip([true, false].into_iter().cycle()) {
+        Arc::make_mut(&mut state.health)
+            .agreed
+            .insert("web-fra".parse().unwrap(), Health::new(is_up, 0));
+        state.index += 1;
+        shedder.follow(&state);
+        assert_eq!(shedder.adjust(&state, &[], start + Duration::from_secs(minute * 60)), []);
+    }
+}
+
+#[test]
+fn errors_that_all_regions_share_move_few_clients() {
     let (shares, _) = run(state("", ""), 1_500, |_, _, requests| requests / 10);
-    assert!(shares[1_200..].iter().all(|it| *it == [1_000; 3]), "{:?}", shares.last());
+    assert!((1..50).contains(&away_s(&shares)), "{} s", away_s(&shares));
 }
 
 #[test]

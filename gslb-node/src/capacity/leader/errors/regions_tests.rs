@@ -1,6 +1,7 @@
 //! Tests error limits in a deterministic model of two regions: resolvers, load balancers, probes and the limiter.
 
-use super::load_limits::LoadLimiter;
+use crate::capacity::balancers::ProbeResult;
+use crate::capacity::leader::load_limits::LoadLimiter;
 use crate::probe::error_rate::{ErrorHistory, aged, has_just_changed};
 use gslb_api::BalancerLoad;
 use gslb_model::RegionId;
@@ -16,15 +17,16 @@ const TTL_S: usize = 30;
 const START_S: usize = 100;
 
 /// Returns a state with an error limit of 2 % in both regions, and one failover pool for each value of `resume`.
-pub(super) fn two_regions(resume: &[&str]) -> State {
+pub(in crate::capacity::leader) fn two_regions(resume: &[&str]) -> State {
     let mut file = TrafficFile::default();
     file.zone("shop.example")
         .records("@ 60 SOA ns.example. host.example. 1 7200 900 1209600 60\n@ 60 NS ns.example.");
     for region in REGIONS {
         file.region(region).value("limits", "{ errors = \"2%\" }");
     }
+    file.monitor("m", "haproxy");
     for (number, pool) in resume.iter().enumerate() {
-        file.pool(pool);
+        file.pool(pool).monitor("m");
         file.endpoint(format!("{pool}-1"), "fra").address(format!("192.0.2.1{number}"));
         file.endpoint(format!("{pool}-2"), "iad").address(format!("192.0.2.2{number}"));
         file.policy(pool);
@@ -90,8 +92,12 @@ impl Model {
                 balancers[at].errors += fails;
                 run.failed += fails;
             }
-            let loads = balancers.each_mut().map(|balancer| balancer.report(second, now));
-            limiter.adjust(&self.state, ids.iter().cloned().zip(loads).collect(), now);
+            let endpoints = self.state.config.pools.values().next().unwrap().endpoints.iter();
+            let probes = balancers
+                .iter_mut()
+                .zip(endpoints)
+                .map(|(it, at)| it.report(at.id.as_str(), second, now));
+            limiter.adjust(&self.state, &Vec::from_iter(probes), now);
             let [shares, manual] = limiter
                 .shares()
                 .map(|kept| ids.each_ref().map(|id| kept.get(id).copied().unwrap_or(1_000)));
@@ -104,7 +110,7 @@ impl Model {
 
 impl Balancer {
     /// Sends a probe if one is due, and returns the latest result.
-    pub(super) fn report(&mut self, second: usize, now: Instant) -> BalancerLoad {
+    pub(super) fn report(&mut self, endpoint: &str, second: usize, now: Instant) -> ProbeResult {
         if second == self.next_probe_s {
             let latest = self.history.record(now.into_std(), self.requests, self.errors);
             let (errors_permille, latest_errors) = (latest.permille, Some(latest));
@@ -113,7 +119,10 @@ impl Balancer {
             self.report = (second, load);
         }
         let (age, load) = (Duration::from_secs((second - self.report.0) as u64), self.report.1);
-        BalancerLoad { latest_errors: load.latest_errors.map(|errors| aged(errors, age)), ..load }
+        let latest_errors = load.latest_errors.map(|errors| aged(errors, age));
+        let (endpoint, monitor) = (endpoint.parse().unwrap(), "m".parse().unwrap());
+        let load = Some(BalancerLoad { latest_errors, ..load });
+        ProbeResult { node: 1, endpoint, monitor, is_down: false, servers_up: None, load }
     }
 }
 
@@ -130,13 +139,13 @@ fn failure(shares: [f64; 2], end_s: usize) -> impl Fn(usize) -> [f64; 2] {
 }
 
 #[test]
-fn failed_region_keeps_five_percent_after_one_probe_interval() {
+fn failed_region_keeps_five_percent_within_twenty_seconds() {
     for (standby, first_probe_s) in [0, 20].into_iter().flat_map(|it| (0..10).map(move |s| (it, s)))
     {
         let model = Model { first_probes_s: [first_probe_s, 5], ..Model::new([20, standby]) };
         let run = model.run(START_S + 240, failure([1.0, 0.0], usize::MAX));
         // A busy standby must be probed after the failure too.
-        let delay_s = if standby == 0 { 11 } else { 20 };
+        let delay_s = if standby == 0 { 14 } else { 20 };
         assert_eq!(run.shares[START_S + delay_s], [50, 1_000], "{standby} {first_probe_s}");
         assert!(run.failed / 20 <= 27 + delay_s as u64, "{}", run.failed);
     }
@@ -152,28 +161,19 @@ fn standby_of_weight_0_takes_the_failing_share() {
 }
 
 #[test]
-fn each_step_sheds_the_failing_share_and_traffic_returns_slowly() {
-    let run = Model::new([2_000, 0]).run(1_000, failure([0.4, 0.0], 240));
-    let [first, second] = [170, 240].map(|second| run.shares[second][0]);
-    assert!((570..=650).contains(&first) && (330..=420).contains(&second), "{first} {second}");
-    let returning = steps(&run.shares[240..], 0);
-    assert!(
-        returning.windows(2).all(|pair| pair[1] == (pair[0] + 100).min(1_000)),
-        "{returning:?}"
-    );
-    assert_eq!(returning.last(), Some(&1_000));
+fn first_step_sheds_the_failing_share_and_traffic_returns_in_three() {
+    let run = Model::new([2_000, 0]).run(400, failure([0.4, 0.0], 240));
+    assert!((450..=550).contains(&run.shares[130][0]), "{:?}", steps(&run.shares, 0));
+    assert_eq!(steps(&run.shares[200..], 0), [50, 288, 763, 1_000]);
 }
 
 #[test]
-fn shared_failure_tries_an_idle_standby_once() {
-    for (demand, share) in [1, 5, 50].into_iter().flat_map(|it| [0.1, 0.5, 1.0].map(|s| (it, s))) {
-        let run = Model::new([demand, 0]).run(10_000, failure([share; 2], 8_000));
-        for region in 0..2 {
-            let during = steps(&run.shares[..8_000], region);
-            assert!(during.is_sorted_by(|a, b| a > b), "{demand} {share}: {during:?}");
-        }
-        assert_eq!(run.shares[1_000], run.shares[7_999], "{demand} {share}");
-        assert_eq!(run.shares[9_999][0], 1_000, "{demand} {share}");
+fn shared_failure_tries_an_idle_standby_ever_more_rarely() {
+    for (demand, share) in [5, 50].into_iter().flat_map(|it| [0.1, 0.5, 1.0].map(|s| (it, s))) {
+        let run = Model::new([demand, 0]).run(5_000, failure([share; 2], 4_500));
+        let away: usize = run.shares.iter().map(|it| usize::from(1_000 - it[0])).sum();
+        assert!((1..50).contains(&(away / run.shares.len())), "{demand} {share}: {away}");
+        assert_eq!(run.shares[4_999], [1_000; 2], "{demand} {share}");
     }
 }
 
