@@ -367,6 +367,14 @@ fn describe_remaining(shares: &BTreeMap<RegionId, RegionShare>) -> String {
     if named.is_empty() { "; no region remains".to_owned() } else { format!("; now {named}") }
 }
 
+fn is_target(pool: &Pool, target: &OverrideTarget) -> bool {
+    match target {
+        OverrideTarget::Region(_) => true,
+        OverrideTarget::Pool(id, _) => pool.id == *id,
+        OverrideTarget::Endpoint(id) => pool.endpoints.iter().any(|it| it.id == *id),
+    }
+}
+
 fn no_effect_reason(
     before: &State,
     after: &State,
@@ -377,11 +385,6 @@ fn no_effect_reason(
 ) -> String {
     let app = before.app_of(command);
     let targets = command.override_targets(before);
-    let is_target = |pool: &Pool, target: &OverrideTarget| match target {
-        OverrideTarget::Region(_) => true,
-        OverrideTarget::Pool(id, _) => pool.id == *id,
-        OverrideTarget::Endpoint(id) => pool.endpoints.iter().any(|it| it.id == *id),
-    };
     let is_concerned = |pool: &Pool| {
         (targets.is_empty() || targets.iter().any(|it| is_target(pool, it)))
             && (app.is_none() || before.apps.owner_of_pool(&pool.id) == app.as_ref())

@@ -32,6 +32,9 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     active_standby(&mut lab);
     nearest_region(&mut lab);
     geo_default(&mut lab);
+    lab.follow("docs/recipes/fixed-split.md");
+    lab.set_down(&["fra"]);
+    lab.expect(&client(GERMANY), IAD);
     canary(&mut lab);
     blue_green(&mut lab);
     internal_clients(&mut lab);
