@@ -82,6 +82,8 @@ pub(super) struct Shedding {
     settled: Option<Flow>,
     /// The start of the move, with which the later failures are compared.
     reference: Flow,
+    /// Whether the failures have stayed behind once. Errors that rise while the clients leave look the same.
+    has_stayed: bool,
 }
 
 impl Shedding {
@@ -108,6 +110,7 @@ impl Shedding {
             stepped: meter.total,
             settled: None,
             reference: meter.failing,
+            has_stayed: false,
         }
     }
 
@@ -182,15 +185,16 @@ impl Shedding {
             self.full = Flow { seconds: 1.0, ..meter.present.over(1.0 / self.kept) };
         }
         if self.has_recovered(meter.calm, terms) {
-            return self.step_back(meter, terms, relapses);
+            return self.step_back(meter, terms, *relapses);
         }
         let settled = self.settled.map(|mark| meter.total - mark).filter(|it| it.seconds >= 5.0);
         let settled = settled.filter(|_| age >= period);
         let old =
             if let Direction::Trial(before) = self.direction { before } else { self.reference };
         if let Some(now) = settled.filter(|it| self.stays_behind(old, *it, terms)) {
-            return Some(End::Background(now));
+            return self.confirm_background(now, meter, terms, may_leave);
         }
+        self.has_stayed &= settled.is_none_or(|it| !old.fails_more_than(it));
         let is_failing = meter.calm.seconds == 0.0 && meter.failing.excess(terms.limit) >= 2.0;
         match self.direction {
             Direction::Back(_) if meter.failing.excess(terms.limit) >= CLEAR_ERRORS => {
@@ -210,6 +214,27 @@ impl Shedding {
         None
     }
 
+    /// Ends the move once two steps have left the failures behind. A step back is evidence enough by itself.
+    fn confirm_background(
+        &mut self,
+        now: Flow,
+        meter: &mut Meter,
+        terms: Terms,
+        may_leave: bool,
+    ) -> Option<End> {
+        if self.has_stayed || matches!(self.direction, Direction::Trial(_)) {
+            return Some(End::Background(now));
+        }
+        (self.has_stayed, self.reference) = (true, now);
+        if may_leave && self.kept >= self.trial_share() * 2.0 {
+            self.step_to(self.kept / 2.0, Direction::Away, meter, terms);
+        } else {
+            let kept = (self.kept * 2.0).clamp(FIRST_STEP_MIN, 1.0 - STEP_MIN);
+            self.step_to(kept, Direction::Trial(now), meter, terms);
+        }
+        None
+    }
+
     /// Returns whether the requests in `calm` would have shown the errors, if these had continued.
     fn has_recovered(&self, calm: Flow, terms: Terms) -> bool {
         let missing = -calm.excess(terms.limit) / terms.limit * self.rate;
@@ -218,25 +243,23 @@ impl Shedding {
     }
 
     /// Returns traffic in growing steps. After a relapse, the steps are smaller and the waits longer.
-    fn step_back(&mut self, meter: &mut Meter, terms: Terms, relapses: &mut u32) -> Option<End> {
+    fn step_back(&mut self, meter: &mut Meter, terms: Terms, relapses: u32) -> Option<End> {
         let (age, served) = (terms.now - self.stepped_at, meter.calm.over(1.0).requests);
         let steps = if let Direction::Back(steps) = self.direction { steps } else { 0 };
         if self.is_first_step() && age < self.period(terms) {
             // The errors have ended during the first step. An overload ends when the requests fit the capacity.
             let capacity = self.full.requests * (1.0 - self.rate);
-            if served >= capacity.midpoint(self.full.requests) && *relapses < 2 {
+            if served >= capacity.midpoint(self.full.requests) && relapses < 2 {
                 return Some(End::Recovered);
-            } else if served <= capacity * 1.1 {
-                *relapses = (*relapses).max(1);
             }
         }
-        let doublings = relapses.saturating_sub(steps).max((*relapses).min(1));
+        let doublings = relapses.saturating_sub(steps).max(relapses.min(1));
         if age < terms.period() * (1 << doublings) {
             return None;
         }
         let step = match steps {
-            0 => (1.0 - self.kept).max(0.4) / f64::from(4 << *relapses),
-            _ => (self.kept - self.previous) * if *relapses == 0 { 2.0 } else { 1.5 },
+            0 => (1.0 - self.kept).max(0.4) / f64::from(4 << relapses),
+            _ => (self.kept - self.previous) * if relapses == 0 { 2.0 } else { 1.5 },
         };
         if self.kept + step > 1.0 - STEP_MIN {
             return Some(End::Recovered);
@@ -307,8 +330,9 @@ impl Shedding {
             return false;
         }
         // Clients that keep their connections can prevent a larger change.
-        let is_last_step =
-            self.is_at_trial_share() || matches!(self.direction, Direction::Trial(_));
+        let is_last_step = self.has_stayed
+            || self.is_at_trial_share()
+            || matches!(self.direction, Direction::Trial(_));
         let least_change: f64 = if is_last_step { 1.4 } else { 2.0 };
         // Compares two explanations of the errors: they follow the time, or they follow the successful requests.
         let by_time = now.seconds / (now.seconds + old.seconds);
