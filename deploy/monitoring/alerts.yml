@@ -64,6 +64,42 @@ groups:
           summary: "Pool {{ $labels.pool }} has lost region {{ $labels.region }}"
           description: "Too few of the pool's endpoints in this region pass their health checks. The region's clients are sent to other regions."
           runbook: docs/runbooks/region-down.md
+      - alert: GslbRequestsFail
+        expr: "min by (job, cluster, pool, region) (gslb_pool_kept_ratio{cause=\"errors\"} unless on (job, cluster, instance) (gslb_stale == 1)) < 1"
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Pool {{ $labels.pool }} fails requests in region {{ $labels.region }}, which keeps {{ $value | humanizePercentage }} of its traffic"
+          description: "The clients that stay may still get errors. Look for a bad release or an overload."
+          runbook: docs/runbooks/slow-region.md
+      - alert: GslbRegionDegraded
+        expr: "count by (job, cluster, pool, region) (gslb_endpoint_degraded{cause!=\"cooldown\"} unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Pool {{ $labels.pool }} has slow or partly failing endpoints in region {{ $labels.region }}"
+          description: "Clients get healthy endpoints where possible. `gslbctl health --state degraded` shows the reason."
+          runbook: docs/runbooks/slow-region.md
+      - alert: GslbPathBroken
+        expr: "max by (job, cluster, pool, region, continent) (gslb_path_broken unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Region {{ $labels.region }} of pool {{ $labels.pool }} is unreachable from {{ $labels.continent }}"
+          description: "The clients of that continent get other regions where possible. Check the network between the sites."
+          runbook: docs/degradation-rules.md
+      - alert: GslbMoveUndone
+        expr: "max by (job, cluster, pool, region) (gslb_move_undone unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The clients of pool {{ $labels.pool }} are back in the slow region {{ $labels.region }}"
+          description: "The next region became worse when it got these clients. Add capacity, or move only some of them."
+          runbook: docs/runbooks/slow-region.md
       - alert: GslbNoQuorum
         # Nodes of older releases have no quorum age until they first see a quorum.
         expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0 or (count by (job, cluster) (gslb_raft_leader_known) unless count by (job, cluster) (gslb_raft_quorum_age_seconds))"
@@ -207,6 +243,15 @@ groups:
           summary: "The disk of node {{ $labels.instance }} is slow"
           description: "Changes are delayed, and the node may lose leadership."
           runbook: docs/incidents.md
+      - alert: GslbBackupFailed
+        expr: "gslb_backup_failed == 1"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last scheduled backup of node {{ $labels.instance }} failed"
+          description: "`gslbctl status` shows the reason. Check the directory under `[backup]` in `node.toml`."
+          runbook: docs/backup-and-upgrade.md
       - alert: GslbCertificateExpires
         expr: "min by (job, cluster, instance, of) (gslb_certificate_left_seconds) < 14 * 86400"
         for: 1h

@@ -162,6 +162,9 @@ generations! {
         ReceivedMoves: "A move away from slowness is undone only if the region that got the clients becomes worse, \
             and at first for ten minutes.",
         ResponseTimeFile: "Nodes keep their learned response times across a restart.",
+        FinalResponses: "The error rates of NGINX Plus and of Envoy's `/clusters` include the requests that the load \
+            balancer fails itself, and omit those that a retry has rescued.",
+        Relearning: "`relearn` accepts the present response times and errors of a region as normal.",
     ]
 }
 

@@ -8,7 +8,7 @@ use crate::dnssec::SignedZones;
 use crate::emergency::Emergencies;
 use crate::formats::{UnknownFormat, extensible};
 use crate::geoip::GeoIpRollouts;
-use crate::health::HeldFailures;
+use crate::health::{HeldFailures, Relearned};
 use crate::history::{AppliedConfigs, Inverses, PendingRollback};
 use crate::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use crate::latency::Latency;
@@ -191,6 +191,7 @@ state! {
         93 lone_voter: Option<u64>, derived;
         /// The time at which each slow or recently slow region lost its clients.
         97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
+        104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

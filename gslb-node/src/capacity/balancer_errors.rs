@@ -2,12 +2,13 @@
 //! that `"auto"` cannot shed.
 
 use super::balancers::ProbeResult;
+use super::leader::errors::pools::automatic_limit;
 use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
-use gslb_model::monitor::DegradeLimits;
 use gslb_state::{EndpointState, State};
-use std::collections::{BTreeMap, BTreeSet};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// Error rate above which a load balancer gets a warning, per mille.
 const MOST: u16 = 500;
@@ -18,39 +19,47 @@ fn recent_errors(load: &BalancerLoad) -> Option<u16> {
     load.errors_permille.max(latest.and_then(|errors| errors.permille))
 }
 
-fn exceeds_automatic_limit(state: &State, probe: &ProbeResult) -> bool {
+fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) -> bool {
     state.config.monitors.get(&probe.monitor).is_some_and(|it| it.sheds_errors())
         && probe
             .load
             .and_then(|it| it.latest_errors)
-            .is_some_and(|it| clearly_exceeds_limit(&it, DegradeLimits::AUTO_ERRORS_PER_MILLE))
+            .is_some_and(|it| clearly_exceeds_limit(&it, automatic_limit(accepted)))
 }
 
 /// Returns one warning for each region in which such a load balancer is in the answers.
 pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
-    let mut regions: BTreeMap<_, (u16, BTreeSet<_>)> = BTreeMap::new();
+    let mut regions: BTreeMap<_, BTreeMap<_, (u16, bool)>> = BTreeMap::new();
     for probe in probes {
         if let Some(permille) = probe.load.as_ref().and_then(recent_errors)
             && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
             && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && let is_shedding = state.error_share(&pool.id, &endpoint.region).is_some()
+            && let accepted = state.accepted_errors(&(pool.id.clone(), endpoint.region.clone()))
             && (permille > MOST
-                || (exceeds_automatic_limit(state, probe)
-                    && state.error_share(&pool.id, &endpoint.region).is_none()))
+                || (exceeds_automatic_limit(state, probe, accepted) && !is_shedding))
         {
-            let (highest, endpoints) = regions.entry(&endpoint.region).or_default();
-            *highest = permille.max(*highest);
-            endpoints.insert(&endpoint.id);
+            let highest =
+                regions.entry(&endpoint.region).or_default().entry(&endpoint.id).or_default();
+            *highest = (permille.max(highest.0), is_shedding);
         }
     }
-    let warnings = regions.into_iter().map(|(region, (permille, endpoints))| {
-        let endpoints = Vec::from_iter(endpoints);
-        let target = if let [only] = *endpoints { only.as_str() } else { region.as_str() };
-        format!(
-            "region {region}: {} % of the requests to load balancer {} end with server errors, although its \
-             health checks pass. To move all of its clients: gslbctl drain {target} --for 1h --reason \"...\"",
+    let warnings = regions.into_iter().filter_map(|(region, rates)| {
+        let mut worst = Vec::from_iter(rates);
+        worst.sort_by_key(|(_, (permille, _))| Reverse(*permille));
+        let &(first, (permille, is_shedding)) = worst.first()?;
+        // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
+        let advice = match permille > MOST && !is_shedding {
+            true => format!("To move the clients of {first}: gslbctl drain {first} --for 1h --reason \"...\""),
+            false => "Clients move only while that helps them".to_owned(),
+        };
+        Some(format!(
+            "region {region}: {}{} % of the requests to load balancer {} end with server errors, although its \
+             health checks pass. {advice}",
+            if worst.len() > 1 { "up to " } else { "" },
             permille / 10,
-            first_and_more(&endpoints)
-        )
+            first_and_more(worst.iter().map(|(id, _)| id))
+        ))
     });
     warnings.collect()
 }

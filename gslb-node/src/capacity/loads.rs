@@ -86,6 +86,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
                 | Command::SetWeight(_)
                 | Command::ShiftPool(_)
                 | Command::Resume(_)
+                | Command::Relearn(_)
                 | Command::Switchover(_)
         )
 }

@@ -116,6 +116,7 @@ pub(crate) fn shedding_warnings(state: &State) -> Vec<Finding> {
     let warnings = all.chunk_by(|a, b| a.1 == b.1).filter_map(|same| {
         let (pool, region, share) = same.first()?;
         let (kept, pools) = (format_per_mille(share.kept), first_and_more(same.iter().map(|it| &it.0.id)));
+        let kept = if same.iter().all(|it| it.2.kept == share.kept) { kept } else { format!("as little as {kept}") };
         let text = format!("{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once the errors stop");
         Some(Finding::about(&pool.id, Some(region), text))
     });

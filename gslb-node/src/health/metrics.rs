@@ -56,6 +56,7 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
 }
 
 pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+    super::move_metrics::write(state, out)?;
     let checks = Checks::from_state(state);
     let checked = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let regions = checked.flat_map(|pool| {

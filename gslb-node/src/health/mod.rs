@@ -14,6 +14,7 @@ pub(crate) mod detours;
 pub(crate) mod hints;
 pub(crate) mod lost_paths;
 pub(crate) mod metrics;
+pub(crate) mod move_metrics;
 pub(crate) mod own_probes;
 pub(crate) mod remarks;
 pub(crate) mod reports;

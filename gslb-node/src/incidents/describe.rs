@@ -41,7 +41,7 @@ impl Incident {
     }
 
     /// Returns the continents of an incident that consists only of broken paths.
-    fn continents(&self) -> Option<String> {
+    pub(super) fn continents(&self) -> Option<String> {
         let all = sorted(self.failures.iter().flat_map(|it| &it.continents));
         let is_local =
             self.is_only_degraded && self.failures.iter().all(|it| !it.continents.is_empty());
@@ -123,6 +123,7 @@ impl Incident {
             pools: sorted(self.failures.iter().map(|failure| &failure.pool)),
             names: names.iter().take(NAMES_MAX).map(|(_, name)| (*name).clone()).collect(),
             name_count: names.len(),
+            next_step: None,
         }
     }
 }

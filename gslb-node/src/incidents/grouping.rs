@@ -38,7 +38,7 @@ pub(crate) struct Failure {
     pub(crate) pool: PoolId,
     pub(crate) site: RegionId,
     /// The region in which the pool declares the endpoint or alias.
-    region: RegionId,
+    pub(super) region: RegionId,
     kind: FailureKind,
     /// The severity of a degradation, and whether its move was undone.
     degradation: Option<(Severity, bool)>,
@@ -73,6 +73,12 @@ impl Failure {
     /// Returns a key that is equal for errors of one kind, and sorts outages first.
     pub(super) fn error_kind(&self) -> impl Ord {
         (self.kind == FailureKind::Degraded).then_some(self.degradation)
+    }
+
+    /// Returns whether the endpoints are slower than the nodes have learned, or have occasional errors.
+    pub(super) fn may_be_normal(&self) -> bool {
+        self.kind == FailureKind::Degraded
+            && self.degradation.is_some_and(|(it, _)| it < Severity::Errors)
     }
 
     pub(super) fn is_of(&self, cause: &Cause) -> bool {

@@ -1,7 +1,7 @@
 //! Incidents: failures grouped by their cause. `status`, the history and the webhooks all use this grouping.
 //!
 //! ```text
-//! state --> conditions of the names --> grouping --> describe --> status
+//! state --> conditions of the names --> grouping --> describe, next step --> status
 //!                    |                      `--> tracking: start, update, end --> webhooks
 //!                    `--> history <------------------'
 //! ```
@@ -12,6 +12,7 @@ pub(crate) mod conditions;
 mod describe;
 pub(crate) mod grouping;
 pub(crate) mod history;
+mod next_step;
 #[cfg(test)]
 pub(crate) mod scene;
 pub(crate) mod tracking;

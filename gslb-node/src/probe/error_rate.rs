@@ -116,6 +116,11 @@ impl ErrorHistory {
         }
     }
 
+    /// Leaves out the time since the last counters, because its requests are unknown.
+    pub(crate) fn skip_interval(&mut self) {
+        self.counters = None;
+    }
+
     fn total(&self) -> Count {
         self.window.iter().fold(Count::default(), |sum, interval| sum.plus(interval.count))
     }

@@ -44,7 +44,7 @@ fn key((subject, monitor): &TaskId) -> String {
 
 fn checksum(target: &Target) -> u32 {
     let destination = target.host.as_ref().map(|(name, _)| name).ok_or(target.address.ip());
-    let request = (destination, target.address.port(), &target.monitor.check);
+    let request = (destination, target.address.port(), &target.monitor.check, target.relearned_ms);
     crc32fast::hash(&serde_json::to_vec(&request).unwrap_or_default())
 }
 

@@ -102,6 +102,14 @@ impl Symptoms {
         symptoms
     }
 
+    /// Keeps only the symptoms that are never normal: frequent failures of probes or requests.
+    pub(super) fn relearn(&mut self) {
+        let RecentProbes { failed, degradation, reason, .. } = std::mem::take(&mut self.probes);
+        let degradation = degradation.filter(|it| !it.is_mild());
+        (self.probes, self.rare) =
+            (RecentProbes { failed, degradation, reason, ..RecentProbes::default() }, None);
+    }
+
     pub(super) fn without_failures(self) -> Self {
         let probes = match self.probes.degradation {
             Some(Degradation::SlowerThanUsual { .. }) => RecentProbes { failed: 0, ..self.probes },

@@ -29,6 +29,9 @@ pub struct Target {
     /// Not sent to other nodes, whose one-off probes only need the verdict.
     #[serde(skip)]
     pub legacy: LegacyFigures,
+    /// The time of the last `relearn`, in ms of cluster time. Earlier response times do not count.
+    #[serde(skip)]
+    pub relearned_ms: Option<u64>,
 }
 
 /// The figures that a load balancer check reports in their old meaning, so that an upgrade moves no traffic.
@@ -40,6 +43,8 @@ pub struct LegacyFigures {
     pub backend_connections: bool,
     /// Whether a page is evaluated even if it is incomplete, and without Envoy's listeners.
     pub partial_pages: bool,
+    /// Whether the errors are those of all attempts to reach a server, instead of those that clients got.
+    pub counts_attempts: bool,
 }
 
 impl LegacyFigures {
@@ -52,6 +57,7 @@ impl LegacyFigures {
             counts_rows: pool.is_some_and(|pool| state.keeps_old_partial_weight(pool)),
             backend_connections: state.counts_backend_connections(&endpoint.region),
             partial_pages: !state.has(gslb_state::Feature::WholeBalancerPages),
+            counts_attempts: !state.has(gslb_state::Feature::FinalResponses),
         }
     }
 }
@@ -97,6 +103,7 @@ impl Target {
             monitor,
             is_paused: false,
             legacy,
+            relearned_ms: state.relearned_ms(endpoint),
         })
     }
 
@@ -252,6 +259,7 @@ mod tests {
                 counts_rows: is_old,
                 backend_connections: is_old,
                 partial_pages: true,
+                counts_attempts: true,
             };
             assert_eq!(target.legacy, expected);
         }

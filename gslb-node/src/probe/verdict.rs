@@ -185,6 +185,16 @@ impl Verdict {
         Self { symptoms: self.symptoms.clone().without_failures(), ..Self::new(now) }
     }
 
+    /// Forgets the response times and occasional errors. Returns whether that has ended a degradation.
+    pub(super) fn relearn(&mut self) -> bool {
+        self.symptoms.relearn();
+        let has_ended = self.degradation.take_if(|it| it.is_mild()).is_some();
+        if has_ended {
+            (self.held_until, self.flaps) = (None, 0);
+        }
+        has_ended
+    }
+
     /// Continues the degradation that the endpoint had before this node started.
     pub(super) fn restore(&mut self, cause: Degradation, monitor: &Monitor, now: Instant) {
         self.symptoms = self.symptoms.restored(cause, monitor);

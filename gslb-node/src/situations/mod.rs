@@ -110,14 +110,6 @@ fn report(outcomes: &mut [Outcome]) {
         for kind in kinds.into_iter().chain([None]) {
             sums.entry(kind).or_default().iter_mut().zip(figures).for_each(|(sum, it)| *sum += it);
         }
-        if std::env::var_os("RAW").is_some() {
-            eprintln!(
-                "RAW {} {auto:.2} {plain:.2} {ideal:.2} {:.1} {:?}",
-                it.situation.seed,
-                it.needless_s,
-                Vec::from_iter(it.situation.causes.iter().map(|it| it.kind))
-            );
-        }
     }
     eprintln!("cause                  runs  failed: auto   plain   ideal  needless   worse");
     for (kind, [runs, figures @ .., worse]) in sums {

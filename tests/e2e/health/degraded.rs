@@ -3,7 +3,7 @@
 use super::checks::base_file;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
-use gslb_tests::operator::{find, list};
+use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::{loopback, traffic, wait};
 use std::time::Duration;
 
@@ -22,6 +22,16 @@ fn standby_file([fra, iad]: &[Endpoint; 2], cooldown: &str) -> String {
     file.filter("failover").strings("order", ["fra", "iad"]);
     file.name("www.shop.example", "web").policy("p");
     file.finish()
+}
+
+/// Runs the command that `status` suggests for the first incident, and returns its arguments.
+pub(super) fn run_next_step(operator: &Operator) -> String {
+    let status = operator.json("status");
+    let command = status["incidents"][0]["next_step"]["command"].as_str();
+    let arguments =
+        command.and_then(|it| it.strip_prefix("gslbctl ")).unwrap_or_else(|| panic!("{status}"));
+    operator.run(arguments, &[]);
+    arguments.to_owned()
 }
 
 #[test]
@@ -177,7 +187,19 @@ fn slowness_is_learned_survives_a_restart_and_is_tolerated_once_it_spreads() {
         }
     };
     shows("slower than usual: ");
+    assert!(run_next_step(&cluster.operator).starts_with("relearn fra "));
     iad.answer_after(Duration::from_millis(1_200));
     expect(FRA);
     shows("the move was undone for up to 10m, because iad became worse after fra was degraded");
+    let (operator, node) = (&cluster.operator, &cluster.nodes[0]);
+    assert!(node.get("/metrics").1.contains(r#"gslb_move_undone{pool="web",region="fra"} 1"#));
+    assert!(run_next_step(operator).starts_with("set-weight "));
+
+    operator.run("relearn fra --pool web --wait", &[]);
+    assert!(!node.get("/metrics").1.contains("gslb_move_undone{"));
+    operator.until("a higher limit", "health --probes --region fra", |health| {
+        list(&health["probes"]).iter().any(|it| it["slow_above_ms"].as_u64() > Some(2_000))
+    });
+    assert!(operator.json("health --region fra")["endpoints"][0]["degraded"].is_null());
+    assert_eq!(traffic::www().until(dns, |_| true).data(), [FRA]);
 }

@@ -98,10 +98,12 @@ impl State {
         let exists = |(pool, region): &(PoolId, RegionId)| self.config.pool_reaches(pool, region);
         if !(self.slow_since.is_empty()
             && self.undone_moves.is_empty()
+            && self.relearned.is_empty()
             && self.error_shares.is_empty())
         {
             Arc::make_mut(&mut self.slow_since).retain(|key, _| exists(key));
             Arc::make_mut(&mut self.error_shares).retain(|key, _| exists(key));
+            Arc::make_mut(&mut self.relearned).retain(|key, _| exists(key));
             Arc::make_mut(&mut self.undone_moves)
                 .retain(|id, _| self.config.pools.contains_key(id));
         }

@@ -39,6 +39,7 @@ pub use traffic::geoip::PlaceDataRequest;
 pub use traffic::hold_latency::HoldLatencyRequest;
 pub use traffic::override_request::{OverrideRequest, OverrideWord};
 pub use traffic::pause_probes::PauseProbesRequest;
+pub use traffic::relearn::RelearnRequest;
 pub use traffic::resume::{ResumeRequest, SwitchoverRequest};
 pub use traffic::shift::ShiftRequest;
 pub use traffic::weight::WeightRequest;
@@ -129,6 +130,9 @@ changes! {
         /// Pauses the health checks of a region, or resumes them.
         #[at(POST, "/v1/regions/{region}/pause-probes")]
         PauseProbes(PauseProbesRequest),
+        /// Accepts the present response times and errors of a region as normal.
+        #[at(POST, "/v1/regions/{region}/relearn")]
+        Relearn(RelearnRequest),
         /// Rolls back the table of measured RTTs, or resumes its updates.
         #[at(POST, "/v1/latency/rollback")]
         HoldLatency(HoldLatencyRequest),

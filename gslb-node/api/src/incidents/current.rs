@@ -34,6 +34,21 @@ pub struct IncidentLine {
     pub names: Vec<DnsName>,
     /// The number of affected steered names.
     pub name_count: usize,
+    /// What the person on call should do. Only `status` has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next_step: Option<NextStep>,
+}
+
+/// The next step in an incident.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NextStep {
+    /// The advice, for people. It leads up to the command, if there is one.
+    pub advice: String,
+    /// A command line that works in the present state of the cluster, with its arguments quoted for a shell.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
+    /// The page of the manual, such as `docs/runbooks/region-down.md`.
+    pub runbook: String,
 }
 
 impl IncidentLine {

@@ -151,7 +151,7 @@ fn is_checked_alike(pool: &Pool) -> bool {
     pool.monitor.is_none() || pool.endpoints.iter().all(|endpoint| pool.is_monitored(endpoint))
 }
 
-/// Returns whether all endpoints of a pool are up, none fails its health checks, and the pool is served as declared.
+/// Returns whether all endpoints of a pool are up, none is degraded or fails its checks, and the pool is served as declared.
 /// The client classes of such a pool need not be evaluated individually.
 fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     let is_good = |result| matches!(result, CheckResult::Passing | CheckResult::Unchecked);
@@ -163,6 +163,7 @@ fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
     };
     endpoints.all(|endpoint| {
         state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && state.degraded(pool, endpoint).is_none()
             && state.avoided_paths(&endpoint.id).next().is_none()
             && is_good(checks.result(pool, endpoint))
     }) && state
@@ -175,8 +176,9 @@ fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
 mod tests {
     use super::*;
     use crate::tests::{self, set_health, with_override};
-    use gslb_state::OverrideKind;
+    use gslb_state::{Degradation, Degraded, Health, OverrideKind};
     use gslb_test_traffic::TrafficFile;
+    use std::sync::Arc;
 
     fn traffic_file() -> String {
         let mut file = TrafficFile::default();
@@ -216,6 +218,11 @@ mod tests {
         assert!(near(healthy.healthy, 1.0) && near(healthy.away, 0.0), "{healthy:?}");
         let moved = summary(&state([false, true]), &[]).shares;
         assert!(near(moved.healthy, 1.0) && near(moved.away, 1.0), "{moved:?}");
+        let mut slow = state([true, true]);
+        let degraded = Some(Degraded { cause: Degradation::SlowProbes, since_ms: 1 });
+        let health = Health { degraded, ..Health::new(true, 1) };
+        Arc::make_mut(&mut slow.health).agreed.insert("f1".parse().unwrap(), health);
+        assert!(near(summary(&slow, &[]).shares.away, 1.0));
         let half = summary(&state([true, true]), &["b.example"]).shares;
         assert!(near(half.healthy, 0.5) && near(half.unanswered, 0.5), "{half:?}");
         let forced = with_override(&state([false, true]), "fra", OverrideKind::ForceUp);

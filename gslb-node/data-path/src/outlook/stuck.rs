@@ -69,7 +69,7 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
                 (it.name.to_string(), state.next_site(&it.pool).map_or("REGION", RegionId::as_str));
             format!(
                 "gslbctl switchover {} {next} --reason \"...\"",
-                name.trim_end_matches('.').replace('*', "\\*")
+                gslb_api::shell::quoted(name.trim_end_matches('.'))
             )
         });
         let more = names.len().saturating_sub(LISTED_NAMES_MAX);

@@ -3,7 +3,7 @@
 
 use crate::traffic::shift::per_mille;
 use gslb_api::shell::quoted;
-use gslb_api::{AcceptRequest, PauseProbesRequest};
+use gslb_api::{AcceptRequest, PauseProbesRequest, RelearnRequest};
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
     ResumeRequest, ShiftRequest, SwitchoverRequest, WeightRequest,
@@ -57,7 +57,7 @@ const SHIFT: &str = "shift";
 const SWITCHOVER: &str = "switchover";
 
 /// The actions on a region, as pairs of URL parameter value and label.
-pub(crate) const ACTIONS: [(&str, &str); 10] = [
+pub(crate) const ACTIONS: [(&str, &str); 11] = [
     ("drain", "Drain"),
     ("weight", "Set weight"),
     ("down", "Force down"),
@@ -65,6 +65,7 @@ pub(crate) const ACTIONS: [(&str, &str); 10] = [
     ("clear", "Clear drain or force"),
     ("unweight", "Clear weight"),
     ("resume", "Fail back"),
+    ("relearn", "Accept as normal"),
     ("unfreeze", "Release the brake of a pool"),
     ("unpause", "Resume probes"),
     ("drill", "Drill"),
@@ -82,7 +83,7 @@ impl ChangeForm {
     pub(crate) fn allows_emergency(&self) -> bool {
         !matches!(
             self.action.as_str(),
-            "resume" | "drill" | "unfreeze" | "unpause" | SHIFT | SWITCHOVER
+            "resume" | "relearn" | "drill" | "unfreeze" | "unpause" | SHIFT | SWITCHOVER
         )
     }
 
@@ -133,6 +134,22 @@ impl ChangeForm {
         }))
     }
 
+    fn weight_request(&self, region: RegionId) -> Result<ChangeRequest, String> {
+        let weight = (self.action == "weight").then(|| self.parse_weight()).transpose()?;
+        Ok(ChangeRequest::Weight(WeightRequest {
+            region,
+            pool: self.limited_to("pool")?,
+            app: self.limited_to("app")?,
+            weight,
+            percent: None,
+            lasts: non_blank(&self.lasts).filter(|_| self.is_emergency() && weight.is_some()),
+            reason: self.reason.trim().to_owned(),
+            expect: None,
+            override_safety: self.override_safety.is_some(),
+            emergency: self.is_emergency(),
+        }))
+    }
+
     fn shift_request(&self) -> Result<ChangeRequest, String> {
         let share = non_blank(&self.weight).map(|percent| per_mille(&format!("{percent}%")));
         Ok(ChangeRequest::Shift(ShiftRequest {
@@ -161,23 +178,11 @@ impl ChangeForm {
         let emergency = self.is_emergency();
         let (target, pool, app) =
             (self.target(), self.limited_to("pool")?, self.limited_to("app")?);
-        let weight = (self.action == "weight").then(|| self.parse_weight()).transpose()?;
         Ok(match self.action.as_str() {
             "drain" => self.override_request(OverrideWord::Drain)?,
             "down" => self.override_request(OverrideWord::ForceDown)?,
             "up" => self.override_request(OverrideWord::ForceUp)?,
-            "weight" | "unweight" => ChangeRequest::Weight(WeightRequest {
-                region,
-                pool,
-                app,
-                weight,
-                percent: None,
-                lasts: non_blank(&self.lasts).filter(|_| emergency && weight.is_some()),
-                reason,
-                expect: None,
-                override_safety,
-                emergency,
-            }),
+            "weight" | "unweight" => self.weight_request(region)?,
             "clear" => ChangeRequest::Clear(ClearRequest {
                 target,
                 pool,
@@ -199,6 +204,13 @@ impl ChangeForm {
                 app,
                 pool,
                 standby: false,
+                reason,
+                override_safety,
+            }),
+            "relearn" => ChangeRequest::Relearn(RelearnRequest {
+                region,
+                pool,
+                app,
                 reason,
                 override_safety,
             }),
@@ -257,6 +269,7 @@ impl ChangeForm {
             "unfreeze" => format!("Release the brake of pool {}", self.pool),
             "unpause" => format!("Resume the probes of {region}"),
             SWITCHOVER => format!("Switch {} to {region}", self.name),
+            "relearn" => format!("Accept the response times and errors of {region}"),
             "resume" => format!("Fail back to {region}"),
             "drill" => format!("Start a drill on {region} for {}", self.lasts),
             _ => format!("{action} {region} for {}", self.lasts),
@@ -317,6 +330,7 @@ impl ChangeForm {
             "unfreeze" => format!("unfreeze {}", quoted(&self.pool)),
             "unpause" => format!("pause-probes {region} --clear"),
             SWITCHOVER => format!("switchover {} {region}", quoted(&self.name)),
+            "relearn" => format!("relearn {region}"),
             "resume" => format!("failback {region}"),
             "drill" => {
                 let ramp = non_blank(&self.ramp).map(|ramp| format!(" --ramp {}", quoted(&ramp)));
@@ -362,6 +376,7 @@ mod tests {
             ("down", "gslbctl force fra down --for 2h"),
             ("up", "gslbctl force fra up --for 2h"),
             ("clear", "gslbctl clear fra"),
+            ("relearn", "gslbctl relearn fra"),
             ("resume", "gslbctl failback fra"),
             ("unpause", "gslbctl pause-probes fra --clear"),
             ("unweight", "gslbctl set-weight fra --clear"),
@@ -406,7 +421,7 @@ mod tests {
         let checked = |action| ChangeForm { emergency: Some("yes".into()), ..form(action) };
         for (action, _) in ACTIONS {
             let form = ChangeForm { pool: "web".into(), ..checked(action) };
-            let expected = !["resume", "drill", "unpause", "unfreeze"].contains(&action);
+            let expected = !["resume", "relearn", "drill", "unpause", "unfreeze"].contains(&action);
             assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
             assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
         }

@@ -28,7 +28,7 @@ impl MissingApp {
             }
             "apply" | "undo" => Some(Self::File),
             "drain" | "force" | "clear" => value("target").map(Self::Target),
-            "set-weight" | "failback" | "pause-probes" | "start" | "add" => {
+            "set-weight" | "failback" | "relearn" | "pause-probes" | "start" | "add" => {
                 value("region").map(Self::Target)
             }
             _ => None,

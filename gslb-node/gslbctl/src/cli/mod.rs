@@ -43,7 +43,8 @@ use crate::sso::SsoCommand;
 use crate::sso::login::{Login, Logout};
 use crate::top::Top;
 use crate::traffic::{
-    clear, drain, failback, force, overrides, pause_probes, set_weight, shift, unfreeze, weights,
+    clear, drain, failback, force, overrides, pause_probes, relearn, set_weight, shift, unfreeze,
+    weights,
 };
 use crate::zone::ZoneCommand;
 use crate::{CtlError, Session};
@@ -131,6 +132,7 @@ commands! {
         Unfreeze(unfreeze::Unfreeze),
         Failback(failback::Failback),
         Switchover(failback::Switchover),
+        Relearn(relearn::Relearn),
         PauseProbes(pause_probes::PauseProbes),
         #[command(subcommand)]
         Record(RecordCommand),

@@ -14,7 +14,8 @@ use crate::traffic::{describe_override, target};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{
-    ClientsState, CriticalSite, DownEndpoint, OverrideScope, StatusParams, StatusReply, WarningCode,
+    ClientsState, CriticalSite, DownEndpoint, NextStep, OverrideScope, StatusParams, StatusReply,
+    WarningCode,
 };
 use gslb_model::AppId;
 use gslb_model::small_code::OrderBy;
@@ -151,6 +152,16 @@ fn print_incidents(reply: &StatusReply, o: Output) {
             o.paragraph(Tone::Warn, &format!("  ! {warning}"));
         }
         print_omitted(consequences.len().saturating_sub(listed_max), "--wide shows all", o);
+        if let Some(NextStep { advice, command, runbook }) = &incident.next_step {
+            o.paragraph(
+                Tone::Plain,
+                &format!(
+                    "  Next ({runbook}): {advice}{}",
+                    if command.is_some() { ":" } else { "." }
+                ),
+            );
+            command.iter().for_each(|command| o.line(&format!("    {command}")));
+        }
     }
     print_omitted(reply.incidents.len().saturating_sub(listed_max), "--wide shows all", o);
 }

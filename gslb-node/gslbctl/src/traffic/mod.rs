@@ -7,6 +7,7 @@ pub(crate) mod failback;
 pub(crate) mod force;
 pub(crate) mod overrides;
 pub(crate) mod pause_probes;
+pub(crate) mod relearn;
 pub(crate) mod set_weight;
 pub(crate) mod shift;
 mod target;

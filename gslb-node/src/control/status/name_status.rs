@@ -3,6 +3,7 @@
 use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use crate::health::active_sites::active_line;
+use crate::health::move_metrics::shed_shares;
 use gslb_api::{AnswerState, AnswerStatus, NameLine, NamePool, PoolLine};
 use gslb_data_path::compile::pool_shares;
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
@@ -49,8 +50,10 @@ impl Inputs<'_> {
         mut zone_failure: impl FnMut(&DnsName) -> Option<String>,
     ) -> Statuses {
         let config = &self.state.config;
+        let shedding = shedding_pools(self.state);
+        let sum = |pool: &Pool| self.pool_sum(pool, shedding.contains(&pool.id));
         let mut pools: BTreeMap<&PoolId, PoolSum> =
-            config.pools.iter().map(|(id, pool)| (id, self.pool_sum(pool))).collect();
+            config.pools.iter().map(|(id, pool)| (id, sum(pool))).collect();
         let observed: HashMap<(bool, &DnsName), &ClusterFailure> = (self.servfail.failures.iter())
             .map(|failure| ((failure.line.whole_zone, &failure.line.name), failure))
             .collect();
@@ -171,13 +174,13 @@ impl Inputs<'_> {
         Some(AnswerStatus { state, problem: Some(problem), ..AnswerStatus::default() })
     }
 
-    fn pool_sum(&self, pool: &Pool) -> PoolSum {
+    fn pool_sum(&self, pool: &Pool, is_shedding: bool) -> PoolSum {
         let is_up = |endpoint: &&gslb_model::Endpoint| {
             self.state.endpoint_state(pool, endpoint).0 == EndpointState::Up
                 && self.checks.result(pool, endpoint) != CheckResult::Failing
         };
         let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
-        let causes = self.causes(pool);
+        let causes = self.causes(pool) + if is_shedding { ", shedding traffic" } else { "" };
         let (state, problem) = match up == endpoints && causes.is_empty() {
             true => (AnswerState::Ok, None),
             false => {
@@ -214,6 +217,13 @@ impl Inputs<'_> {
             counts.iter().map(|(label, count)| format!(", {count} {label}")).collect();
         parts.concat()
     }
+}
+
+/// Returns the pools that shed traffic in some region, and the pools with aliases to their names.
+fn shedding_pools(state: &State) -> BTreeSet<PoolId> {
+    let mut pools = BTreeSet::from_iter(shed_shares(state).map(|(pool, ..)| pool.clone()));
+    state.add_outer_pools(&mut pools);
+    pools
 }
 
 /// Returns `line`, with the state of the name's clients in `other` if that state is worse.
@@ -397,6 +407,15 @@ mod tests {
         }
         let failed = statuses(&["web-fra-1"], None);
         assert_eq!(failed.pools[0].status.problem.as_deref(), Some("1 of 2 endpoints up"));
+    }
+
+    #[test]
+    fn name_that_sheds_traffic_is_degraded() {
+        let mut state = declared(&traffic_file());
+        Arc::make_mut(&mut state.load_shedding).insert("fra".parse().unwrap(), 700);
+        let status = statuses_in(&state, None).names.remove(0).status;
+        let problem = "2 of 2 endpoints up, shedding traffic".to_owned();
+        assert_eq!((status.state, status.problem), (AnswerState::Degraded, Some(problem)));
     }
 
     #[test]

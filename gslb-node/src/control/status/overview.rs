@@ -24,8 +24,8 @@ use crate::zones::primary::failed_copies::FailedCopies;
 use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, OldMeaning, OverrideScope, ReadLabel, RollbackLine, SettingsParams,
-    ShiftLine, StatusParams, StatusReply, WeightLine, WeightsReply,
+    ClientsNow, ClientsState, IncidentLine, OldMeaning, OverrideScope, ReadLabel, RollbackLine,
+    SettingsParams, ShiftLine, StatusParams, StatusReply, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
@@ -140,7 +140,12 @@ fn status_reply(
 ) -> StatusReply {
     let &ClusterView { state, now_ms, regions, nodes, .. } = view;
     let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
-    let findings = view.findings(&coded_warnings, &answers.incidents);
+    let lacks_quorum = is_quorum_lost && !features.context.was_removed();
+    let findings = view.findings(&coded_warnings, &answers.incidents, lacks_quorum);
+    let with_next_step = |it: &Incident| IncidentLine {
+        next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)),
+        ..it.line()
+    };
     let (codes, warnings): (Vec<_>, Vec<_>) =
         coded_warnings.into_iter().map(|(code, it)| (code, it.text)).unzip();
     let down = down_endpoints(answers, &features.probes.lines());
@@ -160,7 +165,7 @@ fn status_reply(
     StatusReply {
         summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
         app: view.app.cloned(),
-        incidents: answers.incidents.iter().map(Incident::line).collect(),
+        incidents: answers.incidents.iter().map(with_next_step).collect(),
         clients: clients_now(&inputs),
         region_loss: features.capacity.loss_summary(state),
         cluster: features.context.identity.cluster.clone(),

@@ -170,7 +170,9 @@ async fn site_with_a_wrong_check_becomes_active_once_it_is_forced_up() {
     let failback = |pool| json!({ "resume": { "region": "fra", "pool": pool, "reason": "x" } });
     node.report_down(&["f", "web-fra-1"]).await;
     change(&node, failback("web"), &["force fra up --pool web"]).await;
-    change(&node, set_override("force_up", "web-fra-1"), &["awaits failback"]).await;
+    let force = set_override("force_up", "web-fra-1").to_string();
+    let reply = node.accepting("", "POST", "/v1/changes", &force).await.1.to_string();
+    assert!(reply.contains("awaits failback"), "{reply}");
     change(&node, set_override("force_up", "fra"), &[]).await;
     assert_eq!(severity(&node, "if the check is wrong, fail back").await, "warning");
     let standby =

@@ -59,13 +59,15 @@ const ABOUT_AN_APP: [WarningCode; 16] = [
     WarningCode::Webhook,
 ];
 
-/// The warnings that end with a command that changes the replicated state.
-const ADVISING_A_CHANGE: [WarningCode; 5] = [
-    WarningCode::EmergencyDropped,
-    WarningCode::UnconfirmedLoss,
-    WarningCode::SuspectChange,
-    WarningCode::VerdictsFrozen,
-    WarningCode::RollbackOverdue,
+/// The suggested commands that work without a quorum.
+const WITHOUT_QUORUM: [&str; 7] = [
+    "cluster take-over",
+    "cluster takeovers",
+    "cluster choose",
+    "names",
+    "overrides",
+    "zone list",
+    "health",
 ];
 
 pub(crate) struct ClusterView<'a> {
@@ -202,6 +204,7 @@ impl ClusterView<'_> {
         &self,
         warnings: &[(WarningCode, Finding)],
         incidents: &[Incident],
+        lacks_quorum: bool,
     ) -> Vec<StatusFinding> {
         let by_subject = incidents_by_subject(incidents);
         let warnings = warnings.iter().map(|(code, it)| StatusFinding {
@@ -251,7 +254,8 @@ impl ClusterView<'_> {
             ),
             group(WarningCode::Webhook, webhooks::routes::notes(self.state, self.app)),
         ];
-        let notes = flatten(notes, false).into_iter().filter(|(code, _)| self.includes(code));
+        let notes =
+            flatten(notes, lacks_quorum).into_iter().filter(|(code, _)| self.includes(code));
         warnings
             .chain(notes.map(|(code, Finding { text, .. })| StatusFinding {
                 incident: None,
@@ -357,17 +361,21 @@ fn flatten(
         .into_iter()
         .flat_map(|(code, all)| all.into_iter().map(move |it| (code.clone(), it)));
     let coded = coded.map(|(code, it)| {
-        let must_wait = lacks_quorum && ADVISING_A_CHANGE.contains(&code);
-        (code, if must_wait { Finding { text: defer_advice(&it.text), ..it } } else { it })
+        (code, if lacks_quorum { Finding { text: defer_advice(&it.text), ..it } } else { it })
     });
     coded.collect()
 }
 
 /// Adds to a warning that its command has to wait for a quorum.
 fn defer_advice(warning: &str) -> String {
+    let works = |command: &str| {
+        WITHOUT_QUORUM.iter().any(|it| command.starts_with(&format!("gslbctl {it}")))
+    };
     match split_command(warning) {
-        (problem, Some(command)) => format!("{problem}, once there is a quorum: {command}"),
-        (problem, None) => problem.to_owned(),
+        (problem, Some(command)) if !works(&command) => {
+            format!("{problem}, once there is a quorum: {command}")
+        }
+        _ => warning.to_owned(),
     }
 }
 
@@ -390,5 +398,8 @@ mod tests {
     fn deferred_advice_still_ends_with_its_command() {
         let deferred = defer_advice("To go back: gslbctl undo 0.4");
         assert_eq!(deferred, "To go back, once there is a quorum: gslbctl undo 0.4");
+        assert!(defer_advice("run: gslbctl node readmit n2").contains("once there is a quorum"));
+        let takeover = "To continue alone: gslbctl cluster take-over --plan";
+        assert_eq!(defer_advice(takeover), takeover);
     }
 }

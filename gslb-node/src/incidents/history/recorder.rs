@@ -13,6 +13,7 @@ use gslb_api::AnswerState;
 use gslb_data_path::compile::{Cause, Group, Reason, changed_pools};
 use gslb_model::moment::format_timestamps;
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, differing};
+use gslb_state::traffic::Cause as Reduction;
 use gslb_state::webhooks::OpenIncident;
 use gslb_state::{AuditEntry, Checks, State};
 use std::cell::LazyCell;
@@ -366,7 +367,12 @@ fn touched(last: &State, state: &State, pools: &BTreeSet<PoolId>) -> Scope {
                     state.config.regions.get(id),
                     weights,
                     awaits_failback,
-                    state.kept_share(&pool.id, id),
+                    // Shedding for failed requests has no audit record, so it belongs to no change.
+                    Vec::from_iter(
+                        state
+                            .reductions(&pool.id, id)
+                            .filter(|(it, _)| !matches!(it, Reduction::Errors(_))),
+                    ),
                 )
             };
             (state.override_for(pool, endpoint), Vec::from_iter(endpoint.regions().map(of_region)))

@@ -25,6 +25,7 @@ pub(super) fn target(address: SocketAddr, check: Check) -> Target {
         host: None,
         monitor: Arc::new(monitor),
         is_paused: false,
+        relearned_ms: None,
         legacy: LegacyFigures::default(),
     }
 }

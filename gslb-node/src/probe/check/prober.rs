@@ -143,13 +143,9 @@ impl Kind {
             Check::Dns(dns) => Self::Dns(Box::new(DnsProbe::new(dns, address)?)),
             Check::Grpc(grpc) => Self::Grpc(Box::new(GrpcProbe::new(grpc, address, tls)?)),
             Check::Icmp => Self::Icmp(IcmpProbe::new(address.ip())),
-            Check::Balancer(check) => Self::Balancer(Box::new(BalancerProbe::new(
-                check,
-                address,
-                tls,
-                target.legacy,
-                target.timeout(),
-            )?)),
+            Check::Balancer(check) => {
+                Self::Balancer(Box::new(BalancerProbe::new(check, target, tls)?))
+            }
             Check::Agent(check) => Self::Agent(AgentProbe::new(check, address)),
             Check::Push | Check::Calculated(_) => {
                 return Err(format!(

@@ -9,6 +9,7 @@ use gslb_model::PoolId;
 use gslb_model::host_name::HostName;
 use gslb_model::{Config, DnsName, EndpointId, Monitor, RegionId, differing};
 use gslb_state::addresses::Exclusions;
+use gslb_state::health::Relearned;
 use gslb_state::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use gslb_state::legacy::Legacy;
 use gslb_state::{Degradation, EndpointState, Generation, Hosts, ProbingNodes, State, Subject};
@@ -39,6 +40,7 @@ pub(super) struct TargetInputs {
     excluded: Arc<BTreeMap<EndpointId, Exclusions>>,
     previous_targets: Arc<PreviousTargets>,
     legacy: Arc<Legacy>,
+    relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>,
 }
 
 impl TargetInputs {
@@ -66,6 +68,7 @@ impl TargetInputs {
             excluded: Arc::clone(&state.excluded_addresses),
             previous_targets: Arc::clone(&state.previous_targets),
             legacy: Arc::clone(&state.legacy),
+            relearned: Arc::clone(&state.relearned),
         }
     }
 
@@ -83,6 +86,7 @@ impl TargetInputs {
             && self.excluded == other.excluded
             && self.previous_targets == other.previous_targets
             && self.legacy == other.legacy
+            && self.relearned == other.relearned
     }
 }
 
@@ -208,7 +212,7 @@ impl Scheduler {
         self.last_inputs = None;
     }
 
-    /// Starts or updates a task. Returns the check that it has joined, or `None` if it keeps its check.
+    /// Starts or updates a task. Returns its check if the task needs a probe soon.
     fn assign(&mut self, may_restore: bool, id: TaskId, target: Target) -> Option<CheckId> {
         if self.task(&id).is_some_and(|task| task.target == target) {
             return None;
@@ -218,11 +222,14 @@ impl Scheduler {
             *self.numbers.entry(Arc::clone(&key)).or_insert_with(|| self.queue.add(&target));
         let new = || SharedCheck::new(key, self.sources.open(&target), Instant::now());
         if let Some(task) = self.checks.entry(number).or_insert_with(new).task_mut(&id) {
-            task.target = target;
-            return None;
+            let is_relearned = task.retarget(target, &mut self.outbox, &self.outlets);
+            return is_relearned.then_some(number);
         }
         let task = match self.detach(&id) {
-            Some(task) => Task { target, ..task },
+            Some(mut task) => {
+                task.retarget(target, &mut self.outbox, &self.outlets);
+                task
+            }
             None => {
                 let history = self.outlets.histories.take(&id, &target);
                 Task::new(id.clone(), target, may_restore, history, &self.state)

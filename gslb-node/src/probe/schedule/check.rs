@@ -44,7 +44,7 @@ impl CheckKey {
     }
 
     fn properties(&self) -> impl Eq {
-        let Target { endpoint, address, host, monitor, is_paused, legacy } = &self.target;
+        let Target { endpoint, address, host, monitor, is_paused, legacy, .. } = &self.target;
         let Monitor { check, invert, interval_ms, timeout_ms, recheck_ms, allow, .. } = &**monitor;
         let sender = (*check == Check::Push).then_some(endpoint);
         (
@@ -53,6 +53,7 @@ impl CheckKey {
             sender,
             is_paused,
             legacy,
+            matches!(check, Check::Balancer(_)) && monitor.degrade.is_auto,
             check,
             invert,
             allow,

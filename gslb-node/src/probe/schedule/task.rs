@@ -80,6 +80,25 @@ impl Task {
         }
     }
 
+    /// Replaces the target. Returns whether an operator has told the task to learn the response times again.
+    pub(super) fn retarget(
+        &mut self,
+        target: Target,
+        outbox: &mut Outbox,
+        outlets: &Outlets,
+    ) -> bool {
+        let is_relearned = target.relearned_ms > self.target.relearned_ms;
+        self.target = target;
+        if is_relearned {
+            outlets.histories.put(&self.id, None);
+            if self.verdict.relearn() {
+                let (reason, evidence) = ("accepted as normal".to_owned(), Evidence::Doubtful);
+                outbox.add(&self.id, OwnVerdict { up: true, reason, evidence, degraded: None });
+            }
+        }
+        is_relearned
+    }
+
     /// Updates the verdict with a result.
     pub(super) fn record(
         &mut self,

@@ -18,8 +18,8 @@ use gslb_tests::{loopback, wait};
 use std::fs;
 use std::net::UdpSocket;
 
-pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 6] =
-    [members, takeover, endpoints, load, one_node, mistakes];
+pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 7] =
+    [members, takeover, endpoints, partial_failures, load, one_node, mistakes];
 
 /// A query for `shop.example. SOA`.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
@@ -163,6 +163,40 @@ fn fail_endpoints(cluster: &Cluster, servers: &[Endpoint], recording: &mut Recor
     cluster.operator.run("sso remove ci", &[]);
     servers[0].answer_with(200);
     recording.record("recovered", &[], nodes, |scrape| down(scrape) == 0);
+}
+
+/// Lets a backup fail, and adds the series of each automatic move to a scrape.
+fn partial_failures() -> Vec<Situation> {
+    let (mut cluster, servers) = traffic::probed(1);
+    let mut recording = Recording::default();
+    let directory = cluster.nodes[0].directory.join("backups");
+    cluster.nodes[0]
+        .restart_with(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1s\"\n"));
+    let mut weight = 1;
+    recording.record_lasting("failed backup", &["GslbBackupFailed"], &cluster.nodes, |scrape| {
+        _ = fs::remove_dir_all(&directory);
+        _ = fs::write(&directory, "a file in place of the directory");
+        weight += 1;
+        cluster.operator.attempt(&format!("set-weight sin {weight}"), &[]);
+        scrape.is_set("gslb_backup_failed")
+    });
+    // These causes take minutes or several networks. The health tests compare the series with those of real nodes.
+    for (alert, metric, label, value) in [
+        ("GslbRequestsFail", "gslb_pool_kept_ratio", r#"cause="errors""#, 0.4),
+        ("GslbRegionDegraded", "gslb_endpoint_degraded", r#"cause="slow_probes""#, 1.0),
+        ("GslbPathBroken", "gslb_path_broken", r#"continent="Asia""#, 1.0),
+        ("GslbMoveUndone", "gslb_move_undone", "", 1.0),
+    ] {
+        recording.record(alert, &[], &cluster.nodes, |_| true);
+        let situation = recording.situations.last_mut().unwrap();
+        let labels =
+            format!(r#"instance={:?},pool="web",region="fra",{label}"#, cluster.nodes[0].name);
+        situation.scrape.samples.insert((metric.to_owned(), labels), value);
+        situation.firing.insert(alert);
+        situation.earlier = situation.scrape.clone();
+    }
+    drop(servers);
+    recording.situations
 }
 
 /// Sends more queries than a region, the rate limit and the node can take.

@@ -2,11 +2,12 @@
 
 use super::instance::{HEALTHY_PORT, Haproxy};
 use crate::health::checks::base_file;
+use crate::health::degraded::run_next_step;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::{programs, traffic, wait};
 
 #[test]
-fn pool_sheds_the_failing_share_until_the_region_is_forced_up() {
+fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
     let Some(()) = programs::need(&["haproxy"]) else { return };
     let [fra, iad] = [(); 2].map(|()| {
         Haproxy::start(|at| {
@@ -42,10 +43,26 @@ fn pool_sheds_the_failing_share_until_the_region_is_forced_up() {
     for address in [iad.address, fra.address] {
         traffic::www().until(cluster.nodes[0].dns(), |it| it.data() == [address.to_string()]);
     }
+    let metrics = || cluster.nodes[0].get("/metrics").1;
+    assert!(
+        metrics().contains(r#"gslb_pool_kept_ratio{pool="web",region="fra",cause="errors"} 0."#)
+    );
+    assert!(output("names").contains("shedding traffic"));
+    assert!(run_next_step(&cluster.operator).starts_with("drain fra "));
     cluster.operator.run("force fra up --for 1h --reason test", &[]);
     wait::until_matches(
         "all traffic",
         || output("explain www.shop.example --client 192.0.2.9"),
         |it| it.contains("web-fra") && !is_shedding(it),
     );
+
+    cluster.operator.run("clear fra", &[]);
+    wait::until_matches("shedding", || output("status"), is_shedding);
+    cluster.operator.run("relearn fra --wait", &[]);
+    let probes =
+        || cluster.operator.json("health --probes --region fra")["probes"][0]["probes"].as_u64();
+    // Errors move traffic after 3 s, which are at most 30 probes.
+    let end = probes().map(|count| count + 30);
+    wait::until_matches("more probes", || (output("status"), probes()), |(_, count)| *count > end);
+    assert!(!metrics().contains("gslb_pool_kept_ratio{"));
 }

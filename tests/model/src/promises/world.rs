@@ -9,10 +9,10 @@ use gslb_state::command::{
     ShiftPool, ShiftTo, Switchover,
 };
 use gslb_state::drill::{StartDrill, StopDrill};
-use gslb_state::health::PauseProbes;
+use gslb_state::health::{PauseProbes, Relearn};
 use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
-use gslb_state::{Command, OverrideTarget, Revert, State, Subject};
+use gslb_state::{Command, Feature, OverrideTarget, Revert, State, Subject};
 use gslb_state::{ErrorStep, ShedErrors};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -382,9 +382,7 @@ impl World {
         (self.modes, self.cut) = Default::default();
         self.publish(&Scope::default(), true);
         self.command_for(&Event::Uplink(Scope::default(), true));
-        if !self.committed().error_shares.is_empty() {
-            self.shed_errors(&Scope::default(), 1_000);
-        }
+        self.relearn();
         self.play(&Event::Shed(Scope::default(), 0));
         // The probes follow the addresses of the committed state again.
         self.report();
@@ -404,6 +402,18 @@ impl World {
         self.fail_back(false);
         self.switch_over(&Scope::default());
         self.nodes.pass(HOUR_MS);
+    }
+
+    /// Ends the shedding for failed requests, as an operator does. In older formats, the leader ends it.
+    fn relearn(&mut self) {
+        for (pool, region) in Arc::clone(&self.committed().error_shares).keys().cloned() {
+            let relearn = Relearn { region, pool: Some(pool), app: None, reason: reason() };
+            if self.committed().has(Feature::Relearning) {
+                self.send(Command::Relearn(relearn));
+            } else {
+                self.shed_errors(&Scope::default(), 1_000);
+            }
+        }
     }
 
     /// Adds or deletes the dynamic records behind the host names in a scope.

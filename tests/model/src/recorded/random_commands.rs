@@ -7,7 +7,7 @@ use gslb_state::command::{
     SetWeight, Switchover,
 };
 use gslb_state::drill::StartDrill;
-use gslb_state::health::{PauseProbes, PutServerShares};
+use gslb_state::health::{PauseProbes, PutServerShares, Relearn};
 use gslb_state::history::RevertTarget;
 use gslb_state::hosts::PutHosts;
 use gslb_state::nodes::{Budget, ReadmitNode, ReportBudget};
@@ -88,6 +88,7 @@ pub(super) fn event(random: &mut Random, state: &State) -> Option<Vec<Command>> 
                 app,
             })
         }
+        10 if one_in(random, 3) => Command::Relearn(Relearn { region, pool: None, app, reason }),
         10 => Command::PauseProbes(PauseProbes { region, for_ms: Some(60_000), reason, app }),
         11 | 12 => undo(random, state)?,
         13 => housekeeping(random, state, endpoint)?,

@@ -10,6 +10,7 @@ pub(super) mod geoip;
 pub(super) mod hold_latency;
 pub(super) mod override_request;
 pub(super) mod pause_probes;
+pub(super) mod relearn;
 pub(super) mod resume;
 pub(super) mod shift;
 pub(super) mod weight;

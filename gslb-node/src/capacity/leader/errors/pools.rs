@@ -9,6 +9,7 @@ use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::monitor::DegradeLimits;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{Endpoint, EndpointId, MonitorId, Pool, PoolId, RegionId};
+use gslb_state::health::Relearned;
 use gslb_state::{
     Command, Degradation, Dial, EndpointState, ErrorStep, ShedErrors, State, StateSource,
 };
@@ -22,6 +23,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const LIMIT: u16 = DegradeLimits::AUTO_ERRORS_PER_MILLE;
 
 type Key = (PoolId, RegionId);
+
+/// Returns the highest acceptable error rate, given the rate that `relearn` has accepted. Both are per mille.
+pub(crate) fn automatic_limit(accepted: u16) -> u16 {
+    LIMIT + accepted * 3 / 2
+}
 
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut shedder = Shedder::default();
@@ -52,6 +58,7 @@ pub(crate) struct Shedder {
     index: Option<u64>,
     /// The load balancers whose errors count. A region in which they are all down has an empty list.
     balancers: BTreeMap<Key, Vec<(EndpointId, MonitorId)>>,
+    relearned: Arc<BTreeMap<Key, Relearned>>,
     sites: Sites<Key>,
 }
 
@@ -61,6 +68,10 @@ impl Shedder {
         let config = &state.config;
         if self.index.replace(state.index) == Some(state.index) {
             return;
+        }
+        let known = std::mem::replace(&mut self.relearned, Arc::clone(&state.relearned));
+        for (key, _) in state.relearned.iter().filter(|(key, it)| known.get(key) != Some(it)) {
+            self.sites.forget(key);
         }
         self.balancers.clear();
         if !config.monitors.values().any(|it| it.sheds_errors()) {
@@ -117,7 +128,7 @@ impl Shedder {
             let own_limit =
                 state.config.regions.get(region).and_then(|it| it.limits?.errors_per_mille);
             let facts = Facts {
-                limit: own_limit.is_none().then_some(LIMIT),
+                limit: own_limit.is_none().then(|| automatic_limit(state.accepted_errors(key))),
                 ttls: ttls.get(pool).copied().unwrap_or_default(),
                 balancers: balancers
                     .iter()

@@ -3,6 +3,8 @@
 use super::pools::Shedder;
 use super::regions_tests::Balancer;
 use crate::probe::parse_config;
+use gslb_model::RegionId;
+use gslb_state::health::Relearn;
 use gslb_state::{Command, ErrorStep, Generation, Health, ShedErrors, State};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
@@ -130,7 +132,7 @@ fn failures_that_stay_behind_are_background_until_they_rise() {
     };
     let (shares, _) = run(state("", ""), 490, fails);
     assert_eq!(steps_of_first(&shares[..400]).last(), Some(&1_000));
-    assert!(away_s(&shares[..400]) < 60 && shares[489][0] < 200, "{:?}", steps_of_first(&shares));
+    assert!(away_s(&shares[..400]) < 90 && shares[489][0] < 200, "{:?}", steps_of_first(&shares));
 }
 
 #[test]
@@ -146,6 +148,35 @@ fn rising_errors_keep_the_clients_away() {
             "{seconds} s: {steps:?}"
         );
     }
+}
+
+#[test]
+fn rise_that_cancels_a_step_is_no_background() {
+    for (rise_s, percent) in (125..200).step_by(5).flat_map(|it| [(it, 10), (it, 12), (it, 15)]) {
+        let fails = |second, at, requests| {
+            first_fails(if second < rise_s { 5 } else { percent }, 490)(second, at, requests)
+        };
+        let steps = steps_of_first(&run(state("", ""), 400, fails).0);
+        assert!(
+            steps[1..].iter().all(|it| *it <= 850) && steps.ends_with(&[50]),
+            "{rise_s} s: {steps:?}"
+        );
+    }
+}
+
+#[test]
+fn accepted_errors_move_no_clients_until_they_rise() {
+    let mut state = state("", "");
+    let (pool, region) = ("web".parse().unwrap(), "fra".parse::<RegionId>().unwrap());
+    let steps = vec![ErrorStep { key: (pool, region.clone()), kept: 50, errors_per_mille: 100 }];
+    state = state.dry_run(Command::ShedErrors(ShedErrors { steps })).unwrap();
+    let relearn = Relearn { region, pool: None, app: None, reason: String::new() };
+    state = state.dry_run(Command::Relearn(relearn)).unwrap();
+    let lowest =
+        |state, percent| run(state, 300, first_fails(percent, 300)).0.iter().map(|it| it[0]).min();
+    assert_eq!([10, 30].map(|percent| lowest(state.clone(), percent)), [Some(1_000), Some(50)]);
+    state.time_ms += 86_400_000;
+    assert_eq!(lowest(state, 10), Some(50));
 }
 
 #[test]

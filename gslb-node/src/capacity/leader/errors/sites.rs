@@ -119,6 +119,10 @@ impl<K: Ord + Clone> Sites<K> {
         self.0.values().all(|it| it.shedding.is_none() && it.memory.ended_at.is_none())
     }
 
+    pub(super) fn forget(&mut self, site: &K) {
+        self.0.remove(site);
+    }
+
     /// Returns the share that each shedding site keeps, and its error rate. Both are per mille.
     pub(super) fn shares(&self) -> impl Iterator<Item = (&K, u16, u16)> {
         let per_mille = |share: f64| (share * f64::from(WHOLE)).round() as u16;

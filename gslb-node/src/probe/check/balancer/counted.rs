@@ -1,10 +1,9 @@
 //! Derives rates from a load balancer's cumulative counters.
 
 use gslb_api::BalancerLoad;
-use gslb_sync::IgnorePoison;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
+use super::readings::Readings;
 use crate::probe::error_rate::{ErrorHistory, MIN_REQUESTS};
 
 /// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
@@ -18,48 +17,80 @@ pub(super) struct BalancerCounters {
     pub(super) errors: u64,
     /// Total duration of all requests, in ms. 0 if the balancer reports an average instead, or no times at all.
     pub(super) time_ms: u64,
+    /// What the clients of all applications got, if `requests` and `errors` include the attempts that were retried.
+    pub(super) delivered: Option<Delivered>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Delivered {
+    pub(super) responses: u64,
+    pub(super) errors: u64,
 }
 
 impl BalancerCounters {
-    /// Returns the increase since an earlier sample, or `None` if a restart has reset the counters.
-    fn since(self, earlier: Self) -> Option<Self> {
+    /// Returns the increase since an earlier sample, or `None` if a counter has fallen.
+    pub(super) fn since(self, earlier: Self) -> Option<Self> {
+        let delivered = self.delivered.zip(earlier.delivered).and_then(|(now, earlier)| {
+            let responses = now.responses.checked_sub(earlier.responses)?;
+            Some(Delivered { responses, errors: now.errors.checked_sub(earlier.errors)? })
+        });
         Some(Self {
             requests: self.requests.checked_sub(earlier.requests)?,
             errors: self.errors.checked_sub(earlier.errors)?,
             time_ms: self.time_ms.checked_sub(earlier.time_ms)?,
+            delivered,
         })
+    }
+
+    /// Adds an increase, without the failed attempts that no client saw.
+    fn add(&mut self, added: Self) {
+        let errors = added.errors.min(added.requests);
+        // Far fewer responses than successful attempts show that the application's clients are not among them.
+        let delivered = added.delivered.filter(|it| it.responses > (added.requests - errors) / 2);
+        let rescued = delivered.map_or(0, |it| errors.saturating_sub(it.errors));
+        self.requests = self.requests.saturating_add(added.requests - rescued);
+        self.errors = self.errors.saturating_add(errors - rescued);
+        self.time_ms = self.time_ms.saturating_add(added.time_ms);
     }
 }
 
 #[derive(Default)]
 pub(super) struct CounterHistory {
-    /// Two earlier samples of the counters. Rates are computed against the older sample. The newer sample periodically
+    readings: Readings,
+    /// The sum of all increases that count.
+    total: BalancerCounters,
+    /// Two earlier samples of the total. Rates are computed against the older sample. The newer sample periodically
     /// takes the place of the older one.
-    samples: Mutex<Option<[(Instant, BalancerCounters); 2]>>,
-    errors: Mutex<ErrorHistory>,
+    samples: Option<[(Instant, BalancerCounters); 2]>,
+    errors: ErrorHistory,
 }
 
 impl CounterHistory {
+    pub(super) fn shows_replicas(&self, now: Instant) -> bool {
+        self.readings.shows_replicas(now)
+    }
+
     /// Records a sample of the counters, and fills in the request rate, error rate and response time of `load`.
     pub(super) fn update_rates(
-        &self,
+        &mut self,
         at: Instant,
         counters: BalancerCounters,
         load: &mut BalancerLoad,
     ) {
-        let mut errors = self.errors.lock().ignore_poison();
-        load.latest_errors = Some(errors.record(at, counters.requests, counters.errors));
-        let now = (at, counters);
-        let mut samples = self.samples.lock().ignore_poison();
-        let [old, new] = samples.get_or_insert([now; 2]);
+        if let Some(added) = self.readings.advance(at, counters) {
+            self.total.add(added);
+        } else {
+            self.samples = None;
+            self.errors.skip_interval();
+        }
+        load.latest_errors = Some(self.errors.record(at, self.total.requests, self.total.errors));
+        let now = (at, self.total);
+        let [old, new] = self.samples.get_or_insert([now; 2]);
         if now.0.saturating_duration_since(new.0) >= MIN_WINDOW {
             (*old, *new) = (*new, now);
         }
-        let Some(BalancerCounters { requests, errors, time_ms }) = counters.since(old.1) else {
-            *samples = Some([now; 2]);
-            load.response_ms = None;
-            return;
-        };
+        let BalancerCounters { requests, errors, time_ms, .. } =
+            self.total.since(old.1).unwrap_or_default();
         let took = now.0.saturating_duration_since(old.0).as_secs();
         load.requests_per_second = requests.checked_div(took);
         if requests >= MIN_REQUESTS {
@@ -79,10 +110,11 @@ mod tests {
 
     #[test]
     fn rates_use_recent_window_and_reset_on_restart() {
-        let (history, begin) = (CounterHistory::default(), Instant::now());
-        let rates = |at_s, requests, errors| {
+        let (mut history, begin) = (CounterHistory::default(), Instant::now());
+        let mut rates = |at_s, requests, errors| {
             let mut load = BalancerLoad::default();
-            let counters = BalancerCounters { requests, errors, time_ms: requests * 7 };
+            let counters =
+                BalancerCounters { requests, errors, time_ms: requests * 7, delivered: None };
             history.update_rates(begin + Duration::from_secs(at_s), counters, &mut load);
             (load.requests_per_second, load.errors_permille, load.response_ms)
         };
@@ -95,5 +127,27 @@ mod tests {
             "old samples have left the window"
         );
         assert_eq!(rates(50, 30, 30), (None, None, None), "a restart reset the counters");
+    }
+
+    #[test]
+    fn attempts_that_a_retry_rescued_are_no_errors() {
+        // Of 100 attempts, 40 have failed.
+        for (responses, errors, expected) in
+            [(60, 0, 0), (80, 20, 250), (900, 90, 400), (5, 0, 400)]
+        {
+            let (mut history, mut load) = (CounterHistory::default(), BalancerLoad::default());
+            for round in 0..2 {
+                let delivered =
+                    Some(Delivered { responses: responses * round, errors: errors * round });
+                let counters = BalancerCounters {
+                    requests: 100 * round,
+                    errors: 40 * round,
+                    time_ms: 0,
+                    delivered,
+                };
+                history.update_rates(Instant::now(), counters, &mut load);
+            }
+            assert_eq!(load.errors_permille, Some(expected), "{responses} responses");
+        }
     }
 }

@@ -5,24 +5,31 @@ mod counted;
 mod envoy;
 mod haproxy;
 mod nginx;
+mod readings;
 mod stats;
 mod upstreams;
 
 use futures::future::join_all;
 use gslb_clock as clock;
 use gslb_model::monitor::{BalancerCheck, BalancerKind};
-use std::net::SocketAddr;
+use gslb_sync::IgnorePoison;
+use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::timeout;
 
 use super::http::{Fetched, HttpProbe};
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
-use crate::probe::target::LegacyFigures;
+use crate::probe::target::{LegacyFigures, Target};
 use crate::probe::tls::TlsSettings;
 use counted::CounterHistory;
 use haproxy::FailedServers;
 pub(super) use stats::out_of_service;
+
+const REPLICAS: &str = "the counters jump, as if replicas shared this address: give each one an endpoint with its own \
+                        `probe` address";
+const NO_ERROR_COUNTERS: &str =
+    "this page counts no errors, so \"auto\" cannot see failed requests";
 
 pub(super) struct BalancerProbe {
     http: HttpProbe,
@@ -30,7 +37,8 @@ pub(super) struct BalancerProbe {
     backend: Option<String>,
     frontends: Vec<String>,
     legacy: LegacyFigures,
-    history: CounterHistory,
+    is_auto: bool,
+    history: Mutex<CounterHistory>,
     failed_servers: FailedServers,
     path: String,
     /// The paths of further pages with data that the first page lacks.
@@ -41,29 +49,28 @@ pub(super) struct BalancerProbe {
 impl BalancerProbe {
     pub(super) fn new(
         check: &BalancerCheck,
-        address: SocketAddr,
+        target: &Target,
         tls: &TlsSettings,
-        legacy: LegacyFigures,
-        probe_timeout: Duration,
     ) -> Result<Self, String> {
-        let http = HttpProbe::new(&check.http, address, tls)?;
+        let (http, legacy) = (HttpProbe::new(&check.http, target.address, tls)?, target.legacy);
         let (program, backend) = (check.program, check.backend.clone());
         let frontends = check.frontends.clone();
-        let (history, failed_servers) = (CounterHistory::default(), FailedServers::default());
+        let (history, failed_servers) = (Mutex::default(), FailedServers::default());
         let (path, supplements) = match program {
             BalancerKind::Envoy => envoy::paths(http.path(), backend.as_deref(), legacy),
-            BalancerKind::Nginx if !legacy.backend_connections => {
-                (http.path().to_owned(), Vec::from_iter(nginx::connections_path(http.path())))
+            BalancerKind::Nginx => {
+                (http.path().to_owned(), nginx::supplements(http.path(), legacy))
             }
-            BalancerKind::Nginx | BalancerKind::Haproxy => (http.path().to_owned(), Vec::new()),
+            BalancerKind::Haproxy => (http.path().to_owned(), Vec::new()),
         };
-        let supplement_timeout = probe_timeout / 2;
+        let supplement_timeout = target.timeout() / 2;
         Ok(Self {
             http,
             program,
             backend,
             frontends,
             legacy,
+            is_auto: target.monitor.degrade.is_auto,
             history,
             failed_servers,
             path,
@@ -77,20 +84,28 @@ impl BalancerProbe {
         let (fetched, supplements) = tokio::join!(self.fetch(&self.path), supplements);
         let Fetched { status, page, warning, .. } = fetched?;
         let page = String::from_utf8_lossy(&page);
-        let mut supplements = supplements.iter().flatten().map(String::as_str);
+        let supplements = supplements.iter().flatten().map(String::as_str);
         let backend = self.backend.as_deref();
         let mut stats = match self.program {
             BalancerKind::Haproxy => {
                 haproxy::parse(&page, backend, &self.frontends, self.legacy, &self.failed_servers)
             }
-            BalancerKind::Nginx => nginx::parse(&page, supplements.next(), backend, self.legacy),
+            BalancerKind::Nginx => nginx::parse(&page, supplements, backend, self.legacy),
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
             BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
+        let (mut history, now) = (self.history.lock().ignore_poison(), clock::now());
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
-            self.history.update_rates(clock::now(), stats.counters, &mut stats.load);
+            history.update_rates(now, stats.counters, &mut stats.load);
         }
+        let is_blind = self.is_auto && !stats.counts_errors;
+        let notes = [
+            history.shows_replicas(now).then_some(REPLICAS),
+            is_blind.then_some(NO_ERROR_COUNTERS),
+        ];
+        let notes = stats.note.as_deref().into_iter().chain(notes.into_iter().flatten());
+        stats.note = Some(Vec::from_iter(notes).join(", ")).filter(|it| !it.is_empty());
         let passed = stats.evaluate()?;
         Ok(Passed { warning: passed.warning.clone().or(warning), ..passed })
     }

@@ -3,22 +3,26 @@
 use gslb_api::BalancerLoad;
 use serde_json::Value;
 
-use super::counted::BalancerCounters;
+use super::counted::{BalancerCounters, Delivered};
 use super::stats::Stats;
 use super::upstreams::{Backups, ServerState, Servers, Tally, total};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
 
-/// Returns the path at which the API reports client connections, if `path` is a page of upstreams.
-pub(super) fn connections_path(path: &str) -> Option<String> {
-    let (api, _) = path.split_once("/http/upstreams").or(path.split_once("/stream/upstreams"))?;
-    Some(format!("{api}/connections"))
+/// Returns the paths at which the API reports on clients, if `path` is a page of upstreams.
+pub(super) fn supplements(path: &str, legacy: LegacyFigures) -> Vec<String> {
+    let http = path.split_once("/http/upstreams");
+    let any = http.or(path.split_once("/stream/upstreams")).filter(|_| !legacy.backend_connections);
+    let connections = any.map(|(api, _)| format!("{api}/connections"));
+    let zones =
+        http.filter(|_| !legacy.counts_attempts).map(|(api, _)| format!("{api}/http/server_zones"));
+    connections.into_iter().chain(zones).collect()
 }
 
-/// Evaluates a page of nginx. `connections` is the page at [`connections_path`], if it could be fetched.
-pub(super) fn parse(
+/// Evaluates a page of nginx. `others` are the pages of [`supplements`] that could be fetched.
+pub(super) fn parse<'s>(
     page: &str,
-    connections: Option<&str>,
+    others: impl IntoIterator<Item = &'s str>,
     backend: Option<&str>,
     legacy: LegacyFigures,
 ) -> Result<Stats, Failure> {
@@ -26,9 +30,11 @@ pub(super) fn parse(
         return parse_status(page);
     }
     let mut stats = parse_api(page, backend, legacy)?;
-    if let Some(clients) = connections.and_then(client_connections) {
+    let others: Vec<Value> = others.into_iter().flat_map(serde_json::from_str).collect();
+    if let Some(clients) = others.iter().find_map(client_connections) {
         (stats.load.connections, stats.load.shared_connections) = (Some(clients), Some(clients));
     }
+    stats.counters.delivered = others.iter().find_map(delivered_responses);
     Ok(stats)
 }
 
@@ -91,7 +97,16 @@ fn parse_api(page: &str, backend: Option<&str>, legacy: LegacyFigures) -> Result
             .filter(|ms| *ms > 0),
         ..BalancerLoad::default()
     };
-    stats.counters = BalancerCounters { requests, errors: sum("/responses/5xx"), time_ms: 0 };
+    stats.counts_errors = all.iter().any(|peer| peer.get("responses").is_some());
+    // An attempt that times out or is reset has no response, and a request that finds the queue full has no attempt.
+    let overflows = total(upstreams.iter().filter_map(|it| number(it, "/queue/overflows")));
+    let is_counted = stats.counts_errors && !legacy.counts_attempts;
+    let [fails, overflows] = if is_counted { [sum("/fails"), overflows] } else { [0, 0] };
+    stats.counters = BalancerCounters {
+        requests: requests.saturating_add(overflows),
+        errors: sum("/responses/5xx").saturating_add(fails).saturating_add(overflows),
+        ..BalancerCounters::default()
+    };
     Ok(stats)
 }
 
@@ -116,9 +131,16 @@ fn server(peer: &Value) -> Servers {
     Servers { count: 1, state, weight, priority: is_backup.into() }
 }
 
-fn client_connections(page: &str) -> Option<u64> {
-    let value: Value = serde_json::from_str(page).ok()?;
-    Some(number(&value, "/active")?.saturating_add(number(&value, "/idle")?))
+fn client_connections(page: &Value) -> Option<u64> {
+    Some(number(page, "/active")?.saturating_add(number(page, "/idle")?))
+}
+
+/// Sums the responses that the clients of all server zones got.
+fn delivered_responses(page: &Value) -> Option<Delivered> {
+    let zones = page.as_object()?.values();
+    let sum =
+        |pointer| zones.clone().filter_map(|it| number(it, pointer)).reduce(u64::saturating_add);
+    Some(Delivered { responses: sum("/responses/total")?, errors: sum("/responses/5xx")? })
 }
 
 #[cfg(test)]
@@ -127,8 +149,12 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const NEW: LegacyFigures =
-        LegacyFigures { counts_rows: false, backend_connections: false, partial_pages: false };
+    const NEW: LegacyFigures = LegacyFigures {
+        counts_rows: false,
+        backend_connections: false,
+        partial_pages: false,
+        counts_attempts: false,
+    };
 
     /// Builds an upstream from words such as `up`, `unhealthy*3` (a weight) and `+up` (a backup server).
     fn upstream(peers: &str) -> Value {
@@ -199,9 +225,25 @@ mod tests {
         assert_eq!(load(http, Some(clients)).0, Some(122));
         let stream = r#"{"db":{"peers":[{"state":"up","active":7,"connections":50,"response_time":90000}]}}"#;
         assert_eq!(load(stream, Some("<html>")), (Some(7), None, None, [0, 0, 0]));
-        for path in ["/api/9/http/upstreams", "/api/9/stream/upstreams/db"] {
-            assert_eq!(connections_path(path).unwrap(), "/api/9/connections");
-        }
-        assert_eq!(connections_path("/nginx_status"), None);
+        let expected = ["/api/9/connections", "/api/9/http/server_zones"];
+        assert_eq!(supplements("/api/9/http/upstreams", NEW), expected);
+        assert_eq!(supplements("/api/9/stream/upstreams/db", NEW), expected[..1]);
+        assert!(supplements("/nginx_status", NEW).is_empty());
+    }
+
+    #[test]
+    fn timeouts_and_full_queues_are_errors_once_the_upgrade_is_finished() {
+        let page = r#"{"peers":[{"state":"up","requests":100,"fails":60,"responses":{"5xx":2,"total":40}}],
+            "queue":{"size":0,"overflows":7}}"#;
+        let old = LegacyFigures { counts_attempts: true, ..NEW };
+        let counters = [NEW, old].map(|legacy| load_of(parse(page, None, None, legacy)).3);
+        assert_eq!(counters, [[107, 69, 0], [100, 2, 0]]);
+        let zones =
+            r#"{"a":{"responses":{"5xx":1,"total":30}},"b":{"responses":{"5xx":2,"total":40}}}"#;
+        let stats = parse(page, [zones], None, NEW).ok().unwrap();
+        assert_eq!(stats.counters.delivered, Some(Delivered { responses: 70, errors: 3 }));
+        let stream = r#"{"peers":[{"state":"up","connections":50,"fails":9}]}"#;
+        let stats = parse(stream, None, None, NEW).ok().unwrap();
+        assert_eq!((stats.counts_errors, stats.counters.errors), (false, 0));
     }
 }

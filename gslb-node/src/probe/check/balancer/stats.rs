@@ -19,6 +19,8 @@ pub(super) struct Stats {
     pub(super) warning: Option<String>,
     pub(super) load: BalancerLoad,
     pub(super) counters: BalancerCounters,
+    /// Whether the page has a counter of failed requests.
+    pub(super) counts_errors: bool,
 }
 
 /// Builds the failure for a load balancer that must get no new clients.
@@ -80,7 +82,7 @@ pub(super) mod testing {
         page: Result<Stats, Failure>,
     ) -> (Option<u64>, Option<u64>, Option<u64>, [u64; 3]) {
         let Stats { load, counters, .. } = page.unwrap();
-        let BalancerCounters { requests, errors, time_ms } = counters;
+        let BalancerCounters { requests, errors, time_ms, .. } = counters;
         (load.connections, load.queue, load.response_ms, [requests, errors, time_ms])
     }
 }

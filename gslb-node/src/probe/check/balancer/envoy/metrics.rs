@@ -198,6 +198,7 @@ impl Scope {
                 requests: value("upstream_rq_completed"),
                 errors: value("upstream_rq_xx").max(value("upstream_rq_5xx")),
                 time_ms: value("upstream_rq_time_sum"),
+                delivered: None,
             },
         })
     }

@@ -91,7 +91,13 @@ pub(super) fn parse<'s>(
     backend: Option<&str>,
     legacy: LegacyFigures,
 ) -> Result<Stats, Failure> {
-    let (page, supplements) = (read(text), Vec::from_iter(supplements.into_iter().map(read)));
+    let (mut page, supplements) = (read(text), Vec::from_iter(supplements.into_iter().map(read)));
+    // `/clusters` counts attempts, and only `/stats` has the final responses.
+    let others = supplements.iter().filter(|_| !legacy.counts_attempts).flat_map(|it| &it.clusters);
+    let responses = BTreeMap::from_iter(others.map(|(name, it)| (plain(name), it.counters)));
+    for (name, cluster) in page.clusters.iter_mut().filter(|_| !responses.is_empty()) {
+        cluster.counters = responses.get(&plain(name)).copied().unwrap_or(cluster.counters);
+    }
     let pages = || std::iter::once(&page).chain(&supplements);
     if let Some(failure) = pages().find_map(|page| page.state).and_then(State::failure) {
         return Err(failure);
@@ -149,9 +155,12 @@ fn items<'v>(object: &'v Value, key: &str) -> &'v [Value] {
     object.get(key).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
-/// Returns the cluster `name`. Statistics replace some punctuation in names with underscores.
+/// Returns a name without its punctuation, some of which statistics replace with underscores.
+fn plain(name: &str) -> String {
+    name.replace(|c: char| !c.is_ascii_alphanumeric(), "_")
+}
+
 fn find<'p>(page: &'p Page, name: &str) -> Option<&'p Cluster> {
-    let plain = |name: &str| name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
     let mut similar = page.clusters.iter().filter(|(other, _)| plain(other) == plain(name));
     page.clusters.get(name).or_else(|| Some(similar.next()?.1))
 }
@@ -195,6 +204,8 @@ fn evaluate_clusters(
         requests: sum(&counted, |cluster| cluster.counters.requests),
         errors: sum(&counted, |cluster| cluster.counters.errors),
         time_ms: sum(&counted, |cluster| cluster.counters.time_ms),
+        delivered: None,
     };
+    stats.counts_errors = true;
     Ok(stats)
 }

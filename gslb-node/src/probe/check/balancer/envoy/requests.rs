@@ -9,8 +9,11 @@ const MUST_ENCODE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'.');
 /// Matches the statistics that show whether Envoy accepts clients. In every format, a filter sees the dotted names.
 const STATE: &str = "server.(state|live|hot_restart_epoch)|listener_manager.(listener_stopped|total_listeners_active)";
 const CONNECTIONS: &str = "server.total_connections|listener.*downstream_cx_active";
+/// Matches the counters of final responses. `/clusters` counts attempts instead, and misses the requests that a circuit
+/// breaker rejects.
+const RESPONSES: [&str; 3] = ["membership_total", "upstream_rq_completed", "upstream_rq_5xx"];
 
-/// Returns the path to request for a monitor's `path`, and the paths of the pages that add Envoy's state.
+/// Returns the path to request for a monitor's `path`, and the paths of the pages that add Envoy's state and counters.
 pub(in super::super) fn paths(
     path: &str,
     backend: Option<&str>,
@@ -25,20 +28,28 @@ pub(in super::super) fn paths(
     let has_filter = query.split('&').any(|parameter| parameter.starts_with("filter="));
     match name {
         "stats" if !has_filter && !legacy.partial_pages => {
-            let names = format!("{STATE}|{CONNECTIONS}|{}", cluster_names(backend));
+            let names =
+                format!("{STATE}|{CONNECTIONS}|{}", cluster_names(backend, &CLUSTER_STATISTICS));
             let separator = if query.is_empty() { "" } else { "&" };
             (format!("{page}?{query}{separator}{}", filter(&names)), Vec::new())
         }
-        "clusters" => (path.into(), [format!("{root}/ready")].into_iter().chain(state).collect()),
+        "clusters" => {
+            let responses = format!("{root}/stats?{}", filter(&cluster_names(backend, &RESPONSES)));
+            let responses = (!legacy.counts_attempts).then_some(responses);
+            (
+                path.into(),
+                [format!("{root}/ready")].into_iter().chain(state).chain(responses).collect(),
+            )
+        }
         "ready" | "server_info" => (path.into(), Vec::from_iter(state)),
         _ => (path.into(), Vec::new()),
     }
 }
 
-/// Returns a pattern for the evaluated statistics of one cluster, or of all clusters. The pattern is loose, because
+/// Returns a pattern for some statistics of one cluster, or of all clusters. The pattern is loose, because
 /// statistics replace punctuation in names, and a Prometheus label may be only a part of the dotted name.
-fn cluster_names(backend: Option<&str>) -> String {
+fn cluster_names(backend: Option<&str>, statistics: &[&str]) -> String {
     let name = backend.unwrap_or_default().replace(|c: char| !c.is_ascii_alphanumeric(), ".");
-    let statistics = CLUSTER_STATISTICS.map(|statistic| statistic.trim_end_matches("_sum"));
+    let statistics = Vec::from_iter(statistics.iter().map(|it| it.trim_end_matches("_sum")));
     format!("cluster.*{name}.*({})", statistics.join("|"))
 }

@@ -9,10 +9,18 @@ use super::{not_ready, parse, paths};
 use crate::probe::failure::Evidence;
 use crate::probe::target::LegacyFigures;
 
-const NEW: LegacyFigures =
-    LegacyFigures { counts_rows: false, backend_connections: false, partial_pages: false };
-const OLD: LegacyFigures =
-    LegacyFigures { counts_rows: true, backend_connections: true, partial_pages: true };
+const NEW: LegacyFigures = LegacyFigures {
+    counts_rows: false,
+    backend_connections: false,
+    partial_pages: false,
+    counts_attempts: false,
+};
+const OLD: LegacyFigures = LegacyFigures {
+    counts_rows: true,
+    backend_connections: true,
+    partial_pages: true,
+    counts_attempts: true,
+};
 
 /// A cluster's name, and its healthy, degraded, excluded and failed hosts.
 type Members<'n> = (&'n str, [u64; 4]);
@@ -308,4 +316,25 @@ proptest! {
             }
         }
     }
+}
+
+#[test]
+fn clusters_page_takes_the_final_responses_from_the_statistics() {
+    // Envoy 1.40 counts this after five requests that a retry has rescued, and five that a circuit breaker has rejected.
+    let clusters = "web::192.0.2.1:80::rq_error::5\nweb::192.0.2.1:80::rq_total::10\n\
+                    web::192.0.2.1:80::health_flags::healthy\nfull:1::192.0.2.1:80::rq_total::0\n\
+                    full:1::192.0.2.1:80::health_flags::healthy\n";
+    let statistics = "cluster.web.membership_total: 1\ncluster.web.retry.upstream_rq_5xx: 5\n\
+                      cluster.web.upstream_rq_completed: 5\ncluster.full_1.membership_total: 1\n\
+                      cluster.full_1.upstream_rq_5xx: 5\ncluster.full_1.upstream_rq_completed: 5\n";
+    for (backend, legacy, expected) in [
+        ("web", NEW, (5, 0)),
+        ("full:1", NEW, (5, 5)),
+        ("web", OLD, (10, 5)),
+        ("full:1", OLD, (0, 0)),
+    ] {
+        let counters = parse(clusters, [statistics], Some(backend), legacy).ok().unwrap().counters;
+        assert_eq!((counters.requests, counters.errors), expected, "{backend}");
+    }
+    assert!(paths("/clusters", Some("web"), NEW).1[2].contains("upstream_rq_5xx"));
 }

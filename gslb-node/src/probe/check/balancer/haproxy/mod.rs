@@ -72,6 +72,9 @@ pub(super) fn parse(
         warning,
         load,
         counters,
+        counts_errors: selected
+            .iter()
+            .any(|it| it.backend.as_ref().is_some_and(|it| it.errors.is_some())),
     })
 }
 
@@ -98,8 +101,8 @@ fn backend_load(proxies: &[&Proxy]) -> (BalancerLoad, BalancerCounters) {
     let backends = || proxies.iter().filter_map(|proxy| proxy.backend.as_ref());
     let counters = BalancerCounters {
         requests: backends().map(|backend| backend.responses).sum(),
-        errors: backends().map(|backend| backend.errors).sum(),
-        time_ms: 0,
+        errors: backends().filter_map(|backend| backend.errors).sum(),
+        ..BalancerCounters::default()
     };
     // `rtime` is a backend's average over its last 1,024 requests. Weight it by the backend's request count.
     let times = backends().map(|it| u128::from(it.response_ms) * u128::from(it.responses));

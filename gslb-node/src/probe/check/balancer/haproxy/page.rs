@@ -57,7 +57,8 @@ pub(super) struct Backend {
     pub(super) sessions: u64,
     pub(super) queue: u64,
     pub(super) responses: u64,
-    pub(super) errors: u64,
+    /// `None` in TCP mode.
+    pub(super) errors: Option<u64>,
     pub(super) response_ms: u64,
 }
 
@@ -200,7 +201,7 @@ impl Row<'_> {
             sessions: self.number("scur"),
             queue: self.number("qcur"),
             responses: self.sum(&classes),
-            errors: self.number("hrsp_5xx"),
+            errors: self.optional("hrsp_5xx"),
             response_ms: self.number("rtime"),
         }
     }

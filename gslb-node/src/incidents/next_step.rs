@@ -1,0 +1,110 @@
+//! Chooses the next step of the person on call. No suggested command changes anything before it has shown its plan.
+
+use super::grouping::{Failure, Incident};
+use gslb_api::{NextStep, StayingNames};
+use gslb_model::Pool;
+use gslb_state::{Feature, State};
+
+const REGION_DOWN: &str = "runbooks/region-down.md";
+const SLOW_REGION: &str = "runbooks/slow-region.md";
+const MANUAL_FAILBACK: &str = "manual-failback.md";
+
+impl Incident {
+    pub(crate) fn next_step(
+        &self,
+        state: &State,
+        stays: &[StayingNames],
+        has_quorum: bool,
+    ) -> NextStep {
+        let step = |advice: &str, command: Option<String>, page: &str| NextStep {
+            advice: advice.to_owned(),
+            command: command.map(|it| format!("gslbctl {it}")),
+            runbook: format!("docs/{page}"),
+        };
+        let first = self.failures.first().unwrap_or(&self.origin);
+        let (pool, region) = (&first.pool, &first.region);
+        let mut own = stays
+            .iter()
+            .filter(|it| self.has_pool(&it.pool) && state.next_site(&it.pool).is_some());
+        let switchover = own.find_map(|it| it.switchover.as_ref());
+        let is_shedding =
+            self.failures.iter().any(|it| state.error_share(&it.pool, &it.region).is_some());
+        let is_learned = state.has(Feature::Relearning)
+            && self.failures.iter().all(Failure::may_be_normal)
+            && state.config.pools.get(pool).is_some_and(|it| learns(state, it));
+        if !has_quorum {
+            step(
+                "Restore the quorum first",
+                Some("node list".to_owned()),
+                "runbooks/lost-quorum.md",
+            )
+        } else if let Some(command) = switchover {
+            let advice = "Decide whether the standby must take over";
+            NextStep {
+                command: Some(format!("{command} --plan")),
+                ..step(advice, None, MANUAL_FAILBACK)
+            }
+        } else if self.has_undone_move() {
+            let command = format!("set-weight {region} 70% --pool {pool} --plan");
+            step("Add capacity, or move only some of the clients", Some(command), SLOW_REGION)
+        } else if !self.effect().is_healthy() {
+            let command = format!("health --pool {pool}");
+            step("Find out why the endpoints fail", Some(command), "runbooks/everything-down.md")
+        } else if self.continents().is_some() {
+            let advice = "No action needed here: the clients return once the network is repaired";
+            step(advice, None, "degradation-rules.md#broken-paths")
+        } else if self.is_only_degraded && is_shedding {
+            let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
+            step(
+                "Roll back the release or add capacity. To move the remaining clients too",
+                Some(command),
+                SLOW_REGION,
+            )
+        } else if is_learned {
+            let advice =
+                "No action needed here: the clients return after the repair. If this is normal now";
+            step(advice, Some(format!("relearn {region} --pool {pool} --plan")), SLOW_REGION)
+        } else if !self.is_only_degraded
+            && self.failures.iter().any(|it| state.has_manual_failback(&it.pool))
+        {
+            step(
+                "No action needed until the repair. Some names then need a `failback`",
+                None,
+                MANUAL_FAILBACK,
+            )
+        } else {
+            let page = if self.is_only_degraded { SLOW_REGION } else { REGION_DOWN };
+            step("No action needed here: the clients return after the repair", None, page)
+        }
+    }
+}
+
+/// Returns whether the nodes learn the response times of a pool, instead of comparing them with a declared limit.
+fn learns(state: &State, pool: &Pool) -> bool {
+    let monitors = pool.endpoints.iter().filter_map(|it| state.config.monitor_of(pool, it));
+    monitors.flat_map(|it| state.config.leaves(it)).any(|it| it.learns_response_time())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::incidents::scene::{SITES, Scene};
+
+    fn step(scene: &Scene, has_quorum: bool) -> (Option<String>, String) {
+        let step = scene.incidents()[0].next_step(&scene.0, &[], has_quorum);
+        let page = step.runbook.split('#').next().unwrap();
+        assert!(std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(page).exists());
+        (step.command, step.runbook)
+    }
+
+    #[test]
+    fn step_follows_the_effect_on_clients_and_the_quorum() {
+        let mut scene = Scene::new(1);
+        scene.fail([0], "fra");
+        assert_eq!(step(&scene, true), (None, "docs/runbooks/region-down.md".to_owned()));
+        assert_eq!(step(&scene, false).0.unwrap(), "gslbctl node list");
+        SITES.into_iter().for_each(|site| scene.fail([0], site));
+        assert_eq!(step(&scene, true).0.unwrap(), "gslbctl health --pool a0");
+        scene.degrade(0, "fra", gslb_state::Degradation::SlowProbes);
+        assert_eq!(step(&scene, true), (None, "docs/runbooks/slow-region.md".to_owned()));
+    }
+}
