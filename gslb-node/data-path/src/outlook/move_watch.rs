@@ -187,9 +187,9 @@ mod tests {
         regions = [{ id = 'fra' }, { id = 'iad' }, { id = 'sin' }]
         monitors = [{ id = 'm', kind = 'http', degrade = 'auto' }]
         pools = [{ id = 'web', monitor = 'm', endpoints = [
-            { id = 'fra', region = 'fra', address = '192.0.2.1' },
-            { id = 'iad', region = 'iad', address = '192.0.2.2' },
-            { id = 'sin', region = 'sin', address = '192.0.2.3' },
+            { id = 'web-fra', region = 'fra', address = '192.0.2.1' },
+            { id = 'web-iad', region = 'iad', address = '192.0.2.2' },
+            { id = 'web-sin', region = 'sin', address = '192.0.2.3' },
         ] }]
         policies = [{ id = 'p', filters = [{ kind = 'geo', rules = [
             { continent = 'EU', order = ['fra', 'iad', 'sin'] },
@@ -205,10 +205,11 @@ mod tests {
         let mut watch = MoveWatch::default();
         let step = |&(second, slow): &(u64, &str)| {
             state.time_ms = second * 1_000;
-            for id in ["fra", "iad", "sin"] {
-                let known = state.health.agreed.get(id).and_then(|it| it.degraded);
+            for region in ["fra", "iad", "sin"] {
+                let id = format!("web-{region}");
+                let known = state.health.agreed.get(id.as_str()).and_then(|it| it.degraded);
                 let new = Degraded { cause: Degradation::SlowProbes, since_ms: state.time_ms };
-                let degraded = slow.contains(id).then_some(known.unwrap_or(new));
+                let degraded = slow.contains(region).then_some(known.unwrap_or(new));
                 let (since_ms, unconfirmed_until_ms, paths) = Default::default();
                 let health = Health { up: true, degraded, since_ms, unconfirmed_until_ms, paths };
                 Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), health);

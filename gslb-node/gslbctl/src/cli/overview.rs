@@ -27,10 +27,9 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
             ("set-weight, shift", "Change the share of a region, or of a name's pool"),
             ("failback, switchover", "Fail back to a region; change a name's active site"),
             ("overrides, weights", "List drains and forced states; list runtime weights"),
-            ("relearn", "Accept the response times and errors of a region"),
             ("pause-probes, unfreeze", "Pause health checks; release the mass-failure brake"),
             ("drill, emergency", "Rehearse a region's loss; list emergency changes"),
-            ("anycast", "Show, drain and withdraw anycast sites"),
+            ("anycast, relearn", "Manage anycast sites; accept a slow region as normal"),
         ],
     ),
     (

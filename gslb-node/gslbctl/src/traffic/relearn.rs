@@ -15,7 +15,7 @@ clients if it fails, or exceeds a limit that the traffic file sets.
 
 Examples:
   gslbctl relearn fra --pool web --plan
-  gslbctl relearn fra --pool web --reason \"the new release checks its database\" --wait")]
+  gslbctl relearn fra --pool web --reason \"slower health page\" --wait")]
 pub struct Relearn {
     /// The region.
     region: RegionId,

@@ -22,7 +22,7 @@ const TRIAL_SHARES: (f64, f64) = (0.05, 0.25);
 const QUIET_S: f64 = 60.0;
 /// The natural logarithm of the odds that count as evidence: about 250 to 1.
 const LOG_ODDS: f64 = 5.5;
-/// The same for failures that stay behind: about 50 to 1, because a mistake shows as soon as the clients are back.
+/// The odds for failures that stay behind are only about 50 to 1, because two steps must show them.
 const LOG_ODDS_BACKGROUND: f64 = 4.0;
 /// The number of times that a wait can double.
 pub(super) const DOUBLINGS_MAX: u32 = 3;

@@ -17,7 +17,7 @@ pub(super) struct BalancerCounters {
     pub(super) errors: u64,
     /// Total duration of all requests, in ms. 0 if the balancer reports an average instead, or no times at all.
     pub(super) time_ms: u64,
-    /// What the clients of all applications got, if `requests` and `errors` include the attempts that were retried.
+    /// The responses to the clients of all applications. Set only if `requests` and `errors` include retried attempts.
     pub(super) delivered: Option<Delivered>,
 }
 
