@@ -6,6 +6,7 @@ use super::leader::errors::pools::automatic_limit;
 use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
+use gslb_model::percent::format_per_mille;
 use gslb_state::{EndpointState, State};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -62,6 +63,16 @@ pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
         ))
     });
     warnings.collect()
+}
+
+/// Returns a note for each region whose limit `relearn` has raised in a pool.
+pub(crate) fn accepted_notes(state: &State) -> Vec<String> {
+    let accepted = state.relearned.keys().map(|key| (key, state.accepted_errors(key)));
+    let notes = accepted.filter(|(_, rate)| *rate > 0).map(|((pool, region), rate)| {
+        let limit = format_per_mille(automatic_limit(rate));
+        format!("for a day after `relearn`, up to {limit} of the requests of pool {pool} may fail in {region}")
+    });
+    notes.collect()
 }
 
 #[cfg(test)]

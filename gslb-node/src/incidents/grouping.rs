@@ -81,6 +81,10 @@ impl Failure {
             && self.degradation.is_some_and(|(it, _)| it < Severity::Errors)
     }
 
+    pub(super) fn has_undone_move(&self) -> bool {
+        matches!(self.degradation, Some((_, true)))
+    }
+
     pub(super) fn is_of(&self, cause: &Cause) -> bool {
         match cause {
             Cause::Site(site) => self.site == *site,
@@ -96,7 +100,7 @@ impl Incident {
     }
 
     pub(super) fn has_undone_move(&self) -> bool {
-        self.failures.iter().any(|it| matches!(it.degradation, Some((_, true))))
+        self.failures.iter().any(Failure::has_undone_move)
     }
 
     pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {

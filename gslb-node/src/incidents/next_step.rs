@@ -21,14 +21,16 @@ impl Incident {
             command: command.map(|it| format!("gslbctl {it}")),
             runbook: format!("docs/{page}"),
         };
-        let first = self.failures.first().unwrap_or(&self.origin);
+        let shedding =
+            self.failures.iter().find(|it| state.error_share(&it.pool, &it.region).is_some());
+        // The command must name a pool that has the problem which the advice is about.
+        let undone = self.failures.iter().find(|it| it.has_undone_move());
+        let first = undone.or(shedding).or(self.failures.first()).unwrap_or(&self.origin);
         let (pool, region) = (&first.pool, &first.region);
         let mut own = stays
             .iter()
             .filter(|it| self.has_pool(&it.pool) && state.next_site(&it.pool).is_some());
         let switchover = own.find_map(|it| it.switchover.as_ref());
-        let is_shedding =
-            self.failures.iter().any(|it| state.error_share(&it.pool, &it.region).is_some());
         let is_learned = state.has(Feature::Relearning)
             && self.failures.iter().all(Failure::may_be_normal)
             && state.config.pools.get(pool).is_some_and(|it| learns(state, it));
@@ -44,7 +46,7 @@ impl Incident {
                 command: Some(format!("{command} --plan")),
                 ..step(advice, None, MANUAL_FAILBACK)
             }
-        } else if self.has_undone_move() {
+        } else if undone.is_some() {
             let command = format!("set-weight {region} 70% --pool {pool} --plan");
             step("Add capacity, or move only some of the clients", Some(command), SLOW_REGION)
         } else if !self.effect().is_healthy() {
@@ -53,7 +55,7 @@ impl Incident {
         } else if self.continents().is_some() {
             let advice = "No action needed here: the clients return once the network is repaired";
             step(advice, None, "degradation-rules.md#broken-paths")
-        } else if self.is_only_degraded && is_shedding {
+        } else if self.is_only_degraded && shedding.is_some() {
             let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
             step(
                 "Roll back the release or add capacity. To move the remaining clients too",

@@ -2,7 +2,8 @@
 
 use super::schedule::TaskId;
 use gslb_model::monitor::{Monitor, Need};
-use gslb_model::{Check, EndpointId, MonitorId};
+use gslb_model::{Check, EndpointId, MonitorId, PoolId, RegionId};
+use gslb_state::health::Relearned;
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::served::{Failure, OwnResult, OwnResults};
 use gslb_state::{Degradation, Revision, State, Subject};
@@ -114,7 +115,7 @@ pub struct Board {
     /// Revision of the configuration that the verdicts refer to. `None` until a scheduler has set it.
     config: Mutex<Option<Revision>>,
     /// The previous targets that the verdicts refer to. `None` until a scheduler has set them.
-    previous_targets: Mutex<Option<Arc<PreviousTargets>>>,
+    previous_targets: Mutex<Option<RuntimeTargets>>,
 }
 
 /// Counters of requested and completed resets of all verdicts.
@@ -155,6 +156,13 @@ impl Entry {
         self.verdict = self.rule.verdict(&self.probes);
         result
     }
+}
+
+/// The parts of the state, other than the configuration, whose change outdates verdicts.
+type RuntimeTargets = (Arc<PreviousTargets>, Arc<BTreeMap<(PoolId, RegionId), Relearned>>);
+
+fn runtime_targets(state: &State) -> RuntimeTargets {
+    (Arc::clone(&state.previous_targets), Arc::clone(&state.relearned))
 }
 
 impl Board {
@@ -228,9 +236,9 @@ impl Board {
 
     /// Records that the board holds verdicts only on the targets of `state`.
     pub fn set_targets_of(&self, state: &State) {
-        let current = Arc::clone(&state.previous_targets);
+        let current = runtime_targets(state);
         let known = self.previous_targets.lock().ignore_poison().replace(current);
-        if known.is_some_and(|known| known != state.previous_targets) {
+        if known.is_some_and(|known| known != runtime_targets(state)) {
             self.changes.send_modify(|count| *count += 1);
         }
         self.set_config(state.config_revision());
@@ -239,7 +247,7 @@ impl Board {
     /// Returns whether the verdicts may refer to other targets than those of `state`.
     pub fn is_outdated(&self, state: &State) -> bool {
         let known = self.previous_targets.lock().ignore_poison().clone();
-        known.is_some_and(|known| known != state.previous_targets)
+        known.is_some_and(|known| known != runtime_targets(state))
             || self.is_older_than(state.config_revision())
     }
 

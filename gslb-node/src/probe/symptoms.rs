@@ -102,12 +102,14 @@ impl Symptoms {
         symptoms
     }
 
-    /// Keeps only the symptoms that are never normal: frequent failures of probes or requests.
+    /// Ends slowness and occasional errors. The slow time becomes the usual one, so that a limit exists at once.
     pub(super) fn relearn(&mut self) {
-        let RecentProbes { failed, degradation, reason, .. } = std::mem::take(&mut self.probes);
-        let degradation = degradation.filter(|it| !it.is_mild());
-        (self.probes, self.rare) =
-            (RecentProbes { failed, degradation, reason, ..RecentProbes::default() }, None);
+        let probes = &mut self.probes;
+        if probes.degradation.take_if(|it| it.is_mild()).is_some() {
+            let has_time = probes.usual.is_some() && probes.last_slow_ms > 0;
+            probes.usual = has_time.then(|| Box::new(UsualTime::starting_at(probes.last_slow_ms)));
+        }
+        (probes.slow, self.rare) = (0, None);
     }
 
     pub(super) fn without_failures(self) -> Self {

@@ -29,7 +29,7 @@ pub struct Target {
     /// Not sent to other nodes, whose one-off probes only need the verdict.
     #[serde(skip)]
     pub legacy: LegacyFigures,
-    /// The time of the last `relearn`, in ms of cluster time. Earlier response times do not count.
+    /// The time of the last `relearn`, in ms of cluster time. A history from before it is not loaded.
     #[serde(skip)]
     pub relearned_ms: Option<u64>,
 }

@@ -185,7 +185,7 @@ impl Verdict {
         Self { symptoms: self.symptoms.clone().without_failures(), ..Self::new(now) }
     }
 
-    /// Forgets the response times and occasional errors. Returns whether that has ended a degradation.
+    /// Accepts slowness and occasional errors. Returns whether that has ended a degradation.
     pub(super) fn relearn(&mut self) -> bool {
         self.symptoms.relearn();
         let has_ended = self.degradation.take_if(|it| it.is_mild()).is_some();

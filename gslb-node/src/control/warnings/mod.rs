@@ -225,6 +225,7 @@ impl ClusterView<'_> {
                 members::upgrade::notes(self.nodes, self.state.generation),
             ),
             group(WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
+            group(WarningCode::Degraded, balancer_errors::accepted_notes(self.state)),
             group(WarningCode::PoolOut, pools::bypassed_findings(self.state, true)),
             group(WarningCode::RegionUnreachable, health::detours::findings(self.state, true)),
             group(WarningCode::NamesStay, self.staying(true)),

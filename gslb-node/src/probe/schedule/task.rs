@@ -80,7 +80,7 @@ impl Task {
         }
     }
 
-    /// Replaces the target. Returns whether an operator has told the task to learn the response times again.
+    /// Replaces the target. Returns whether an operator has accepted the present response times as normal.
     pub(super) fn retarget(
         &mut self,
         target: Target,
@@ -90,11 +90,14 @@ impl Task {
         let is_relearned = target.relearned_ms > self.target.relearned_ms;
         self.target = target;
         if is_relearned {
-            outlets.histories.put(&self.id, None);
             if self.verdict.relearn() {
                 let (reason, evidence) = ("accepted as normal".to_owned(), Evidence::Doubtful);
-                outbox.add(&self.id, OwnVerdict { up: true, reason, evidence, degraded: None });
+                let verdict = OwnVerdict { up: true, reason, evidence, degraded: None };
+                // The reporter must not send the old verdict again while a batch waits.
+                outbox.forget(&self.id);
+                outlets.board.set_verdicts([(self.id.clone(), verdict)]);
             }
+            outlets.histories.put(&self.id, self.verdict.history().map(|it| (&self.target, it)));
         }
         is_relearned
     }

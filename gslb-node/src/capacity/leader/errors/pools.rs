@@ -21,12 +21,14 @@ use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const LIMIT: u16 = DegradeLimits::AUTO_ERRORS_PER_MILLE;
+/// The highest limit that `relearn` can set, per mille.
+const ACCEPTED_MAX: u16 = 500;
 
 type Key = (PoolId, RegionId);
 
 /// Returns the highest acceptable error rate, given the rate that `relearn` has accepted. Both are per mille.
 pub(crate) fn automatic_limit(accepted: u16) -> u16 {
-    LIMIT + accepted * 3 / 2
+    ACCEPTED_MAX.min(LIMIT + accepted * 3 / 2)
 }
 
 pub(crate) async fn watch(capacity: &Capacity) {
