@@ -191,7 +191,13 @@ impl Shedding {
         let settled = settled.filter(|_| age >= period);
         let old =
             if let Direction::Trial(before) = self.direction { before } else { self.reference };
-        if let Some(now) = settled.filter(|it| self.stays_behind(old, *it, terms)) {
+        // A small share has too few requests to prove it again, so it is enough that the errors do not grow.
+        let has_waited =
+            self.has_stayed && matches!(self.direction, Direction::Trial(_)) && age >= period * 2;
+        let stays = |it: &Flow| {
+            self.stays_behind(old, *it, terms) || (has_waited && !it.fails_more_than(old))
+        };
+        if let Some(now) = settled.filter(stays) {
             return self.confirm_background(now, meter, terms, may_leave);
         }
         self.has_stayed &= settled.is_none_or(|it| !old.fails_more_than(it));
