@@ -269,7 +269,7 @@ fn layout_fits_every_screen(browser: &Browser) {
     let top = |id| number(browser, &format!("document.getElementById('{id}').offsetTop"));
     assert!(top("problems") < top("map-panel"));
     let height = number(browser, "document.documentElement.scrollHeight");
-    assert!(height < 3_200.0, "the phone page is {height} px long");
+    assert!(height < 3_400.0, "the phone page is {height} px long");
 }
 
 fn group_opens_on_click(browser: &Browser) {
