@@ -6,7 +6,7 @@ use super::usual_time::millis;
 use super::verdict::Verdict;
 use gslb_data_path::outlook::receivers_while_slow;
 use gslb_model::{Endpoint, Monitor, MonitorId, Pool};
-use gslb_state::{EndpointState, State, Subject};
+use gslb_state::{Degradation, EndpointState, State, Subject};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Alternatives {
@@ -31,7 +31,9 @@ impl Alternatives {
         let (took_ms, limit_ms) =
             (millis(probe.took), verdict.slow_above_ms(monitor).unwrap_or(u32::MAX));
         let is_slow = probe.ok && monitor.learns_response_time() && u32::from(took_ms) > limit_ms;
-        if !(is_slow || (monitor.degrade.is_auto && !probe.ok && verdict.is_healthy())) {
+        let has_errors = (!probe.ok && verdict.is_healthy())
+            || verdict.degradation() == Some(Degradation::RareErrors);
+        if !(is_slow || (monitor.degrade.is_auto && has_errors)) {
             return None;
         }
         let (own_pool, own) = state.config.endpoint(&subject.endpoint)?;

@@ -1,10 +1,10 @@
-//! Keeps the learned response times across a restart, in the file `response-times` of the data directory.
+//! Keeps the learned response times and the number of relapses across a restart, in the file `response-times` of the data directory.
 //!
 //! The file is only a cache. Without it, or with a damaged one, the node learns the times again.
 
 use super::schedule::TaskId;
 use super::target::Target;
-use super::usual_time::UsualTime;
+use super::verdict::Learned;
 use gslb_identity::write_atomic;
 use gslb_state::{Feature, State};
 use gslb_sync::IgnorePoison;
@@ -26,14 +26,14 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 struct File {
     version: u32,
     /// The history of each task, with the checksum of its request.
-    tasks: BTreeMap<String, (u32, UsualTime)>,
+    tasks: BTreeMap<String, (u32, Learned)>,
 }
 
 #[derive(Default)]
 pub struct Histories {
     /// The entries of the file that no task has taken yet.
     stored: Mutex<File>,
-    current: Mutex<BTreeMap<String, (u32, UsualTime)>>,
+    current: Mutex<BTreeMap<String, (u32, Learned)>>,
     changed: Notify,
 }
 
@@ -56,20 +56,20 @@ impl Histories {
     }
 
     /// Returns the history that a task had before the node started, unless its request has changed.
-    pub(super) fn take(&self, id: &TaskId, target: &Target) -> Option<UsualTime> {
+    pub(super) fn take(&self, id: &TaskId, target: &Target) -> Option<Learned> {
         let key = target.monitor.learns_response_time().then(|| key(id))?;
         let entry = self.stored.lock().ignore_poison().tasks.remove(&key);
         let entry =
-            entry.filter(|(known, history)| *known == checksum(target) && history.is_valid())?;
+            entry.filter(|(known, history)| *known == checksum(target) && history.times.is_valid())?;
         self.current.lock().ignore_poison().insert(key, entry.clone());
         Some(entry.1)
     }
 
     /// Stores or removes the history of a task.
-    pub(super) fn put(&self, id: &TaskId, history: Option<(&Target, &UsualTime)>) {
+    pub(super) fn put(&self, id: &TaskId, history: Option<(&Target, Learned)>) {
         let mut current = self.current.lock().ignore_poison();
         if let Some((target, history)) = history {
-            current.insert(key(id), (checksum(target), history.clone()));
+            current.insert(key(id), (checksum(target), history));
             self.changed.notify_one();
         } else if !current.is_empty() {
             current.remove(&key(id));
@@ -100,6 +100,7 @@ impl Histories {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::probe::usual_time::UsualTime;
     use crate::probe::{parse_config, targets};
     use gslb_state::Generation;
 
@@ -118,10 +119,10 @@ mod tests {
         let (directory, histories) = (tempfile::tempdir().unwrap(), Arc::new(Histories::default()));
         let usual_ms = |path| {
             let (id, target) = target(path);
-            Histories::read(directory.path()).take(&id, &target)?.usual_ms()
+            Histories::read(directory.path()).take(&id, &target).filter(|it| it.flaps == 3)?.times.usual_ms()
         };
         let (id, own) = target("/a");
-        histories.put(&id, Some((&own, &UsualTime::starting_at(180))));
+        histories.put(&id, Some((&own, Learned { times: UsualTime::starting_at(180), flaps: 3 })));
         let states = watch::Sender::new(Arc::new(State {
             generation: Generation::NEWEST,
             ..State::default()

@@ -134,7 +134,7 @@ impl Probers {
     pub(crate) fn restart(&mut self, node: usize, state: &State, second: u64) {
         let now = self.start + Duration::from_secs(second);
         for task in self.tasks.iter_mut().filter(|it| it.node == node) {
-            task.verdict = Verdict::with_history(task.verdict.history().cloned(), now);
+            task.verdict = Verdict::with_history(task.verdict.learned(), now);
             let own = state.vote_on(&task.subject, node as u64 + 1).and_then(|it| it.degraded);
             if let Some(cause) = own.or(state
                 .degradation_of(&task.subject)

@@ -403,6 +403,9 @@ impl RareErrors {
             count <= 1 || (passes >= WINDOW - 1 && passes * (count - 1) >= RARE_ERRORS * span);
         if !monitor.degrade.is_auto || (self.reason.is_some() && has_ended) {
             *self = Self::default();
+        } else if count < 3 * others.errors {
+            // The other regions get fewer probes, so their errors can show only after the clients have moved.
+            self.reason = None;
         } else if is_error && count >= RARE_ERRORS + 2 * others.errors && self.reason.is_none() {
             self.reason = Some(format!(
                 "occasional errors: {count} of the last {span} probes failed ({})",

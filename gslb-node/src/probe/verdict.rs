@@ -9,6 +9,7 @@ use gslb_api::ProbePhase;
 use gslb_model::{Check, Monitor};
 use gslb_state::health::SETTLING_MS;
 use gslb_state::{Degradation, Feature, State, Subject};
+use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
 /// The state of a verdict. In the diagram, `ok` is a successful probe, `fail` is a failed probe, and `fail * fall`
@@ -87,6 +88,13 @@ impl Surroundings {
     }
 }
 
+/// The part of a verdict that survives a restart of the node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Learned {
+    pub(super) times: UsualTime,
+    pub(super) flaps: u32,
+}
+
 #[derive(Clone, Debug)]
 pub struct Verdict {
     phase: Phase,
@@ -118,9 +126,20 @@ impl Verdict {
         }
     }
 
-    /// Returns a verdict that starts with the response times from before this node started.
-    pub(super) fn with_history(history: Option<UsualTime>, now: Instant) -> Self {
-        Self { symptoms: Symptoms::with_history(history), ..Self::new(now) }
+    /// Returns a verdict that starts with what this node had learned before it started.
+    pub(super) fn with_history(learned: Option<Learned>, now: Instant) -> Self {
+        let flaps = learned.as_ref().map_or(0, |it| it.flaps);
+        Self { flaps, symptoms: Symptoms::with_history(learned.map(|it| it.times)), ..Self::new(now) }
+    }
+
+    pub(super) fn learned(&self) -> Option<Learned> {
+        Some(Learned { times: self.history()?.clone(), flaps: self.flaps })
+    }
+
+    /// Returns a value that changes whenever [`Self::learned`] is worth storing again.
+    pub(super) fn milestone(&self) -> Option<[u8; 3]> {
+        let (scale, thousands) = self.history()?.milestone()?;
+        Some([scale, thousands, self.flaps.min(16) as u8])
     }
 
     /// Records a probe result. Returns `Some(up)` if this changed the verdict or its degradation, or produced the first

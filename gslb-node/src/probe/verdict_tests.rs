@@ -407,6 +407,14 @@ fn six_separate_errors_of_128_degrade_until_the_errors_have_stopped() {
     shared.around.alternatives.errors = 2;
     shared.probe(&format!("{}x", ".".repeat(14)).repeat(20));
     assert!(shared.is_healthy());
+
+    let mut moved = errors("x", 14, 6);
+    let results = [2, 3].map(|others| {
+        moved.around.alternatives.errors = others;
+        moved.probe(&format!("x{}", ".".repeat(20)).repeat(8));
+        moved.is_healthy()
+    });
+    assert_eq!(results, [false, true], "the errors have shown in the other regions too");
 }
 
 #[test]

@@ -39,7 +39,7 @@ struct Effects {
 
 pub(super) struct World<'s> {
     situation: &'s Situation,
-    /// Separate dice keep the caches of all runs alike, whatever the probes do.
+    /// The probes and the caches have separate random numbers, so that all runs of a situation draw the same caches.
     dice: Dice,
     cache_dice: Dice,
     effects: Effects,
@@ -179,8 +179,8 @@ impl<'s> World<'s> {
         away / total
     }
 
-    /// Returns the answers of an operator who knows the causes. Clients leave a region with a problem of its own, as
-    /// far as the others have room.
+    /// Returns the answers that an operator who knows the causes would choose. Clients leave a region that has a
+    /// problem, as long as the other regions have spare capacity.
     pub(super) fn ideal_answers(&self) -> Answers {
         let (now, regions) = (&self.effects, &self.situation.regions);
         let mut room = PerRegion::default();

@@ -9,8 +9,7 @@ use crate::probe::observation::Observation;
 use crate::probe::path_watch::PathWatch;
 use crate::probe::symptoms::is_measured_by;
 use crate::probe::target::Target;
-use crate::probe::usual_time::UsualTime;
-use crate::probe::verdict::{Phase, Surroundings, Verdict};
+use crate::probe::verdict::{Learned, Phase, Surroundings, Verdict};
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
 use gslb_state::sites::PathState;
@@ -34,7 +33,7 @@ pub(super) struct Task {
     /// Set only during a failure that could move the clients of this node's continent.
     pub(super) path: Option<Box<PathWatch>>,
     /// The milestone at which the verdict's history was last stored.
-    pub(super) stored: Option<(u8, u8)>,
+    pub(super) stored: Option<[u8; 3]>,
 }
 
 /// A probe result with its circumstances.
@@ -63,16 +62,17 @@ impl Task {
         id: TaskId,
         target: Target,
         may_restore: bool,
-        history: Option<UsualTime>,
+        history: Option<Learned>,
         state: &State,
     ) -> Self {
         let has_passed = target.monitor.check == Check::Push
             && state.health.agreed.contains_key(&target.endpoint);
+        let verdict = Verdict::with_history(history, clock::now());
         Self {
             id,
             target,
-            stored: history.as_ref().and_then(UsualTime::milestone),
-            verdict: Verdict::with_history(history, clock::now()),
+            stored: verdict.milestone(),
+            verdict,
             has_passed,
             may_restore,
             rejections: 0,
@@ -97,7 +97,7 @@ impl Task {
                 outbox.forget(&self.id);
                 outlets.board.set_verdicts([(self.id.clone(), verdict)]);
             }
-            outlets.histories.put(&self.id, self.verdict.history().map(|it| (&self.target, it)));
+            outlets.histories.put(&self.id, self.verdict.learned().map(|it| (&self.target, it)));
         }
         is_relearned
     }
@@ -163,9 +163,9 @@ impl Task {
             outlets.measures.record_symptom(id);
         }
         let is_first_failure = !result.ok && matches!(before, Phase::Up | Phase::Unknown(0));
-        let milestone = verdict.history().and_then(UsualTime::milestone);
+        let milestone = verdict.milestone();
         if std::mem::replace(&mut self.stored, milestone) != milestone {
-            outlets.histories.put(&self.id, self.verdict.history().map(|it| (&self.target, it)));
+            outlets.histories.put(&self.id, self.verdict.learned().map(|it| (&self.target, it)));
         }
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
     }
