@@ -1,6 +1,7 @@
 //! Automatic rollbacks of unconfirmed configurations: the leader's task, the check for `undo`, the warning and the
 //! metric.
 
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Context, Result, now_ms};
 use crate::telemetry::Exposition;
 use gslb_consensus::raft::Origin;
@@ -76,15 +77,15 @@ pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
 
 /// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
 /// `status --check` before it confirms the change.
-pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let pending = state.pending_rollbacks().map(|(_, pending)| pending);
     let overdue = pending.filter(|pending| now_ms.saturating_sub(pending.deadline_ms) > OVERDUE_MS);
     let warnings = overdue.map(|pending| {
         let (revision, deadline) = (pending.revision, utc(pending.deadline_ms));
-        format!(
+        Finding::with_change(format!(
             "the rollback of {revision} was due at {deadline} and is not committed yet. It needs a quorum, and the \
-             leader logs any other cause. To retry it: gslbctl undo {revision}"
-        )
+             leader logs any other cause. To retry it:"
+        ), format!("undo {revision}"))
     });
     warnings.collect()
 }

@@ -1,9 +1,14 @@
 //! Runs the model test together with the checks of `status`, which need the daemon.
 
+use gslb_data_path::outlook::baseline_state;
+use gslb_model::{Filter, SteeredName, Target};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use gslb_state::health::Relearn;
 use gslb_node::Fuzzing;
-use gslb_state::command::{AcceptBrake, ClearOverride, Resume};
+use gslb_state::command::{AcceptBrake, ClearOverride, Resume, SetOverride, SetWeight, Switchover};
 use gslb_state::history::RevertTarget;
-use gslb_state::{Command, OverrideTarget, Revert, State};
+use gslb_state::{Command, OverrideKind, OverrideTarget, Revert, State};
 use gslb_test_model::promises::judge::{Exception, Promise};
 use gslb_test_model::promises::notation::{played, read};
 use gslb_test_model::promises::plan::Mode;
@@ -79,13 +84,72 @@ fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
                 && it.any(|step| incident.pools.contains(&step.pool.id))
         });
         require(is_unplanned, Promise::TrueCause, || incident.text)?;
+        if let Some(line) = incident.next_step.and_then(|it| it.command) {
+            let command = parse_step(&line);
+            let refusal = command.and_then(|it| state.dry_run_as("ann", it).err());
+            require(refusal.is_none(), Promise::SafeAdvice, || format!("{line}: {refusal:?}"))?;
+        }
     }
+    check_moved_share(run, state)?;
     for message in &messages {
         for command in message.split("gslbctl ").skip(1).filter_map(|it| parse(state, it)) {
             check_advice(run, state, message, command, answers)?;
         }
     }
     Ok(())
+}
+
+/// Compares the moved clients in `status` with the answers, for a name whose answers do not depend on the client.
+fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
+    const DRAWS: usize = 256;
+    let config = &state.config;
+    let is_uniform = |name: &&Arc<SteeredName>| {
+        let filters = name.policy.as_ref().map(|id| &*config.policies[id].filters);
+        let mut endpoints = name.pool_ids().flat_map(|id| &config.pools[id].endpoints);
+        matches!(filters, Some([Filter::Failover(_)]))
+            && name.pools.iter().all(|it| it.sources.is_empty())
+            && endpoints.all(|it| matches!(it.target, Target::Address(IpAddr::V4(_))))
+    };
+    let Some(name) = run.names().find(is_uniform).filter(|_| run.world.cut.is_empty()) else { return Ok(()) };
+    let regions = |state: &State| {
+        let (mut shares, counts) = (BTreeMap::new(), run.sample(state, &name.name, DRAWS));
+        for (address, count) in &counts {
+            let mut endpoints = name.pool_ids().flat_map(|id| &config.pools[id].endpoints);
+            let own = endpoints.find(|it| Some(&it.target) == address.map(Target::Address).as_ref());
+            *shares.entry(own.map(|it| &it.region)).or_default() +=
+                100.0 * *count as f64 / counts.values().sum::<usize>() as f64;
+        }
+        shares
+    };
+    let (usual, now): (BTreeMap<_, f64>, _) = (regions(&baseline_state(state)), regions(state));
+    let lost = usual.iter().map(|(region, share)| (share - now.get(region).unwrap_or(&0.0)).max(0.0));
+    let (lost, shown) = (lost.sum::<f64>(), Fuzzing::moved_percent(state, &name.name));
+    require((lost - shown).abs() < 15.0, Promise::Truthful, || {
+        format!("{}: {shown} % away, but the answers are {now:?} instead of {usual:?}", name.name)
+    })
+}
+
+/// Parses the next step of an incident, which must not change anything without `--plan`.
+fn parse_step(line: &str) -> Option<Command> {
+    let reason = "test".to_owned();
+    Some(match *Vec::from_iter(line.split(' ').skip(1)) {
+        ["health", "--pool", _] => return None,
+        ["switchover", name, region, "--reason", _, "--plan"] => {
+            Command::Switchover(Switchover { name: name.parse().unwrap(), region: region.parse().unwrap(), reason })
+        }
+        ["set-weight", region, "70%", "--pool", pool, "--plan"] => {
+            let weight = SetWeight::new(region.parse().unwrap(), Some(70));
+            Command::SetWeight(SetWeight { pool: pool.parse().ok(), dial: true, ..weight })
+        }
+        ["drain", region, "--pool", pool, "--for", "1h", "--reason", _, "--plan"] => {
+            let target = OverrideTarget::Pool(pool.parse().unwrap(), region.parse().unwrap());
+            Command::SetOverride(SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: Some(3_600_000) })
+        }
+        ["relearn", region, "--pool", pool, "--plan"] => {
+            Command::Relearn(Relearn { region: region.parse().unwrap(), pool: pool.parse().ok(), app: None, reason })
+        }
+        _ => panic!("unknown step: {line}"),
+    })
 }
 
 /// Runs a suggested command. It may change only the pools in the message, and those of the names in it.

@@ -57,30 +57,12 @@ pub fn split_command(warning: &str) -> (&str, Option<String>) {
     }
 }
 
-/// A warning, split around the words "node NAME" or "observer NAME".
-#[derive(Debug, PartialEq, Eq)]
-pub struct NodeWarning<'w> {
-    /// The text before the words.
-    pub before: &'w str,
-    /// The name of the node.
-    pub node: &'w str,
-    /// The text after the name.
-    pub after: &'w str,
-}
 
-/// Splits a warning at the first node that it mentions. Returns `None` if it mentions none of `names`.
-pub fn split_node<'w>(warning: &'w str, names: &[&str]) -> Option<NodeWarning<'w>> {
-    let nouns = ["node ", "observer "].into_iter().flat_map(|noun| warning.match_indices(noun));
-    let mentions = nouns.filter_map(|(index, noun)| {
-        let (before, rest) = (warning.get(..index)?, warning.get(index + noun.len()..)?);
-        let node = rest.split([' ', ':', ',', ';']).next()?.trim_end_matches('.');
-        names.contains(&node).then_some(NodeWarning {
-            before,
-            node,
-            after: rest.get(node.len()..)?,
-        })
-    });
-    mentions.min_by_key(|mention| mention.before.len())
+
+/// Returns those of the node names that a warning contains as whole words.
+pub fn named_nodes<'n>(warning: &str, names: impl Iterator<Item = &'n str>) -> Vec<String> {
+    let words = || warning.split(' ').map(|it| it.trim_matches(['.', ',', ':', ';', '(', ')']));
+    names.filter(|name| words().any(|word| word == *name)).map(str::to_owned).collect()
 }
 
 #[cfg(test)]
@@ -129,5 +111,12 @@ mod tests {
         };
         assert!(is_failing(&endpoint("failing (by probes)")));
         assert!(!is_failing(&endpoint("up (by probes)")));
+    }
+
+    #[test]
+    fn only_a_whole_name_identifies_a_node() {
+        let named = |text| named_nodes(text, ["n1"].into_iter());
+        assert_eq!(named("voters: n2, n1. Start them"), ["n1"]);
+        assert!(named("n10 and n1.example. and n1-b").is_empty());
     }
 }

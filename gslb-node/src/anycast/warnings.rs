@@ -1,35 +1,36 @@
 //! Warnings for operators about anycast routes.
 
+use crate::context::finding::Finding;
 use super::status::site_lines;
 use gslb_api::{AnycastReport, NodeStatus, RouteState, SiteCondition};
 use gslb_state::State;
 
 /// Returns a warning if a node fails at some of its anycast addresses. Such a node still counts as healthy, because it
 /// answers at another address or in the other address family.
-fn partly_failing(node: &str, report: &AnycastReport) -> Option<String> {
+fn partly_failing(node: &str, report: &AnycastReport) -> Option<Finding> {
     let family = report.families.iter().find(|line| line.fails)?;
     let reason =
         report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
     let (name, route) = (family.family.label(), &family.route);
-    Some(format!(
+    Some(Finding::of_node(node, format!(
         "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {reason}"
-    ))
+    )))
 }
 
 /// Returns warnings about sites that are not announced, and about routers with session problems. Also warns about each
 /// site that is kept announced only because too few other sites would remain.
-pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for site in site_lines(state, nodes) {
         let (name, reason) = (&site.site, &site.why);
         match site.route {
             RouteState::Withdrawn | RouteState::Drained | RouteState::Draining | RouteState::Gone => {
-                warnings.push(format!("anycast: site {name} is {} ({reason})", site.route));
+                warnings.push(Finding::from(format!("anycast: site {name} is {} ({reason})", site.route)));
             }
-            RouteState::Kept => warnings.push(format!(
+            RouteState::Kept => warnings.push(Finding::from(format!(
                 "anycast: site {name} stays announced although it should not ({reason}): too few sites \
                  would be left. Repair another site first"
-            )),
+            ))),
             _ => {}
         }
         for node in &site.nodes {
@@ -40,7 +41,7 @@ pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Strin
                 let Some(problem) = &router.problem else { continue };
                 let (node, at, asn) = (&node.node, &router.address, router.asn);
                 warnings
-                    .push(format!("anycast: node {node} and router {at} (AS {asn}): {problem}"));
+                    .push(Finding::of_node(node, format!("anycast: node {node} and router {at} (AS {asn}): {problem}")));
             }
         }
     }

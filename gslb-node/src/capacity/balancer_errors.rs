@@ -1,6 +1,7 @@
 //! Warnings about load balancers that pass their probes but fail most requests, or have errors
 //! that `"auto"` cannot shed.
 
+use crate::context::finding::Finding;
 use super::balancers::ProbeResult;
 use super::leader::errors::pools::automatic_limit;
 use crate::context::text::first_and_more;
@@ -29,7 +30,7 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
 }
 
 /// Returns one warning for each region in which such a load balancer is in the answers.
-pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
+pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<Finding> {
     let mut regions: BTreeMap<_, BTreeMap<_, (u16, bool)>> = BTreeMap::new();
     for probe in probes {
         if let Some(permille) = probe.load.as_ref().and_then(recent_errors)
@@ -51,16 +52,18 @@ pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<String> {
         let &(first, (permille, is_shedding)) = worst.first()?;
         // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
         let advice = match permille > MOST && !is_shedding {
-            true => format!("To move the clients of {first}: gslbctl drain {first} --for 1h --reason \"...\""),
-            false => "Clients move only while that helps them".to_owned(),
+            true => Finding::with_change(format!("To move the clients of {first}:"), format!("drain {first} --for 1h --reason \"...\"")),
+            false => "Clients move only while that helps them".to_owned().into(),
         };
-        Some(format!(
+        let text = format!(
             "region {region}: {}{} % of the requests to load balancer {} end with server errors, although its \
-             health checks pass. {advice}",
+             health checks pass.",
             if worst.len() > 1 { "up to " } else { "" },
             permille / 10,
             first_and_more(worst.iter().map(|(id, _)| id))
-        ))
+        );
+let (pool, endpoint) = state.config.endpoint(first)?;
+Some(Finding::about(&pool.id, Some(endpoint.physical_region()), advice.after(text)))
     });
     warnings.collect()
 }

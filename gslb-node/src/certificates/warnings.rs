@@ -1,5 +1,6 @@
 //! Warnings and notes about rejected certificates and near expiries.
 
+use crate::context::finding::Finding;
 use super::expiries::certificate_reports;
 use gslb_api::{Expiry, ExpiryKind, NodeStatus};
 
@@ -7,7 +8,7 @@ use gslb_api::{Expiry, ExpiryKind, NodeStatus};
 const WARNINGS: [ExpiryKind; 4] =
     [ExpiryKind::Ca, ExpiryKind::Issuer, ExpiryKind::Node, ExpiryKind::Dns];
 
-pub(crate) fn certificate_warnings(nodes: &[NodeStatus], expiries: &[Expiry]) -> Vec<String> {
+pub(crate) fn certificate_warnings(nodes: &[NodeStatus], expiries: &[Expiry]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for (node, report) in certificate_reports(nodes) {
         let dns = report.dns.as_ref().and_then(|dns| dns.refused.as_ref());
@@ -15,12 +16,12 @@ pub(crate) fn certificate_warnings(nodes: &[NodeStatus], expiries: &[Expiry]) ->
             [("certificate files", report.refused.as_ref()), ("files for DNS over TLS", dns)]
         {
             warnings.extend(reason.map(|reason| {
-                format!("node {node} rejected its new {files} and keeps the old ones: {reason}")
+                Finding::of_node(node, format!("node {node} rejected its new {files} and keeps the old ones: {reason}"))
             }));
         }
     }
     let due = expiries.iter().filter(|it| it.is_due() && WARNINGS.contains(&it.kind));
-    warnings.extend(due.map(Expiry::to_string));
+    warnings.extend(due.map(|it| it.to_string().into()));
     warnings
 }
 

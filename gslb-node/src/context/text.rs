@@ -5,10 +5,10 @@ use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
 use std::fmt::Display;
 
-/// Returns the command that fails one pool back to a region. For `single_site`, the command moves no clients.
-pub(crate) fn failback_command(state: &State, region: &RegionId, pool: &PoolId) -> String {
+/// Returns the arguments of the command that fails one pool back to a region. For `single_site`, the command moves no clients.
+pub(crate) fn failback_arguments(state: &State, region: &RegionId, pool: &PoolId) -> String {
     let standby = if state.is_single_site(pool) { " --standby" } else { "" };
-    format!("gslbctl failback {region} --pool {pool}{standby} --reason \"...\"")
+    format!("failback {region} --pool {pool}{standby} --reason \"...\"")
 }
 
 /// Names the other pools that the failback of a pool switches. Returns an empty string if there are none.
@@ -27,9 +27,9 @@ pub(crate) fn awaits_failback<'p>(
 ) -> String {
     match Vec::from_iter(pools).as_slice() {
         [pool] => format!(
-            "awaits failback{} ({})",
+            "awaits failback{} (gslbctl {})",
             linked_remark(state, pool),
-            failback_command(state, region, pool)
+            failback_arguments(state, region, pool)
         ),
         pools => format!("awaits failback in pools {}", format_list(pools, "and", "pools")),
     }

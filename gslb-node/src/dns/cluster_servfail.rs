@@ -1,5 +1,6 @@
 //! Combines the SERVFAIL reports of all nodes, for the warnings and the first line of `status`.
 
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, ServfailLine, percent};
@@ -114,7 +115,7 @@ impl ClusterServfail {
     }
 
     /// Returns a warning for each failure. Omits names whose pool is down, because the pool has its own warning.
-    pub(crate) fn warnings(&self, state: &State) -> Vec<String> {
+    pub(crate) fn warnings(&self, state: &State) -> Vec<Finding> {
         if self.failures.is_empty() {
             return Vec::new();
         }
@@ -129,11 +130,11 @@ impl ClusterServfail {
             let (queries, window) = (failure.line.queries, format_span(SERVFAIL_WINDOW_S));
             let noun = if queries == 1 { "query" } else { "queries" };
             let (subject, answer) = (failure.subject(), failure.describe());
-            format!("{subject} answers {answer}: {queries} {noun} in the last {window}")
+            Finding::from(format!("{subject} answers {answer}: {queries} {noun} in the last {window}"))
         };
-        let mut warnings: Vec<String> = failures.by_ref().take(WARNINGS_MAX).map(warning).collect();
+        let mut warnings: Vec<Finding> = failures.by_ref().take(WARNINGS_MAX).map(warning).collect();
         if failures.next().is_some() {
-            warnings.push("more zones or names answer SERVFAIL: gslbctl names --problems".into());
+            warnings.push(Finding::with_command("more zones or names answer SERVFAIL:", "names --problems"));
         }
         warnings
     }

@@ -1,5 +1,6 @@
 //! The switch, report, warnings and metrics of AF_XDP.
 
+use crate::context::finding::Finding;
 use super::server::Dns;
 use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Body, Context, Principal, Result};
@@ -61,11 +62,11 @@ fn line(InterfaceReport { name, state, totals }: InterfaceReport) -> XdpLine {
 }
 
 /// Returns a warning for each interface that has fallen back to the sockets.
-pub(crate) fn warnings(nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let warnings = reachable_reports(nodes).flat_map(|report| {
         report.xdp.iter().filter_map(|XdpLine { interface, reason, .. }| {
             let (node, reason) = (&report.name, reason.as_ref()?);
-            Some(format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}"))
+            Some(Finding::of_node(node, format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}")))
         })
     });
     warnings.collect()

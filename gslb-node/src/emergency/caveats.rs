@@ -1,5 +1,6 @@
 //! Notes about servers that do not follow a change during an outage, and about changes that may still take effect.
 
+use crate::context::finding::Finding;
 use crate::context::Context;
 use crate::context::consistency::has_lost_quorum;
 use gslb_api::EmergencyLine;
@@ -11,7 +12,7 @@ pub(crate) fn notes(context: &Context) -> Vec<String> {
 }
 
 /// Returns the same notes as warnings of `status`, while they apply.
-pub(crate) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<String> {
+pub(crate) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     if has_lost_quorum(&context.cluster.status()) {
         warnings.extend(unconfirmed(context));
@@ -56,14 +57,14 @@ fn unconfirmed(context: &Context) -> Option<String> {
 
 /// Names the secondary servers that keep their answers. A transfer needs a new serial, and without a quorum two nodes
 /// could give one serial to different versions of a zone.
-fn secondaries(state: &State) -> Option<String> {
+fn secondaries(state: &State) -> Option<Finding> {
     let steered = state.secondaries.iter().filter(|(_, secondary)| secondary.steered.is_some());
     let names: Vec<&str> = steered.map(|(name, _)| name.as_str()).collect();
     (!names.is_empty()).then(|| {
-        format!(
+        Finding::with_command(format!(
             "secondary servers keep their old answers until emergency changes are committed: {}. If the quorum will \
-             not return soon: gslbctl cluster take-over --plan",
+             not return soon:",
             names.join(", ")
-        )
+        ), "cluster take-over --plan")
     })
 }

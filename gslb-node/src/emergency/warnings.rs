@@ -1,5 +1,6 @@
 //! The sentence that starts `status` while emergency changes are served, and the warnings about these changes.
 
+use crate::context::finding::Finding;
 use gslb_api::EmergencyLine;
 use gslb_model::moment::utc;
 
@@ -32,14 +33,14 @@ pub(crate) fn uncommitted(lines: &[EmergencyLine], file_error: Option<String>) -
 }
 
 /// Returns a warning for each dropped change that is not acknowledged.
-pub(crate) fn dropped(lines: &[EmergencyLine]) -> Vec<String> {
+pub(crate) fn dropped(lines: &[EmergencyLine]) -> Vec<Finding> {
     let warnings = lines.iter().filter(|line| line.is_dropped()).map(|line| {
-        format!(
-            "the emergency change {} was dropped, because {}. To end this warning: gslbctl emergency acknowledge {}",
+        let id = &line.id;
+        Finding::with_change(format!(
+            "the emergency change {} was dropped, because {}. To end this warning:",
             line.describe(),
-            line.conflict.as_deref().unwrap_or_default(),
-            line.id
-        )
+            line.conflict.as_deref().unwrap_or_default()
+        ), format!("emergency acknowledge {id}"))
     });
     warnings.collect()
 }
@@ -48,7 +49,6 @@ pub(crate) fn dropped(lines: &[EmergencyLine]) -> Vec<String> {
 mod tests {
     use super::*;
     use gslb_api::EmergencyState;
-    use gslb_api::released_text::split_command;
 
     fn line(state: EmergencyState, conflict: Option<&str>) -> EmergencyLine {
         EmergencyLine {
@@ -90,7 +90,7 @@ mod tests {
             assert!(warning.ends_with(ending), "{warning}");
         }
         let lost = dropped(&lines);
-        let commands: Vec<_> = lost.iter().map(|warning| split_command(warning).1).collect();
+        let commands: Vec<_> = lost.iter().map(|warning| warning.command.clone()).collect();
         assert_eq!(commands, [Some("gslbctl emergency acknowledge 1000-3".to_owned())]);
     }
 }

@@ -1,5 +1,6 @@
 //! Warnings about GeoIP data that differs between nodes, was rejected, or is missing.
 
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeStatus};
 use gslb_model::Filter;
@@ -19,16 +20,16 @@ pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     )]
 }
 
-pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let serving = reachable_reports(nodes).filter(|report| !report.places.lacks_rollout);
     let refused = serving.filter_map(|r| Some((r, r.places.refused.as_ref()?)));
     refused
         .map(|(r, reason)| {
             let (name, label) = (&r.name, &r.places.label);
             if has_no_data(r) {
-                return format!("node {name} has no GeoIP data to locate clients: {reason}");
+                return Finding::of_node(name, format!("node {name} has no GeoIP data to locate clients: {reason}"));
             }
-            format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}")
+            Finding::of_node(name, format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}"))
         })
         .collect()
 }
@@ -47,17 +48,15 @@ fn has_no_data(report: &NodeReport) -> bool {
 }
 
 /// Returns a warning for each node that steers by data other than the active rollout.
-pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
     let files = names(&state.places.active.files);
     let warning = |report: &NodeReport| {
         let (name, label) = (&report.name, &report.places.label);
         let reason = match &report.places.refused {
-            None => "it is still loading them".to_owned(),
-            Some(error) => format!("{error}. Roll out these or newer files: gslbctl geo rollout"),
+            None => "it is still loading them".to_owned().into(),
+            Some(error) => Finding::with_change(format!("{error}. Roll out these or newer files:"), "geo rollout"),
         };
-        format!(
-            "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}): {reason}"
-        )
+        Finding::of_node(name, reason).after(format!("node {name} steers by {label} instead of the rolled-out GeoIP files ({files}):"))
     };
     reachable_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
 }

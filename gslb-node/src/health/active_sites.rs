@@ -65,7 +65,7 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             None => "no other region works in every pool of its names, so clients may use different sites".to_owned(),
         };
         let text = format!("the active site {region} has failed in pool {id}: {consequence}");
-        Some(Finding { is_critical: state.is_single_site(id), ..Finding::about(id, Some(region), text) })
+        Some(Finding::about(id, Some(region), text).critical_if(state.is_single_site(id)))
     });
     warnings.collect()
 }

@@ -320,15 +320,20 @@ impl<'s> DegradedGroups<'s> {
             let first = ids.first().filter(|_| code == wanted)?;
             let verb = if ids.len() == 1 { "is" } else { "are" };
             let (pool, endpoint) = self.state.config.endpoint(first)?;
-            let advice = match effect {
-                Effect::ManualFailback if self.state.is_single_site(&pool.id) || self.state.config.monitor_by_endpoint(first).is_some_and(|it| self.state.is_unprobed(first, it)) => {
-                    "; they need a `switchover`".to_owned()
-                }
-                Effect::ManualFailback => format!("; to move those of pool {0}: gslbctl drain {region} --pool {0} --for 1h --reason \"...\"", pool.id),
-                _ => String::new(),
-            };
-            let (reason, effect) = (reason(self.state, first, self.state.degraded(pool, endpoint)?.cause), effect.describe());
-            let text = format!("{} in {region} {verb} degraded: {reason}. {effect}{advice}", first_and_more(ids));
+let reason = reason(self.state, first, self.state.degraded(pool, endpoint)?.cause);
+let ids = first_and_more(ids);
+let text = format!("{ids} in {region} {verb} degraded: {reason}. {}", effect.describe());
+let monitor = self.state.config.monitor_by_endpoint(first);
+let text = match effect {
+    Effect::ManualFailback if self.state.is_single_site(&pool.id) || monitor.is_some_and(|it| self.state.is_unprobed(first, it)) => {
+        format!("{text}; they need a `switchover`").into()
+    }
+    Effect::ManualFailback => Finding::with_change(
+        format!("{text}; to move those of pool {}:", pool.id),
+        format!("drain {region} --pool {} --for 1h --reason \"...\"", pool.id),
+    ),
+    _ => text.into(),
+};
             Some(Finding::about(&pool.id, Some(endpoint.physical_region()), text))
         });
         texts.collect()

@@ -1,5 +1,6 @@
 //! Warnings about sites that cannot reach a region, and are outvoted by the sites that can.
 
+use crate::context::finding::Finding;
 use super::remarks::Remarks;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::ProbePhase;
@@ -16,7 +17,7 @@ const OUTVOTED_MIN_MS: u64 = 30_000;
 type Loss<'s> = (u64, &'s str);
 
 /// Returns one warning for each site and region between which the path is lost.
-pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec<String> {
+pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec<Finding> {
     let mut lost: BTreeMap<(Site<'_>, &RegionId), (Loss<'_>, Vec<&Pool>)> = BTreeMap::new();
     for pool in state.config.pools.values() {
         let disputed = state.disputes(pool).filter_map(|id| state.config.endpoint(id));
@@ -42,14 +43,14 @@ pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec
     let warnings = lost.into_iter().map(|((site, region), ((since_ms, reason), pools))| {
         let pools = Vec::from_iter(pools.iter().map(|pool| &pool.id));
         let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
-        format!(
+        Finding::with_change(format!(
             "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
              that site still get it from pool {}. To move all \
-             clients now: gslbctl drain {region}{scope} --for 1h --reason \"...\"",
+             clients now:",
             state.describe_site(site),
             format_span(now_ms.saturating_sub(since_ms) / 1_000),
             first_and_more(&pools)
-        )
+        ), format!("drain {region}{scope} --for 1h --reason \"...\""))
     });
     warnings.collect()
 }

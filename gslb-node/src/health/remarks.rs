@@ -1,6 +1,7 @@
 //! Remarks on endpoints that the committed health does not show: probe warnings, a reduced share of servers, and failure
 //! reasons that are outdated.
 
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::{FindingSeverity, ProbeLine, ProbePhase};
 use gslb_model::text::abbreviated_list;
@@ -161,7 +162,7 @@ impl<'p> Remarks<'p> {
     }
 
     /// Returns a note about the healthy endpoints that keep failing a tenth of their probes.
-    pub(crate) fn lapse_notes(&self, state: &State) -> Vec<String> {
+    pub(crate) fn lapse_notes(&self, state: &State) -> Vec<Finding> {
         let keeps_failing = |it: &&ProbeLine| {
             it.probes >= 30 && it.lapses_permille >= 90 && it.errors_permille >= 90
         };
@@ -172,11 +173,11 @@ impl<'p> Remarks<'p> {
         });
         let ids = Vec::from_iter(flaky.map(|(_, it)| &it.id));
         let note = || {
-            format!(
+            Finding::with_command(format!(
                 "endpoint {}: about a tenth of the probes fail, or more, but it stays in service. To move its clients, \
-                 lower the monitor's `degrade`. For details: gslbctl health --probes",
+                 lower the monitor's `degrade`. For details:",
                 first_and_more(&ids)
-            )
+            ), "health --probes")
         };
         Vec::from_iter((!ids.is_empty()).then(note))
     }

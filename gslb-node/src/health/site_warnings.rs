@@ -1,5 +1,6 @@
 //! Warnings and notes about uplinks, and about sites that gave different answers.
 
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, Uplink};
@@ -39,7 +40,7 @@ pub(crate) fn uplink_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String
 }
 
 /// Returns the notes about nodes that miss their references, unless their whole site is offline.
-pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
     let offline = offline_sites(state, nodes);
     let reports =
         reachable_reports(nodes).filter(|report| !offline.contains(&state.site_of(report.id)));
@@ -49,7 +50,7 @@ pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<String
             Uplink::Down => "reaches none",
             _ => return None,
         };
-        Some(format!("node {} {problem} of its `references`: check them in node.toml", report.name))
+        Some(Finding::of_node(&report.name, format!("node {} {problem} of its `references`: check them in node.toml", report.name)))
     });
     notes.collect()
 }

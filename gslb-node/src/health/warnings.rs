@@ -25,7 +25,7 @@ struct Dissent<'s> {
 
 /// Returns a warning for each probing node that has disagreed with the committed health for more than ten minutes. Such
 /// a disagreement keeps TTLs short.
-pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut by_node: BTreeMap<(u64, bool), Dissent<'_>> = BTreeMap::new();
     let pools = state.config.pools.values();
     let disputes = pools.flat_map(|pool| state.disputes(pool).map(|endpoint| (&pool.id, endpoint)));
@@ -51,19 +51,19 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<String> {
         let (since, reason) = dissent.first.unwrap_or_default();
         let word = if up { "up" } else { "down" };
         let pools = dissent.pools.iter().map(|pool| pool.as_str()).collect::<Vec<_>>().join(", ");
-        format!(
+        Finding::of_node(&name, format!(
             "node {name} has seen {} {word} for {} ({reason}), unlike the other nodes: check the \
              network from {name} to there (gslbctl health). Until this is resolved, answers from pool \
              {pools} have the short TTL (ttl_min)",
             first_and_more(&dissent.endpoints),
             format_span(now_ms.saturating_sub(since) / 1_000)
-        )
+        ))
     });
     warnings.collect()
 }
 
 /// Returns warnings for nodes that are reachable but whose probe verdicts are ignored.
-pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
     // In a split cluster, the nodes of the other side send their verdicts to their own leader.
     let is_split = !state.takeovers.conflicts.is_empty();
     if is_split || state.config.pools.values().all(|pool| pool.monitor.is_none()) {
@@ -74,25 +74,25 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
         node.heard && probing_node.is_some_and(|probing_node| !probing_node.live)
     };
     let warnings = nodes.iter().filter(is_ignored).map(|node| {
-        format!(
+        Finding::of_node(&node.node.name, format!(
             "the probe results of node {} are ignored. If this persists, check that it reaches one of \
              its `references`",
             node.node.name
-        )
+        ))
     });
     warnings.collect()
 }
 
 /// Returns a note for each node whose probes are over a second late.
-pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
     let late = nodes
         .iter()
         .filter_map(|it| it.report.as_ref())
         .filter(|it| it.probe_timing.delay_ms > 1_000);
     let notes = late.map(|report| { let ProbeTiming { delay_ms, detection_ms } = report.probe_timing;
  let [real, planned] = [detection_ms, detection_ms.saturating_sub(delay_ms)].map(|ms| format_span(ms.div_ceil(1_000)));
- format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
-             Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name) });
+ Finding::of_node(&report.name, format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
+             Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name)) });
     notes.collect()
 }
 
@@ -112,36 +112,36 @@ pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
 
 /// Returns a warning for each frozen pool. `suspect` names the recent change after which a pool got worse, together with
 /// the way back.
-pub(crate) fn frozen_alarms(
-    state: &State,
-    suspect: impl Fn(&PoolId) -> Option<String>,
-) -> Vec<Finding> {
-    let warnings = frozen(state).into_iter().map(|FrozenPool { pool, held, .. }| {
-        let confirmed = held.iter().filter(|id| state.held.get(id.as_str()).is_some_and(|it| it.is_confirmed)).count();
-let exception = match confirmed {
-0 => String::new(),
-_ => format!(" {confirmed} of these failures are confirmed, and have left the names with a working endpoint or a fallback."),
-};
-let (count, mut held) = (held.len(), held);
+pub(crate) fn frozen_alarms(state: &State, suspect: impl Fn(&PoolId) -> Option<Finding>) -> Vec<Finding> {
+    let warnings = frozen(state).into_iter().filter_map(|FrozenPool { pool, mut held, .. }| {
+        let is_confirmed = |id: &&String| state.held.get(id.as_str()).is_some_and(|it| it.is_confirmed);
+        let exception = match held.iter().filter(is_confirmed).count() {
+            0 => String::new(),
+            confirmed => format!(
+                " {confirmed} of these failures are confirmed, and have left the names with a working \
+                 endpoint or a fallback."
+            ),
+        };
+        let (pool, count): (PoolId, _) = (pool.parse().ok()?, held.len());
         if count > 5 {
             held.truncate(4);
             held.push(format!("{} others", count - 4));
         }
         let held = held.join(", ");
-        let advice = match pool.parse().ok().and_then(|id: PoolId| suspect(&id)) {
-            Some(change) => format!("The failures began after {change}"),
-            None => format!(
+        let advice = match suspect(&pool) {
+            Some(change) => change.after("The failures began after"),
+            None => Finding::with_change(
                 "If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by \
-                 itself. If they are really down: gslbctl unfreeze {pool} --reason \"...\""
+                 itself. If they are really down:",
+                format!("unfreeze {pool} --reason \"...\""),
             ),
         };
         let text = format!(
             "mass-failure brake: the health of pool {pool} is frozen, because too many endpoints \
              failed in every region at once. {count} failed endpoints stay in the answers ({held}), \
-             except in names with another region that passes the same check.{exception} \
-             {advice}"
+             except in names with another region that passes the same check.{exception}"
         );
-        Finding { pool: pool.parse().ok(), ..text.into() }
+        Some(Finding::about(&pool, None, advice.after(text)))
     });
     warnings.chain(kept_pool_alarms(state)).collect()
 }
@@ -151,11 +151,10 @@ fn kept_pool_alarms(state: &State) -> impl Iterator<Item = Finding> {
     let has_any = state.config.pools.values().any(|it| state.is_down_unconfirmed(it));
     let groups = has_any.then(|| names_by_group(&state.config).into_keys()).into_iter().flatten();
     BTreeSet::from_iter(groups.flat_map(|it| it.pools_kept_by_brake(state))).into_iter().map(|pool| {
-let text = format!(
+let text = Finding::with_change(format!(
             "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once. If a \
-             monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down: \
-             gslbctl unfreeze {pool} --reason \"...\""
-);
+             monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down:"
+), format!("unfreeze {pool} --reason \"...\""));
 Finding::about(pool, None, text)
 })
 }

@@ -73,6 +73,11 @@ impl Incident {
     }
 
     pub(crate) fn line(&self) -> IncidentLine {
+        self.line_above(&[])
+    }
+
+    /// Like [`Self::line`], but leaves out the errors that the warnings below the incident describe.
+    pub(crate) fn line_above(&self, warnings: &[&str]) -> IncidentLine {
         let (title, effect) = (self.title(), self.effect());
         // A name can have several failures, and counts once with its worst answer.
         let mut ranks = BTreeMap::new();
@@ -92,9 +97,10 @@ impl Incident {
         };
         // The oldest error of each kind is inserted last, and so replaces the others.
         let errors = self.failures.iter().rev().filter(|it| !it.error.is_empty());
-        let errors = Vec::from_iter(
+        let mut errors = Vec::from_iter(
             BTreeMap::from_iter(errors.map(|it| (it.error_kind(), &*it.error))).into_values(),
         );
+        errors.retain(|error| !warnings.iter().any(|it| it.contains(error)));
         let error = if errors.is_empty() {
             String::new()
         } else {

@@ -3,7 +3,7 @@
 use super::grouping::{Failure, Incident};
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::Pool;
-use gslb_state::{Feature, State};
+use gslb_state::{Degradation, Feature, State};
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
 const SLOW_REGION: &str = "runbooks/slow-region.md";
@@ -22,7 +22,7 @@ impl Incident {
             runbook: format!("docs/{page}"),
         };
         let shedding =
-            self.failures.iter().find(|it| state.error_share(&it.pool, &it.region).is_some());
+            self.failures.iter().find(|it| fails_requests(state, it));
         // The command must name a pool that has the problem which the advice is about.
         let undone = self.failures.iter().find(|it| it.has_undone_move());
         let first = undone.or(shedding).or(self.failures.first()).unwrap_or(&self.origin);
@@ -81,6 +81,15 @@ impl Incident {
     }
 }
 
+/// Returns whether a region keeps some of its clients as a trial, although it fails their requests.
+fn fails_requests(state: &State, Failure { pool, region, .. }: &Failure) -> bool {
+    let is_on_trial = |pool: &Pool| {
+        let mut here = pool.endpoints.iter().filter(|it| it.region == *region);
+        here.any(|it| state.degraded(pool, it).is_some_and(|it| it.cause == Degradation::RequestErrors))
+    };
+    state.error_share(pool, region).is_some() || state.config.pools.get(pool).is_some_and(|it| is_on_trial(it))
+}
+
 /// Returns whether the nodes learn the response times of a pool, instead of comparing them with a declared limit.
 fn learns(state: &State, pool: &Pool) -> bool {
     let monitors = pool.endpoints.iter().filter_map(|it| state.config.monitor_of(pool, it));
@@ -108,5 +117,7 @@ mod tests {
         assert_eq!(step(&scene, true).0.unwrap(), "gslbctl health --pool a0");
         scene.degrade(0, "fra", gslb_state::Degradation::SlowProbes);
         assert_eq!(step(&scene, true), (None, "docs/runbooks/slow-region.md".to_owned()));
+        scene.degrade(0, "fra", gslb_state::Degradation::RequestErrors);
+        assert!(step(&scene, true).0.unwrap().starts_with("gslbctl drain fra --pool a0"));
     }
 }

@@ -1,5 +1,6 @@
 //! Alarms about the members of the cluster, each with advice for the operator.
 
+use crate::context::finding::Finding;
 use super::Members;
 use super::upgrade::upgrade_alarms;
 use crate::context::text::format_span;
@@ -23,8 +24,8 @@ pub(crate) fn time_notes(cluster_ms: u64, voters_ms: u64) -> Vec<String> {
 impl Members<'_> {
     /// Returns the alarms about current and imminent problems of the members, the most urgent first. `revision` is
     /// the revision of the replicated state.
-    pub(crate) fn alarms(&self, revision: Revision) -> Vec<String> {
-        let mut alarms: Vec<String> = self.quorum().into_iter().collect();
+    pub(crate) fn alarms(&self, revision: Revision) -> Vec<Finding> {
+        let mut alarms: Vec<Finding> = self.quorum().into_iter().collect();
         alarms.extend(self.connectivity_alarms());
         alarms.extend(upgrade_alarms(self.nodes, self.generation));
         alarms.extend(self.self_reported_alarms(revision));
@@ -35,61 +36,61 @@ impl Members<'_> {
         alarms
     }
 
-    fn lost_entries(&self) -> impl Iterator<Item = String> {
+    fn lost_entries(&self) -> impl Iterator<Item = Finding> {
         let lost: BTreeSet<u64> =
             self.reports().flat_map(|report| report.lost_entries.iter().copied()).collect();
         lost.into_iter().map(|id| {
             let node = self.name(id);
-            format!(
+            Finding::of_node(&node, format!(
                 "node {node} lost changes that it had already confirmed. The leader has sent them again, \
                  but the next loss could undo a change for the whole cluster. Either its disk loses writes \
                  when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
                  protection. Or an old copy of its data directory was restored: never do that"
-            )
+            ))
         })
     }
 
-    fn clones(&self) -> impl Iterator<Item = String> {
+    fn clones(&self) -> impl Iterator<Item = Finding> {
         let cloned: BTreeSet<u64> =
             self.reports().flat_map(|report| report.clones.iter().copied()).collect();
         cloned.into_iter().map(|id| {
             let (node, address) = (self.name(id), self.address(id));
-            format!(
+            Finding::of_node(&node, format!(
                 "several processes run as node {node}, probably because its machine or its directories were \
                  copied. They can vote twice and lose changes. Keep the one at {address}; stop the copy and empty its directories"
-            )
+            ))
         })
     }
 
-    fn clocks(&self) -> impl Iterator<Item = String> {
+    fn clocks(&self) -> impl Iterator<Item = Finding> {
         self.reports().flat_map(|report| &report.clocks_apart_s).map(move |(id, offset_s)| {
             let (node, direction) = (self.name(*id), if *offset_s > 0 { "ahead of" } else { "behind" });
             let span = format_span(offset_s.unsigned_abs());
-            format!(
+            Finding::of_node(&node, format!(
                 "the clock of node {node} is {span} {direction} the others. The cluster uses the other \
                  clocks. Correct the clock (chronyc tracking, timedatectl), or the others if this one is right"
-            )
+            ))
         })
     }
 
     /// Returns an alarm for each node that is drained or is waiting to be replaced.
-    fn node_roles(&self) -> Vec<String> {
+    fn node_roles(&self) -> Vec<Finding> {
         let mut alarms = Vec::new();
         for status in self.nodes {
             let (node, role) = (&status.node.name, status.node.seat);
             if role.drained {
-                alarms.push(format!(
+                alarms.push(Finding::of_node(node, Finding::with_change(format!(
                     "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
-                     this: gslbctl node drain {node} --clear"
-                ));
+                     this:"
+                ), format!("node drain {node} --clear"))));
             }
             if let Some(successor) = role.replaced_by
                 && status.node.member == MemberKind::Voter
             {
                 let successor = self.name(successor);
-                alarms.push(format!(
+                alarms.push(Finding::of_node(node, format!(
                     "node {node} will be replaced by {successor} as soon as {successor} has caught up"
-                ));
+                )));
             }
         }
         alarms
@@ -167,11 +168,11 @@ pub(crate) mod tests {
             self
         }
 
-        fn alarms(&self) -> Vec<String> {
+        fn alarms(&self) -> Vec<Finding> {
             self.alarms_in(Generation::NEWEST)
         }
 
-        fn alarms_in(&self, generation: Generation) -> Vec<String> {
+        fn alarms_in(&self, generation: Generation) -> Vec<Finding> {
             let timers = Timers::Region;
             let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
             let former_names = &BTreeMap::from([(7, "old".to_owned())]);

@@ -4,6 +4,7 @@
 //! for its nodes. A name server that matches no node is never reported, because its address may belong to a NAT
 //! gateway, a proxy or another provider.
 
+use crate::context::finding::Finding;
 use crate::context::Context;
 use crate::context::peers::Heartbeats;
 use crate::context::reports::reachable_reports;
@@ -70,7 +71,7 @@ pub(crate) fn warnings(
     nodes: &[NodeStatus],
     heartbeats: &Heartbeats,
     now_ms: u64,
-) -> Vec<String> {
+) -> Vec<Finding> {
     let lost = lost_nodes(state, nodes, heartbeats, now_ms);
     if lost.is_empty() {
         return Vec::new();
@@ -93,7 +94,7 @@ pub(crate) fn warnings(
     lost.iter().filter_map(warning).collect()
 }
 
-fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> String {
+fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Finding {
     let (servers, zones, name) = (first_and_more(servers), first_and_more(zones), node.name);
     let problem = match node.cause {
         Cause::Removed { ms_ago } => format!(
@@ -104,10 +105,10 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> St
         Cause::Unreachable => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
             .to_owned(),
     };
-    format!(
+    Finding::of_node(name, format!(
         "name server {servers} of zone {zones} is node {name}, which {problem} its NS record and addresses from the \
          zone and from the parent zone"
-    )
+    ))
 }
 
 /// Returns whether a node answers queries, and this node or any peer reaches it.

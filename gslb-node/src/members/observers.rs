@@ -1,5 +1,6 @@
 //! Warnings about observers.
 
+use crate::context::finding::Finding;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{NodeStatus, SpaceLevel};
 use gslb_state::{Generation, Revision};
@@ -8,23 +9,29 @@ use gslb_state::{Generation, Revision};
 const RESYNC_RECENT_MS: u64 = 10 * 60 * 1_000;
 
 /// Returns the warnings about observers. `revision` is the revision of the replicated state.
-pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<String> {
+pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Finding> {
+    let findings = observers.iter().flat_map(|status| {
+        problems(status, revision).into_iter().map(|it| Finding::of_node(&status.node.name, it))
+    });
+    findings.collect()
+}
+
+fn problems(status: &NodeStatus, revision: Revision) -> Vec<String> {
     let mut warnings = Vec::new();
-    for status in observers {
         let name = &status.node.name;
         if status.node.too_old {
             warnings.push(format!(
                 "observer {name} is too old for the cluster: it keeps its last answers, and receives no health \
                  changes or drains. Upgrade it"
             ));
-            continue;
+            return warnings;
         }
         let Some(report) = &status.report else {
             warnings.push(format!(
                 "observer {name} is not connected: check that it is running. If it is, its log \
                  shows the reason, such as a firewall or a version that is too old"
             ));
-            continue;
+            return warnings;
         };
         if !status.heard {
             let seconds = status.heard_ms_ago.unwrap_or(0) / 1_000;
@@ -33,7 +40,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
                  revision {}. Check that it is running and reaches a node in its [observe] from",
                 report.served
             ));
-            continue;
+            return warnings;
         }
         let reads = report.reads_generation;
         if reads < Generation::LAST_AUTOMATIC {
@@ -57,7 +64,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
         if report.space.level != SpaceLevel::Roomy {
             warnings.push(format!("observer {name}: {}", report.space));
         }
-        let Some(feed) = &report.feed else { continue };
+        let Some(feed) = &report.feed else { return warnings };
         let ago = |ms: u64| ms.saturating_add(status.heard_ms_ago.unwrap_or(0));
         if let Some(ago) = feed.resynced_ms_ago.map(ago).filter(|ago| *ago < RESYNC_RECENT_MS) {
             let (times, seconds) = (feed.resyncs, ago / 1_000);
@@ -72,8 +79,7 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Stri
                  same files, or set [place] from = \"feed\""
             ));
         }
-    }
-    warnings
+warnings
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Alarms about the quorum: whether changes are accepted, and how many more voters may fail.
 
+use crate::context::finding::Finding;
 use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use gslb_api::{CriticalSite, Miss};
@@ -20,7 +21,7 @@ pub(crate) fn critical_sites(state: &State, raft: &RaftStatus) -> Vec<CriticalSi
 
 /// The advice for an operator who cannot restore the quorum soon.
 const WITHOUT_QUORUM: &str = "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear. To \
-                              continue with the reachable members alone: gslbctl cluster take-over --plan";
+                              continue with the reachable members alone:";
 
 /// The advice for a cluster that lost its quorum before it supported emergency changes and takeovers.
 const WITHOUT_QUORUM_OR_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
@@ -28,7 +29,7 @@ const WITHOUT_QUORUM_OR_UPGRADE: &str = "--emergency and cluster take-over are u
 
 impl Members<'_> {
     /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.
-    pub(crate) fn quorum(&self) -> Option<String> {
+    pub(crate) fn quorum(&self) -> Option<Finding> {
         let meanwhile = if self.has_state() {
             let exception = if self.supports_emergency() { " without --emergency" } else { "" };
             format!("changes are refused{exception}; {}", self.when_stale.describe())
@@ -38,17 +39,15 @@ impl Members<'_> {
         let (lost, voters) = self.lost_voters();
         match self.raft.quorum_age_ms {
             _ if self.raft.leader.is_none() => {
-                Some(format!("no leader: {meanwhile}. {}", self.recovery_advice(&lost, voters)))
+                Some(self.recovery_advice(&lost, voters).after(format!("no leader: {meanwhile}.")))
             }
             Some(ms) if ms > QUORUM_AGE_MS_MAX => {
                 let (seconds, advice) = (ms / 1_000, self.recovery_advice(&lost, voters));
-                Some(format!(
-                    "no quorum for {seconds} s, as seen from this node: {meanwhile}. {advice}"
-                ))
+                Some(advice.after(format!("no quorum for {seconds} s, as seen from this node: {meanwhile}.")))
             }
             None => {
                 let advice = self.recovery_advice(&lost, voters);
-                Some(format!("no quorum since this node started: {meanwhile}. {advice}"))
+                Some(advice.after(format!("no quorum since this node started: {meanwhile}.")))
             }
             _ if lost.is_empty() => None,
             _ => Some(self.margin(&lost, voters)),
@@ -75,81 +74,81 @@ impl Members<'_> {
         })
     }
 
-    fn recovery_advice(&self, lost: &[u64], voters: usize) -> String {
+    fn recovery_advice(&self, lost: &[u64], voters: usize) -> Finding {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
         if voters == 0 {
             return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
-                    that its address in [raft] is the one that `gslbctl node add` was given"
-                .to_owned();
+                    that its address in [raft] is the one that `gslbctl node add` was given".to_owned().into();
         }
         if !self.other_side.is_empty() {
-            return "The cluster is split, and this side has too few voters: \
-                    gslbctl cluster choose NODE --plan"
-                .to_owned();
+            return Finding::with_command("The cluster is split, and this side has too few voters:", "cluster choose NODE --plan");
         }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
-            return format!(
+            return Finding::from(format!(
                 "{leader} still leads a quorum, but {own_name} cannot reach it. Make changes through {leader}, and \
                  check the network between the two nodes"
-            );
+            ));
         }
         if reachable >= needed {
-            return format!(
+            return Finding::from(format!(
                 "{reachable} of {voters} voters are reachable, so an election is in progress. If it takes \
                  longer than half a minute, look for errors in the logs of the nodes"
-            );
+            ));
         }
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
         let meanwhile =
-            if self.supports_emergency() { WITHOUT_QUORUM } else { WITHOUT_QUORUM_OR_UPGRADE };
+            if self.supports_emergency() { Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan") } else { WITHOUT_QUORUM_OR_UPGRADE.to_owned().into() };
         let fails_tls = |id: &u64| {
             self.reports()
                 .any(|it| it.ways.get(id).is_some_and(|way| way.missed == Some(Miss::Distrust)))
         };
         let distrusted = Vec::from_iter(lost.iter().copied().filter(fails_tls));
         if !distrusted.is_empty() {
-            return format!(
+            return meanwhile.after(format!(
                 "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. TLS \
                  fails with {}: check the clocks. If they are right, replace expired certificates with gslbctl node \
-                 renew (docs/certificates.md). {meanwhile}",
+                 renew (docs/certificates.md).",
                 self.names(&distrusted)
-            );
+            ));
         }
         if lost.len() == 1 {
-            return format!(
+            return meanwhile.after(format!(
                 "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
                  {names} is running, check the network between the nodes. Otherwise start {names} again. If it \
                  has a new address, list that address as `peers` in [raft] of every node.toml, and restart the \
-                 nodes. {meanwhile}"
-            );
+                 nodes."
+            ));
         }
-        format!(
+        meanwhile.after(format!(
             "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
              {names} are running, {own_name} is cut off: check its network. Otherwise start them again. \
              If they have new addresses, list these as `peers` in [raft] of every node.toml, and restart \
-             the nodes. {meanwhile}"
-        )
+             the nodes."
+        ))
     }
 
-    fn margin(&self, lost: &[u64], voters: usize) -> String {
+    fn margin(&self, lost: &[u64], voters: usize) -> Finding {
         if voters - lost.len() < voters / 2 + 1 {
             // Too few voters seem reachable, although Raft still reports a quorum. Either Raft has not detected the
             // loss yet, or Raft reaches more voters than this node's heartbeats do.
-            return format!("changes may be refused. {}", self.recovery_advice(lost, voters));
+            return self.recovery_advice(lost, voters).after("changes may be refused.");
         }
         let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());
         let (count, names) = (lost.len(), self.names(lost));
         let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
         let needs_no_restart = lost.iter().all(is_stranger);
-        let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
-        match spare {
+        let nodes = lost.iter().map(|id| self.name(*id).to_string()).collect();
+let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
+        let mut finding = Finding::from(match spare {
             0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
             0 => format!(
                 "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \
                  node replace"
             ),
             more => format!("{lost}. {more} more can fail before changes are refused"),
-        }
+        });
+finding.nodes = nodes;
+finding
     }
 }

@@ -1,5 +1,6 @@
 //! Alarms for problems that nodes report about themselves, each with advice for the operator.
 
+use crate::context::finding::Finding;
 use super::Members;
 use crate::context::text::format_span;
 use crate::serving::warnings::has_failed_build;
@@ -10,12 +11,12 @@ use std::collections::BTreeMap;
 impl Members<'_> {
     /// Returns alarms for the problems that the nodes report about themselves. `revision` is the revision of the
     /// replicated state.
-    pub(crate) fn self_reported_alarms(&self, revision: Revision) -> Vec<String> {
+    pub(crate) fn self_reported_alarms(&self, revision: Revision) -> Vec<Finding> {
         let per_node = self.reports().flat_map(|report| {
             let is_comparable = !self.other_side.contains(&report.id);
             node_alarms(report, if is_comparable { revision } else { report.revision })
         });
-        per_node.chain(self.stray_nodes()).chain(self.versions()).collect()
+        per_node.chain(self.stray_nodes().into_iter().chain(self.versions()).map(Finding::from)).collect()
     }
 
     /// Returns one alarm for each node that contacts members although it is not a member itself.
@@ -56,19 +57,13 @@ impl Members<'_> {
     }
 }
 
-fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
+fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<Finding> {
     let name = &report.name;
     let mut alarms = Vec::new();
     if report.space.level != SpaceLevel::Roomy {
         alarms.push(format!("node {name}: {}", report.space));
     }
-    if report.is_stranger {
-        alarms.push(format!(
-            "node {name} has the wrong data directory: not the one that the cluster expects. It gets no updates \
-             and cannot vote. Put the right directory back. If that is lost, start the node with an empty one, and \
-             run: gslbctl node readmit {name}"
-        ));
-    }
+
     match &report.halted {
         // A node that has halted on a full disk already has a disk space alarm, so add no second alarm.
         Some(_) if report.space.level == SpaceLevel::Full => {}
@@ -120,7 +115,16 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<String> {
         ));
     }
     alarms.extend(behind(report, revision));
-    alarms
+    stranger(report).into_iter().chain(alarms.into_iter().map(|it| Finding::of_node(name, it))).collect()
+}
+
+fn stranger(NodeReport { name, is_stranger, .. }: &NodeReport) -> Option<Finding> {
+    let text = format!(
+        "node {name} has the wrong data directory: not the one that the cluster expects. It gets no updates \
+         and cannot vote. Put the right directory back. If that is lost, start the node with an empty one, and \
+         run:"
+    );
+    is_stranger.then(|| Finding::of_node(name, Finding::with_change(text, format!("node readmit {name}"))))
 }
 
 /// Returns an alarm for a node that does not serve `revision`, unless another warning gives the reason.

@@ -8,6 +8,7 @@
 //!  reachable from this node, but not from another    --> the link is broken
 //! ```
 
+use crate::context::finding::Finding;
 use super::Members;
 use crate::context::text::format_span;
 use gslb_api::{MemberKind, Miss, NodeStatus, Way};
@@ -17,25 +18,25 @@ use std::time::Duration;
 
 impl Members<'_> {
     /// Returns alarms for nodes that cannot reach each other, with the likely cause.
-    pub(crate) fn connectivity_alarms(&self) -> Vec<String> {
-        let mut alarms: Vec<String> =
+    pub(crate) fn connectivity_alarms(&self) -> Vec<Finding> {
+        let mut alarms: Vec<Finding> =
             self.nodes.iter().filter_map(|n| self.unreachable_alarm(n)).collect();
         alarms.extend(self.broken_link_alarms());
-        alarms.extend(self.slow_link_alarm());
+        alarms.extend(self.slow_link_alarm().map(Finding::from));
         alarms
     }
 
-    fn unreachable_alarm(&self, status: &NodeStatus) -> Option<String> {
+    fn unreachable_alarm(&self, status: &NodeStatus) -> Option<Finding> {
         let (id, name) = (status.node.id, &status.node.name);
         if status.heard || self.is_reached_by_peer(id) {
             return None;
         }
         if status.node.member == MemberKind::Added {
             let address = self.address(id);
-            return Some(format!(
+            return Some(Finding::of_node(name, format!(
                 "node {name} was added but has not joined: start it. If it is running, check that \
                  {address} is its address"
-            ));
+            )));
         }
         let since = match status.heard_ms_ago {
             Some(ms) => format!("has been unreachable for {}", format_span(ms / 1_000)),
@@ -61,11 +62,11 @@ impl Members<'_> {
                  Check the machine, then routes and firewalls"
             ),
         };
-        Some(format!("node {name} {since}: {reason}"))
+        Some(Finding::of_node(name, format!("node {name} {since}: {reason}")))
     }
 
     /// Returns an alarm for each link that is down although the nodes at both ends are running.
-    fn broken_link_alarms(&self) -> Vec<String> {
+    fn broken_link_alarms(&self) -> Vec<Finding> {
         let mut alarms = Vec::new();
         for report in self.reports() {
             for (id, link) in report.ways.iter().filter(|(_, link)| !link.heard) {
@@ -78,10 +79,10 @@ impl Members<'_> {
                     .via
                     .map(|via| format!(". Meanwhile, {} relays their messages", self.name(via)))
                     .unwrap_or_default();
-                alarms.push(format!(
+                alarms.push(Finding::of_node(from, format!(
                     "node {from} cannot reach {to} ({address}), although other nodes can: check \
                      routes and firewalls between the two{relay}"
-                ));
+                )));
             }
         }
         alarms

@@ -1,12 +1,13 @@
 //! Alarms and notes about an unfinished upgrade.
 
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::{MemberKind, NodeStatus};
 use gslb_state::Generation;
 
 /// Returns the alarms about the format generation. If members block the automatic part of an upgrade, a single alarm
 /// names them all. Otherwise there is one alarm for each member that is too old to read the current format generation.
-pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
+pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
     let members = || nodes.iter().filter(|status| status.node.member != MemberKind::Added);
     let reads = |status: &NodeStatus| {
         let report = status.report.as_ref().filter(|_| status.heard);
@@ -23,25 +24,25 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<S
     };
     let behind: Vec<String> = members().filter_map(blocking_reason).collect();
     if newest > current && !behind.is_empty() {
-        return vec![format!(
+        return vec![Finding::from(format!(
             "the upgrade is not finished: {}. Until all nodes run the new version, its new features \
              are refused, and you can still go back to the old version",
             behind.join(", ")
-        )];
+        ))];
     }
     let too_old = nodes.iter().filter(|status| reads(status).is_some_and(|reads| reads < current));
     let too_old = too_old.map(|status| {
-        format!(
+        Finding::of_node(&status.node.name, format!(
             "node {} runs a version that is too old for the cluster, which writes generation {current}. Upgrade it",
             status.node.name
-        )
+        ))
     });
     too_old.collect()
 }
 
 /// Returns a warning while all members and observers are upgraded, but the leader still waits for the reports of the
 /// observers. Without observers, the leader raises the format generation at once.
-pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
+pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
     let is_upgraded = |status: &NodeStatus| {
         status.heard
             && status.report.as_ref().is_some_and(|report| report.reads_generation > current)
@@ -51,12 +52,12 @@ pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> V
                    reports of all observers, about 30 s after the last restart";
     Vec::from_iter(
         (current < Generation::LAST_AUTOMATIC && has_observers && nodes.iter().all(is_upgraded))
-            .then(|| warning.to_owned()),
+            .then(|| warning.to_owned().into()),
     )
 }
 
 /// Returns the note about an upgrade that waits for the operator.
-pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
+pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
     if !(Generation::LAST_AUTOMATIC..Generation::NEWEST).contains(&current) {
         return Vec::new();
     }
@@ -67,10 +68,9 @@ pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<String> {
         true => "To finish it".to_owned(),
         false => format!("Upgrade {}, then finish it", first_and_more(&older)),
     };
-    vec![format!(
-        "the upgrade to {new} is not finished, so any node can still return to {old}. {when}: gslbctl cluster \
-         finish-upgrade"
-    )]
+    vec![Finding::with_change(format!(
+        "the upgrade to {new} is not finished, so any node can still return to {old}. {when}:"
+    ), "cluster finish-upgrade")]
 }
 
 /// Returns whether the last report of a node came from an older version.

@@ -1,11 +1,12 @@
 //! Warnings about nodes that crashed twice while building a change, or whose build is late.
 
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
 use gslb_api::{NodeReport, NodeStatus, ServingPart};
 use gslb_state::State;
 
-pub(crate) fn failed_build_warnings(nodes: &[NodeStatus]) -> Vec<String> {
+pub(crate) fn failed_build_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let reports = nodes.iter().filter(|node| node.heard).filter_map(|node| node.report.as_ref());
     reports.filter_map(warning).collect()
 }
@@ -15,7 +16,7 @@ pub(crate) fn has_failed_build(report: &NodeReport) -> bool {
     report.pending.as_ref().is_some_and(|pending| !pending.failed.is_empty())
 }
 
-fn warning(report: &NodeReport) -> Option<String> {
+fn warning(report: &NodeReport) -> Option<Finding> {
     let failed = &report.pending.as_ref().filter(|_| has_failed_build(report))?.failed;
     let (parts, remedies): (Vec<_>, Vec<_>) = failed.iter().map(|part| describe(*part)).unzip();
     let meanwhile = match report.served.index {
@@ -30,13 +31,13 @@ fn warning(report: &NodeReport) -> Option<String> {
         }
         false => "",
     };
-    Some(format!(
+    Some(Finding::of_node(&report.name, format!(
         "node {} died twice while it built {}, probably for lack of memory. {meanwhile}. Go back ({}), or give the \
          node more memory and restart it{regions}",
         report.name,
         parts.join(" and "),
         remedies.join("; ")
-    ))
+    )))
 }
 
 /// Returns the display name of a part of the state, and advice on how to roll back a change to that part.
@@ -55,12 +56,12 @@ fn describe(part: ServingPart) -> (&'static str, &'static str) {
 /// Duration after which a build counts as late, in ms.
 const LATE_MS: u64 = 30_000;
 
-pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<String> {
+pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<Finding> {
     let serving = reachable_reports(members).filter(|report| !state.is_witness(report.id));
     serving.flat_map(|report| warnings_for(report, state, now_ms)).collect()
 }
 
-fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> {
+fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding> {
     let building = report.building.unwrap_or_default();
     // If the node has not loaded the pending GeoIP rollout, assume that it has been building since the rollout began.
     // This covers nodes that fail to load the files. It also covers older releases, which do not report their build
@@ -77,10 +78,10 @@ fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<String> 
             true => "which delays its activation",
             false => "and may answer differently from the other nodes",
         };
-        Some(format!(
+        Some(Finding::of_node(&report.name, format!(
             "node {} is late: it has not built the new {change} after {elapsed}, {effect}. Check its CPU, memory and log",
             report.name
-        ))
+        )))
     });
     warnings.collect()
 }

@@ -1,5 +1,6 @@
 //! The warnings of `status` about a split cluster, lost nodes and discarded changes.
 
+use crate::context::finding::Finding;
 use super::overview::Overview;
 use gslb_api::{ConflictLine, DiscardedLine};
 use std::collections::BTreeSet;
@@ -8,20 +9,19 @@ use std::collections::BTreeSet;
 const DISCARDED_WARNING_MS: u64 = 24 * 3_600_000;
 
 impl Overview {
-    pub(crate) fn split_warnings(&self) -> Vec<String> {
+    pub(crate) fn split_warnings(&self) -> Vec<Finding> {
         let warning = |ConflictLine { nodes, reason, .. }: &ConflictLine| {
-            format!(
+            Finding::with_command(format!(
                 "the cluster is split, and its sides may give different answers. The other side ({}) \
-                 cannot be merged with this side: {reason}. An admin must choose the side that stays: \
-                 gslbctl cluster choose NODE --plan",
+                 cannot be merged with this side: {reason}. An admin must choose the side that stays:",
                 nodes.join(", ")
-            )
+            ), "cluster choose NODE --plan")
         };
         self.conflicts.iter().map(warning).collect()
     }
 
     /// Returns a warning about the lost nodes, except those of a conflict, which have already returned.
-    pub(crate) fn lost_warnings(&self, has_signed_zones: bool) -> Vec<String> {
+    pub(crate) fn lost_warnings(&self, has_signed_zones: bool) -> Vec<Finding> {
         let has_returned = |name: &str| {
             self.conflicts.iter().flat_map(|side| &side.nodes).any(|node| node == name)
         };
@@ -34,14 +34,14 @@ impl Overview {
             }
             false => "",
         };
-        vec![format!(
+        vec![Finding::with_change(format!(
             "lost since a takeover: {}. A lost node rejoins by itself when it returns.{paused} If a node \
-             will not return: gslbctl node remove {first}",
+             will not return:",
             lost.join(", ")
-        )]
+        ), format!("node remove {first}"))]
     }
 
-    pub(crate) fn discarded_warnings(&self, now_ms: u64) -> Vec<String> {
+    pub(crate) fn discarded_warnings(&self, now_ms: u64) -> Vec<Finding> {
         let is_due = |line: &&DiscardedLine| {
             now_ms.saturating_sub(line.at_ms) < DISCARDED_WARNING_MS
                 && (!line.changes.is_empty() || line.omitted > 0)
@@ -51,11 +51,11 @@ impl Overview {
         if nodes.is_empty() {
             return Vec::new();
         }
-        vec![format!(
+        vec![Finding::with_command(format!(
             "changes that were made on {} have been discarded, because the other side of the cluster \
-             stayed. Repeat the changes that you still need: gslbctl cluster takeovers",
+             stayed. Repeat the changes that you still need:",
             Vec::from_iter(nodes).join(", ")
-        )]
+        ), "cluster takeovers")]
     }
 }
 

@@ -1,6 +1,7 @@
 //! Warnings about secondary zones that cannot be refreshed, about harmful transfers, and about secondary servers that
 //! may be out of date.
 
+use crate::context::finding::Finding;
 use super::Zones;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::released_text::HAS_EXPIRED;
@@ -12,9 +13,9 @@ use gslb_state::secondary_zones::{SecondaryZone, accept_command, zone_command};
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const ZONES_LISTED_MAX: usize = 5;
-const MORE_ZONES: &str = "more zones have similar problems: gslbctl zone list";
 
-pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
+
+pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
     all.retain(|(_, zone)| zone.failure.is_some() || zone.zone.is_none());
     all.sort_by_cached_key(|(_, zone)| zone.expires_ms());
@@ -35,21 +36,22 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<String> {
         });
         format!("secondary zone {apex} {problem}{effect}{reason}{export}")
     };
-    listed(&all, MORE_ZONES, warning)
+    listed(&all, more_zones(), warning)
 }
 
 /// Formats a warning for each of the first items. A last warning has the number of other items, followed by `more`.
-pub(super) fn listed<T>(all: &[T], more: &str, warning: impl Fn(&T) -> String) -> Vec<String> {
-    let mut warnings: Vec<String> = all.iter().take(ZONES_LISTED_MAX).map(warning).collect();
-    if all.len() > ZONES_LISTED_MAX {
-        warnings.push(format!("{} {more}", all.len() - ZONES_LISTED_MAX));
-    }
-    warnings
+pub(super) fn listed<T, F: Into<Finding>>(all: &[T], more: Finding, warning: impl Fn(&T) -> F) -> Vec<Finding> {
+    let rest = (all.len() > ZONES_LISTED_MAX).then(|| more.after(all.len() - ZONES_LISTED_MAX));
+    all.iter().take(ZONES_LISTED_MAX).map(|it| warning(it).into()).chain(rest).collect()
 }
 
-pub(crate) fn held_warnings(state: &State) -> Vec<String> {
+fn more_zones() -> Finding {
+    Finding::with_command("more zones have similar problems:", "zone list")
+}
+
+pub(crate) fn held_warnings(state: &State) -> Vec<Finding> {
     let all: Vec<_> = state.held_transfers().collect();
-    listed(&all, MORE_ZONES, |(apex, held)| {
+    listed(&all, more_zones(), |(apex, held)| {
         let (serial, loss) = (held.serial(), &held.loss.description);
         format!(
             "serial {serial} of {apex} is held, because it would remove {loss}. Repair the zone at its primary, or \
@@ -69,17 +71,15 @@ pub(crate) fn held_summary(state: &State) -> Option<String> {
 }
 
 /// Returns warnings about recent harmful transfers that no safety rule has held.
-pub(crate) fn loss_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn loss_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let zones = state.secondary_zones.iter();
     let mut all: Vec<_> =
         zones.filter_map(|(apex, zone)| Some((apex, zone.served_loss.as_deref()?))).collect();
     all.retain(|(_, loss)| now_ms.saturating_sub(loss.at_ms) < LOSS_REPORTED_MS);
-    let advice = match state.rule(&Rule::ProtectAnswers) {
-        Some(_) => "",
-        None => ". To hold such transfers: gslbctl rule add-defaults",
-    };
-    listed(&all, MORE_ZONES, |(apex, loss)| {
-        format!("serial {} of {apex} has removed {}{advice}", loss.serial, loss.description)
+    
+    listed(&all, more_zones(), |(apex, loss)| {
+        let text = format!("serial {} of {apex} has removed {}", loss.serial, loss.description);
+match state.rule(&Rule::ProtectAnswers) { Some(_) => text.into(), None => Finding::with_change(text + ". To hold such transfers:", "rule add-defaults") }
     })
 }
 

@@ -1,5 +1,6 @@
 //! The status overview of the whole cluster.
 
+use crate::released_text::{named_nodes, split_command};
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
@@ -120,9 +121,23 @@ pub struct StatusFinding {
     pub severity: FindingSeverity,
     /// The description, for people.
     pub text: String,
+    /// The names of the nodes that have the problem. Nodes before version 0.8 omit this key and `command`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub nodes: Option<Vec<String>>,
+    /// The suggested command line, with which `text` ends.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command: Option<String>,
     /// The ID of the incident of which the finding is a consequence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incident: Option<String>,
+}
+
+impl StatusFinding {
+    /// Returns the text without its command.
+    pub fn problem(&self) -> &str {
+        let rest = self.command.as_ref().and_then(|it| self.text.strip_suffix(it));
+        rest.map_or(&self.text, |it| it.trim_end_matches([' ', ':']))
+    }
 }
 
 string_enum! {
@@ -167,19 +182,29 @@ impl StatusReply {
     }
 
     /// Returns the warnings that are consequences of an incident, or for `None` those of no incident. Omits the states
-    /// of regions, which `regions` has.
-    pub fn warnings_under(&self, incident: Option<&str>) -> Vec<&str> {
-        // The findings begin with the warnings. An older node sends neither findings nor codes.
-        let is_selected = |at: usize| {
-            self.findings.get(at).and_then(|it| it.incident.as_deref()) == incident
-                && self.codes.get(at) != Some(&WarningCode::RegionOut)
+    /// of regions, which `regions` has. The fields that an older node lacks are read from the text.
+    pub fn warnings_under(&self, incident: Option<&str>) -> Vec<StatusFinding> {
+        // The findings begin with the warnings.
+        let is_selected = |(at, _): &(usize, &String)| {
+            self.findings.get(*at).and_then(|it| it.incident.as_deref()) == incident
+                && self.codes.get(*at) != Some(&WarningCode::RegionOut)
         };
-        self.warnings
-            .iter()
-            .enumerate()
-            .filter(|(at, _)| is_selected(*at))
-            .map(|(_, it)| it.as_str())
-            .collect()
+        let finding = |(at, text): (usize, &String)| match self.findings.get(at) {
+            Some(finding) if finding.nodes.is_some() => finding.clone(),
+            older => {
+                let code = self.codes.get(at).cloned().unwrap_or(WarningCode::Probe);
+                let names = self.nodes.iter().map(|it| it.node.name.as_str());
+                StatusFinding {
+                    severity: older.map_or_else(|| code.severity(), |it| it.severity.clone()),
+                    code,
+                    text: text.clone(),
+                    nodes: Some(named_nodes(text, names)),
+                    command: split_command(text).1,
+                    incident: incident.map(str::to_owned),
+                }
+            }
+        };
+        self.warnings.iter().enumerate().filter(is_selected).map(finding).collect()
     }
 
     /// Returns the notes, which name at most `listed_max` objects with an old meaning.

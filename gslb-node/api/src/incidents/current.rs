@@ -34,7 +34,7 @@ pub struct IncidentLine {
     pub names: Vec<DnsName>,
     /// The number of affected steered names.
     pub name_count: usize,
-    /// What the person on call should do. Only `status` has it.
+    /// The next step for the person on call. Absent outside `status`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_step: Option<NextStep>,
 }

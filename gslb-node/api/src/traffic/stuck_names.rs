@@ -52,6 +52,15 @@ impl StayingNames {
 
     /// Returns one sentence for each combination of region and resulting answer, worst first.
     pub fn describe(all: &[Self]) -> Vec<String> {
+        let sentence = |(text, command)| match command {
+            Some(command) => format!("{text} {command}"),
+            None => text,
+        };
+        Self::with_commands(all).map(sentence).collect()
+    }
+
+    /// Like [`Self::describe`], but returns the commands that end a sentence separately.
+    pub fn with_commands(all: &[Self]) -> impl Iterator<Item = (String, Option<String>)> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
         for entry in all {
             let key = (
@@ -63,7 +72,7 @@ impl StayingNames {
             );
             groups.entry(key).or_default().push(entry);
         }
-        let sentences = groups.into_iter().map(|((_, get, region, is_fenced, _), entries)| {
+        groups.into_iter().map(|((_, get, region, is_fenced, _), entries)| {
             let pools = abbreviated_list(
                 entries.iter().map(|entry| entry.describe_pool()),
                 entries.len(),
@@ -83,15 +92,15 @@ impl StayingNames {
             let commands = entries.iter().filter_map(|it| it.switchover.as_deref());
             let commands =
                 Vec::from_iter(BTreeSet::from_iter(commands.take(SENTENCE_ITEMS_MAX))).join("; ");
-            match is_fenced {
+            let text = match is_fenced {
                 _ if !commands.is_empty() => {
-                    format!("{outcome} because of single_site; to switch: {commands}")
+                    format!("{outcome} because of single_site; to switch:")
                 }
                 true => format!("fenced {outcome}: no other region in their fence can take them"),
                 false => format!("{outcome}: no other region can take them"),
-            }
-        });
-        sentences.collect()
+            };
+(text, Some(commands).filter(|it| !it.is_empty()))
+        })
     }
 
     /// Returns the sentences of [`Self::describe`] about clients that get no answer.

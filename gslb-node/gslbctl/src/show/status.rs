@@ -149,7 +149,7 @@ fn print_incidents(reply: &StatusReply, o: Output) {
         o.paragraph(tone, &format!("Incident{since}: {}.", incident.text));
         let consequences = reply.warnings_under(Some(&incident.id));
         for warning in consequences.iter().take(listed_max) {
-            o.paragraph(Tone::Warn, &format!("  ! {warning}"));
+            o.paragraph(Tone::Warn, &format!("  ! {}", warning.text));
         }
         print_omitted(consequences.len().saturating_sub(listed_max), "--wide shows all", o);
         if let Some(NextStep { advice, command, runbook }) = &incident.next_step {
@@ -198,7 +198,7 @@ fn print_warnings(reply: &StatusReply, o: Output) {
         if o.screen().is_some() && all > LIST_ROWS_MAX + 1 { LIST_ROWS_MAX } else { all }
     };
     for warning in warnings.iter().take(shown_count(warnings.len())) {
-        o.paragraph(Tone::Warn, &format!("! {warning}"));
+        o.paragraph(Tone::Warn, &format!("! {}", warning.text));
     }
     for entry in narrower.iter().take(shown_count(narrower.len())) {
         o.paragraph(

@@ -1,5 +1,6 @@
 //! Reports the applies that broke answers in use without confirmation, until the answers are back or the time is up.
 
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use crate::telemetry::{Exposition, by};
 use gslb_data_path::compare::still_lost;
@@ -40,16 +41,15 @@ pub(super) fn note() -> String {
     format!("status is CRITICAL for {duration}, or until the answers are back: gslbctl undo")
 }
 
-pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let describe = |Alarm { loss, worst, count }: Alarm<'_>| {
         let UnconfirmedLoss { revision, at_ms, actor, .. } = loss;
         let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
-        format!(
-            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back: \
-             gslbctl undo {revision}",
+        Finding::with_change(format!(
+            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back:",
             worst.description,
             if count > 1 { format!(", and {} more", count - 1) } else { String::new() }
-        )
+        ), format!("undo {revision}"))
     };
     alarms(state, now_ms).map(describe).collect()
 }

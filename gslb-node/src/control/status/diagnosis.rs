@@ -1,5 +1,8 @@
 //! Gives the model test in `tests/properties` the parts of `status` that follow from a state alone.
 
+use crate::incidents::conditions::with_only;
+use gslb_data_path::outlook::stuck_names;
+use gslb_model::DnsName;
 use super::clients::CurrentAnswers;
 use super::regions::regions;
 use super::summary::SummaryInputs;
@@ -44,6 +47,13 @@ impl crate::Fuzzing {
         ];
         let texts =
             [inputs.summary()].into_iter().chain(warnings.into_iter().flatten().map(|it| it.text));
-        (answers.incidents.iter().map(Incident::line).collect(), texts.collect())
+        let stays = stuck_names(state);
+        let line = |it: &Incident| IncidentLine { next_step: Some(it.next_step(state, &stays, true)), ..it.line() };
+        (answers.incidents.iter().map(line).collect(), texts.collect())
+    }
+
+    /// Returns the share of a name's clients that `status` counts as moved, in percent.
+    pub fn moved_percent(state: &State, name: &DnsName) -> f64 {
+        CurrentAnswers::from_state(&with_only(state, [name])).clients.map_or(0.0, |it| it.away)
     }
 }

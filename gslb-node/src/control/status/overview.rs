@@ -25,11 +25,12 @@ use crate::{drills, emergency, latency};
 use axum::Json;
 use gslb_api::{
     ClientsNow, ClientsState, IncidentLine, OldMeaning, OverrideScope, ReadLabel, RollbackLine,
-    SettingsParams, ShiftLine, StatusParams, StatusReply, WeightLine, WeightsReply,
+    SettingsParams, ShiftLine, StatusParams, StatusReply, WarningCode, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
 use gslb_state::State;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
@@ -142,10 +143,11 @@ fn status_reply(
     let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
     let lacks_quorum = is_quorum_lost && !features.context.was_removed();
     let findings = view.findings(&coded_warnings, &answers.incidents, lacks_quorum);
-    let with_next_step = |it: &Incident| IncidentLine {
-        next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)),
-        ..it.line()
-    };
+    let mut below = BTreeMap::<_, Vec<&str>>::new();
+for it in findings.iter().filter(|it| it.code != WarningCode::RegionOut) {
+    below.entry(it.incident.clone()).or_default().push(&it.text);
+}
+let with_next_step = |it: &Incident| IncidentLine { next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)), ..it.line_above(below.get(&Some(it.id())).map_or(&[], Vec::as_slice)) };
     let (codes, warnings): (Vec<_>, Vec<_>) =
         coded_warnings.into_iter().map(|(code, it)| (code, it.text)).unzip();
     let down = down_endpoints(answers, &features.probes.lines());

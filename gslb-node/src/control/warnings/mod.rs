@@ -27,7 +27,6 @@ use crate::{
     anycast, capacity, certificates, dns, dnssec, drills, emergency, geoip, health, hosts, members,
     rollback, serving, trial, webhooks, zones,
 };
-use gslb_api::released_text::split_command;
 use gslb_api::{
     EmergencyLine, Expiry, FindingSeverity, MemberKind, NodeStatus, RegionStatus, StatusFinding,
     StayingNames, WarningCode,
@@ -59,16 +58,7 @@ const ABOUT_AN_APP: [WarningCode; 16] = [
     WarningCode::Webhook,
 ];
 
-/// The suggested commands that work without a quorum.
-const WITHOUT_QUORUM: [&str; 7] = [
-    "cluster take-over",
-    "cluster takeovers",
-    "cluster choose",
-    "names",
-    "overrides",
-    "zone list",
-    "health",
-];
+
 
 pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
@@ -180,9 +170,15 @@ impl ClusterView<'_> {
     }
 
     /// Describes either the names that stay because their owner has set `single_site`, or all others that stay.
-    fn staying(&self, by_choice: bool) -> Vec<String> {
+    fn staying(&self, by_choice: bool) -> Vec<Finding> {
         let stays = self.stays.iter().filter(|it| it.switchover.is_some() == by_choice);
-        StayingNames::describe(&Vec::from_iter(stays.cloned()))
+        let finding = |(text, command): (String, Option<String>)| {
+            match command.as_ref().and_then(|it| it.strip_prefix("gslbctl ")) {
+                Some(arguments) => Finding::with_change(text, arguments),
+                None => text.into(),
+            }
+        };
+        StayingNames::with_commands(&Vec::from_iter(stays.cloned())).map(finding).collect()
     }
 
     fn includes(&self, code: &WarningCode) -> bool {
@@ -190,11 +186,10 @@ impl ClusterView<'_> {
     }
 
     /// Marks the first alarm about members as critical if it describes a lost voter or quorum.
-    fn with_severity(&self, alarms: Vec<String>, is_stale: bool) -> Vec<Finding> {
+    fn with_severity(&self, alarms: Vec<Finding>, is_stale: bool) -> Vec<Finding> {
         let is_lost = is_stale
             || self.members.iter().any(|it| !it.heard && it.node.member == MemberKind::Voter);
-        let finding =
-            |(at, text): (_, String)| Finding { is_critical: is_lost && at == 0, ..text.into() };
+        let finding = |(at, it): (_, Finding)| it.critical_if(is_lost && at == 0);
         alarms.into_iter().enumerate().map(finding).collect()
     }
 
@@ -211,6 +206,8 @@ impl ClusterView<'_> {
             code: code.clone(),
             severity: if it.is_critical { FindingSeverity::Critical } else { code.severity() },
             text: it.text.clone(),
+nodes: Some(it.nodes.clone()),
+command: it.command.clone(),
             incident: by_subject
                 .get(&(it.pool.as_ref(), it.region.as_ref()))
                 .or_else(|| {
@@ -258,7 +255,8 @@ impl ClusterView<'_> {
         let notes =
             flatten(notes, lacks_quorum).into_iter().filter(|(code, _)| self.includes(code));
         warnings
-            .chain(notes.map(|(code, Finding { text, .. })| StatusFinding {
+            .chain(notes.map(|(code, Finding { text, nodes, command, .. })| StatusFinding {
+nodes: Some(nodes), command,
                 incident: None,
                 code,
                 severity: FindingSeverity::Note,
@@ -268,7 +266,7 @@ impl ClusterView<'_> {
     }
 
     /// Returns the groups of warnings that follow those about clients and nodes.
-    fn minor_warnings(&self, features: &Features, hidden_records: Vec<String>) -> Vec<Group> {
+    fn minor_warnings(&self, features: &Features, hidden_records: Vec<Finding>) -> Vec<Group> {
         let &Self { state, revision: at, now_ms, nodes, .. } = self;
         vec![
             group(WarningCode::SecondaryAnswers, self.failed_copies.warnings.clone()),
@@ -315,12 +313,12 @@ impl ClusterView<'_> {
 
     /// Returns the alarms about members, and a flag that is true if this node's state is stale. The state is stale if
     /// the node has lost the quorum or was removed.
-    fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<String>, bool) {
+    fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<Finding>, bool) {
         if features.context.cluster.is_observer() {
-            return (disconnected_warning(features).into_iter().collect(), false);
+            return (disconnected_warning(features).into_iter().map(Finding::from).collect(), false);
         }
         if features.context.was_removed() {
-            return (vec![members::quorum::REMOVED.to_owned()], true);
+            return (vec![members::quorum::REMOVED.to_owned().into()], true);
         }
         let (timers, when_stale) = (features.context.cluster.timers(), features.context.when_stale);
         let former = self.state.former_nodes.recent(self.state.time_ms);
@@ -362,23 +360,12 @@ fn flatten(
         .into_iter()
         .flat_map(|(code, all)| all.into_iter().map(move |it| (code.clone(), it)));
     let coded = coded.map(|(code, it)| {
-        (code, if lacks_quorum { Finding { text: defer_advice(&it.text), ..it } } else { it })
+        (code, if lacks_quorum { it.without_quorum() } else { it })
     });
     coded.collect()
 }
 
-/// Adds to a warning that its command has to wait for a quorum.
-fn defer_advice(warning: &str) -> String {
-    let works = |command: &str| {
-        WITHOUT_QUORUM.iter().any(|it| command.starts_with(&format!("gslbctl {it}")))
-    };
-    match split_command(warning) {
-        (problem, Some(command)) if !works(&command) => {
-            format!("{problem}, once there is a quorum: {command}")
-        }
-        _ => warning.to_owned(),
-    }
-}
+
 
 /// Returns a warning if this node is an observer without an upstream node.
 fn disconnected_warning(features: &Features) -> Option<String> {
@@ -391,16 +378,3 @@ fn disconnected_warning(features: &Features) -> Option<String> {
     ))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn deferred_advice_still_ends_with_its_command() {
-        let deferred = defer_advice("To go back: gslbctl undo 0.4");
-        assert_eq!(deferred, "To go back, once there is a quorum: gslbctl undo 0.4");
-        assert!(defer_advice("run: gslbctl node readmit n2").contains("once there is a quorum"));
-        let takeover = "To continue alone: gslbctl cluster take-over --plan";
-        assert_eq!(defer_advice(takeover), takeover);
-    }
-}

@@ -12,37 +12,37 @@ const EXPIRY_WARNING_MS: u64 = 3_600_000;
 
 /// Returns warnings for permanent overrides that are older than 72 h, and for overrides and runtime weights that
 /// expire within an hour.
-pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let forgotten = state.all_overrides().filter(|(_, entry)| entry.is_forgotten(now_ms));
     let forgotten = forgotten.map(|(target, entry)| {
         let age = format_span(now_ms.saturating_sub(entry.since_ms) / 1_000);
         let clear = clear_arguments(target);
-        format!(
+        Finding::with_change(format!(
             "the {} on {target} was set {age} ago without an end{}. Is it still needed? \
-             To remove it: gslbctl clear {clear}",
+             To remove it:",
             entry.kind,
             attribution(&entry.owner, &entry.reason)
-        )
+        ), format!("clear {clear}"))
     });
     let remaining = |entry: &Override| ends_soon(entry.since_ms, entry.expires_ms?, now_ms);
     let ending = state.overrides.iter().filter(|(_, entry)| remaining(entry).is_some());
     let ending = state.group_overrides(ending).into_iter().filter_map(|(target, entry)| {
         let (remaining, kind) = (remaining(entry)?, entry.kind);
-        Some(format!(
+        Some(Finding::from(format!(
             "the {kind} on {target} ends in {remaining}{}. To extend it, set it again",
             attribution(&entry.owner, &entry.reason)
-        ))
+        )))
     });
     let weights = state.weights.expiries().filter_map(|(ref key, expiry)| {
         let ((pool, region), runtime) = (key, state.weights.get(key)?);
         let remaining = ends_soon(runtime.at_ms, expiry.at_ms, now_ms)?;
         let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
-        Some(format!(
+        Some(Finding::from(format!(
             "the weight {} of {region}{pool} (by {}) returns to {} in {remaining}. To extend it, set it again",
             runtime.weight,
             runtime.actor,
             state.weight_after_expiry(key)?
-        ))
+        )))
     });
     forgotten.chain(ending).chain(weights).collect()
 }
@@ -84,16 +84,16 @@ pub(crate) fn forced_warnings(state: &State, app: Option<&AppId>) -> Vec<Finding
         let covers_others = matches!(target, OverrideTarget::Region(id) if app.is_some()
             || state.config.pools.values().any(|it| it.reaches(id) && !pools.contains(&it.id)));
         let advice = match !covers_others && all.iter().all(|it| it.2 == *target) {
-            true => format!("To end the override: gslbctl clear {}", clear_arguments(target)),
-            false => "To list the overrides: gslbctl overrides".to_owned(),
+            true => Finding::with_change("To end the override:", format!("clear {}", clear_arguments(target))),
+            false => Finding::with_command("To list the overrides:", "overrides"),
         };
         let text = format!(
             "{count} {endpoints} of region {region} {are} forced up despite failing health checks: \
-             clients of pool {} {verb} sent there{}. {advice}",
+             clients of pool {} {verb} sent there{}.",
             first_and_more(pools),
             attribution(&entry.owner, &entry.reason)
         );
-        Some(Finding::about(pool, Some(region), text))
+        Some(Finding::about(pool, Some(region), advice.after(text)))
     });
     warnings.collect()
 }
@@ -109,7 +109,7 @@ fn clear_arguments(target: &OverrideTarget) -> String {
 
 /// Returns warnings for runtime weights that were set before format generation 13. Such a weight only applies among
 /// regions that a policy ranks equally, whereas a newer weight reduces a region's traffic under every policy.
-pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
+pub(crate) fn old_weight_warnings(state: &State) -> Vec<Finding> {
     if !state.has(Feature::Dials) {
         return Vec::new();
     }
@@ -117,11 +117,11 @@ pub(crate) fn old_weight_warnings(state: &State) -> Vec<String> {
     let warnings = old.map(|((pool, region), set)| {
         let pool_flag = pool.map_or_else(String::new, |pool| format!(" --pool {pool}"));
         let weight = set.weight;
-        format!(
+        Finding::with_change(format!(
             "the weight {weight} of {region}{pool_flag} was set before the upgrade, and only works \
              among regions that a policy ranks equally. To make it work under every policy, set \
-             it again: gslbctl set-weight {region} {weight}{pool_flag}"
-        )
+             it again:"
+        ), format!("set-weight {region} {weight}{pool_flag}"))
     });
     warnings.collect()
 }

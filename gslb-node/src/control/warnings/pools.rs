@@ -1,7 +1,7 @@
 //! Warnings about pools that lack an address family, a region or a failover tier, or that await a failback.
 
 use crate::context::finding::Finding;
-use crate::context::text::{failback_command, format_span, linked_remark};
+use crate::context::text::{failback_arguments, format_span, linked_remark};
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
 use crate::health::active_sites;
@@ -165,7 +165,7 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             }
             false => "is still down; after it recovers, fail back with",
         };
-        let text = format!("{prefix} and {advice} {}", failback_command(state, region, pool));
+        let text = Finding::with_change(format!("{prefix} and {advice}"), failback_arguments(state, region, pool));
         Some(Finding::about(pool, Some(region), text))
     });
     warnings.chain(active_sites::warnings(state, now_ms)).collect()

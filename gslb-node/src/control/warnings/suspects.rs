@@ -64,15 +64,11 @@ impl Suspects {
             .is_some_and(|all| all.iter().any(|id| !ailing.contains(id)))
     }
 
-    fn command(&self, suspect: &Suspect) -> String {
-        format!(
-            "gslbctl {}{}",
-            suspect.way_back,
-            if self.reaches_further(suspect) { " --plan" } else { "" }
-        )
+    fn arguments(&self, suspect: &Suspect) -> String {
+        format!("{}{}", suspect.way_back, if self.reaches_further(suspect) { " --plan" } else { "" })
     }
 
-    fn way_back(&self, suspect: &Suspect) -> String {
+    fn way_back(&self, suspect: &Suspect) -> Finding {
         let purpose = match suspect.way_back {
             _ if self.reaches_further(suspect) => {
                 "That change also covers other pools. To preview its undo"
@@ -82,7 +78,7 @@ impl Suspects {
                 "Later changes touched the same objects. To undo that change and all later ones"
             }
         };
-        format!("{purpose}: {}", self.command(suspect))
+        Finding::with_change(format!("{purpose}:"), self.arguments(suspect))
     }
 
     /// Keeps only the symptoms in the pools of a state.
@@ -105,20 +101,20 @@ impl Suspects {
         };
         self.list.iter().find(is_related).map_or_else(String::new, |suspect| {
             format!(
-                " Answers got worse after change {}: {}",
+                " Answers got worse after change {}: gslbctl {}",
                 suspect.revision,
-                self.command(suspect)
+                self.arguments(suspect)
             )
         })
     }
 
     /// Names the change after which a pool got worse, and the way back. Returns `None` if there is no such change.
-    pub(crate) fn of_pool(&self, pool: &PoolId) -> Option<String> {
+    pub(crate) fn of_pool(&self, pool: &PoolId) -> Option<Finding> {
         let has_pool = |suspect: &&Suspect| {
             suspect.symptoms.iter().any(|symptom| symptom.pool() == Some(pool))
         };
         let suspect = self.list.iter().find(has_pool)?;
-        Some(format!("{}. {}", self.describe_change(suspect), self.way_back(suspect)))
+        Some(self.way_back(suspect).after(self.describe_change(suspect) + "."))
     }
 
     /// Returns one warning per suspect. Omits frozen pools, because the warning of the mass-failure brake names their
@@ -136,11 +132,9 @@ impl Suspects {
                 count => format!("; more pools or zones are affected ({count})"),
             };
             let change = self.describe_change(suspect);
-            let text = format!(
-                "answers got worse after {change}: {first}{more}. {}",
-                self.way_back(suspect)
-            );
-            Some(Finding { pool, ..text.into() })
+            let mut finding = self.way_back(suspect).after(format!("answers got worse after {change}: {first}{more}."));
+finding.pool = pool;
+Some(finding)
         };
         self.list.iter().filter_map(warning).collect()
     }
@@ -150,7 +144,7 @@ impl Suspects {
             "" => format!(" (by {})", suspect.actor),
             reason => attribution(&suspect.actor, reason),
         };
-        // The console offers the text after ": gslbctl " as a command to copy, so a user's text must not contain that.
+        // Older consoles offer the text after ": gslbctl " as a command to copy, so a user's text must not contain that.
         let by = by.replace(": gslbctl ", ", gslbctl ");
         let ago = format_span(self.now_ms.saturating_sub(suspect.at_ms) / 1_000);
         format!("change {}, made {ago} ago{by}", suspect.revision)

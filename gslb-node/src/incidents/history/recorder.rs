@@ -12,7 +12,7 @@ use crate::incidents::tracking::{Phase, follow};
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Cause, Group, Reason, changed_pools};
 use gslb_model::moment::format_timestamps;
-use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, differing};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, differing};
 use gslb_state::traffic::Cause as Reduction;
 use gslb_state::webhooks::OpenIncident;
 use gslb_state::{AuditEntry, Checks, State};
@@ -138,12 +138,16 @@ impl Recorder {
                         Reason::Failed | Reason::Uplink | Reason::Degraded | Reason::FailedRequests
                     )
             };
-            let failed = Vec::from_iter(causes.iter().filter(is_unplanned).map(|it| it.endpoint));
+            let failed = Vec::from_iter(causes.iter().filter(is_unplanned));
+let returns = last.into_iter().flat_map(|last| describe_returns(last, state, &pools));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));
-            let why = Vec::from_iter(why.chain(describe_causes(&causes, is_planned))).join("; ");
+            let why = why.chain(describe_causes(&causes, is_planned));
+let why = Vec::from_iter(why.chain(returns.filter(|_| !is_planned))).join("; ");
             let failover =
                 (!failed.is_empty() && !is_planned && either.state.is_healthy()).then(|| {
-                    let first_ms = failed.iter().filter_map(|id| first_failures.get(*id)).min();
+                    // Failed requests show in passing probes.
+let probed = failed.iter().filter(|it| it.reason != Reason::FailedRequests);
+let first_ms = probed.filter_map(|it| first_failures.get(it.endpoint)).min();
                     Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) }
                 });
             let fact =
@@ -330,6 +334,26 @@ fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String
         })
     });
     texts.collect()
+}
+
+/// Describes why clients have returned to regions that were up all along.
+fn describe_returns(last: &State, state: &State, pools: &BTreeSet<&PoolId>) -> BTreeSet<String> {
+    let mut texts = BTreeSet::new();
+    for pool in pools.iter().filter_map(|id| state.config.pools.get(*id)) {
+        let undone = |state: &State| state.undone_moves.get(&pool.id).filter(|it| !it.is_over).cloned();
+        texts.extend(undone(state).filter(|_| undone(last).is_none()).map(|it| it.to_string()));
+        let has_ended = |id: &&RegionId| {
+            last.error_share(&pool.id, id).is_some() && state.error_share(&pool.id, id).is_none()
+        };
+        let ended = pool.regions().into_iter().filter(has_ended);
+        texts.extend(ended.map(|id| format!("{id} no longer sheds traffic")));
+        let is_healthy_again = |it: &&Endpoint| {
+            last.degraded(pool, it).is_some() && state.degraded(pool, it).is_none() && state.health.is_up(&it.id)
+        };
+        let ids = first_and_more(pool.endpoints.iter().filter(is_healthy_again).map(|it| &it.id));
+        texts.extend((!ids.is_empty()).then(|| format!("{ids} no longer degraded")));
+    }
+    texts
 }
 
 /// Describes the recoveries, and the failures unless `causes` explains a move.

@@ -8,7 +8,7 @@ use super::{DAY_MS, History, Span};
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
-use gslb_state::{Generation, OverrideKind};
+use gslb_state::{Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove};
 use gslb_test_traffic::TrafficFile;
 use std::path::Path;
 use std::sync::Arc;
@@ -353,4 +353,32 @@ fn the_timeline_of_an_app_has_the_changes_that_were_recorded_with_its_first_name
     let selection = Selection { name: None, app: "a1".parse().ok() };
     let (reply, _) = timeline(&node.history, whole(&scene), &selection, 100).unwrap();
     assert!(reply.events.iter().any(|it| it.detail == "CHG-1"), "{reply:?}");
+}
+
+#[test]
+fn shedding_and_an_undone_move_have_a_start_and_an_end_with_their_causes() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(1));
+    scene.0.generation = Generation::NEWEST;
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    let pool = || "a0".parse().unwrap();
+    let mut commit = |scene: &mut Scene, command| {
+        scene.0 = scene.0.dry_run(command).unwrap();
+        node.wait(scene, 600);
+    };
+    for kept in [600, 1_000] {
+        let step = ErrorStep { key: (pool(), "fra".parse().unwrap()), kept, errors_per_mille: 300 };
+        commit(&mut scene, Command::ShedErrors(ShedErrors { steps: vec![step] }));
+    }
+    scene.degrade(0, "fra", Degradation::SlowProbes);
+    let [from, to] = ["fra", "iad"].map(|it| it.parse().unwrap());
+    let undone = UndoneMove { from, to, duration_ms: 600_000, until_ms: u64::MAX, is_over: false };
+    for undone in [None, Some(undone)] {
+        commit(&mut scene, Command::UndoMoves(UndoMoves { pools: [(pool(), undone)].into() }));
+    }
+    let events = node.events(&scene, "a0.g.example");
+    let causes = Vec::from_iter(events.iter().filter(|it| it.starts_with("clients of")));
+    assert!(!causes[0].contains("first failed probe"), "{events:#?}");
+    assert!(causes[1].ends_with("| fra no longer sheds traffic"), "{events:#?}");
+    assert!(causes[3].contains("| the move was undone"), "{events:#?}");
 }

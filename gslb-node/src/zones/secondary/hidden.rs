@@ -1,5 +1,6 @@
 //! Reports the names that the delegations and DNAME records of transferred zones hide.
 
+use crate::context::finding::Finding;
 use crate::zones::warnings::listed;
 use crate::zones::{Zones, lock};
 use gslb_model::text::abbreviated_list;
@@ -71,10 +72,10 @@ impl HiddenReport {
         })
     }
 
-    pub(crate) fn steered_warnings(&self) -> Vec<String> {
+    pub(crate) fn steered_warnings(&self) -> Vec<Finding> {
         let all: Vec<_> =
             entries(&self.by_zone).filter(|(_, hidden)| !hidden.steered.is_empty()).collect();
-        listed(&all, &more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
+        listed(&all, more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
             let noun = if steered.len() == 1 { "name" } else { "names" };
             format!(
                 "{by} in secondary zone {apex} hides the steered {noun} {}, so drains and failover have no \
@@ -85,13 +86,13 @@ impl HiddenReport {
     }
 
     /// Returns the warnings about hidden names that are not steered, and about names that are not hidden yet.
-    pub(crate) fn record_warnings(&self) -> Vec<String> {
+    pub(crate) fn record_warnings(&self) -> Vec<Finding> {
         [self.pending_warnings(), self.static_warnings()].concat()
     }
 
     fn pending_warnings(&self) -> Vec<String> {
         let all: Vec<_> = entries(&self.pending).collect();
-        listed(&all, &more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
+        listed(&all, more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
             format!(
                 "from the next transfer of secondary zone {apex}, {by} will hide {}: move these names, or correct \
                  the zone at the primary",
@@ -103,7 +104,7 @@ impl HiddenReport {
     fn static_warnings(&self) -> Vec<String> {
         let all: Vec<_> =
             entries(&self.by_zone).filter(|(_, hidden)| !hidden.others.is_empty()).collect();
-        listed(&all, &more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {
+        listed(&all, more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {
             format!(
                 "{by} in secondary zone {apex} hides records of {}, which are not served. Correct the zone at the \
                  primary",
@@ -119,8 +120,8 @@ fn entries(
     by_zone.iter().flat_map(|(apex, all)| all.iter().map(move |hidden| (apex, hidden)))
 }
 
-fn more_hidden(names: &str) -> String {
-    format!("more delegations or DNAME records hide {names}: gslbctl zone export marks them")
+fn more_hidden(names: &str) -> Finding {
+    format!("more delegations or DNAME records hide {names}: gslbctl zone export marks them").into()
 }
 
 fn list(names: &[DnsName]) -> String {

@@ -210,6 +210,13 @@ impl Run {
         self.answers(&Compiler::new(1).compile(&Arc::new(state.clone()), &self.geoip).unwrap())
     }
 
+    /// Compiles a state from scratch, and repeats one IPv4 query of a client in Europe.
+    pub fn sample(&self, state: &State, name: &DnsName, draws: usize) -> Counts {
+        let published = Compiler::new(1).compile(&Arc::new(state.clone()), &self.geoip).unwrap();
+        let question = (name.clone(), Client::European, true);
+        resolve(&question, draws, &mut Worker::new(Arc::default()), &published)
+    }
+
     /// Resolves every name for every client.
     fn answers(&self, published: &Published) -> Answers {
         let has_ipv6 = self.world.config.pools.values().any(|it| it.families(None).v6);

@@ -103,7 +103,7 @@ impl Headline {
             _ => format!("All {up} regions are up"),
         };
         let silent = status.nodes.iter().filter(|node| !node.heard).count();
-        let warnings = super::warnings::merged(status, status.warnings_under(None), None);
+        let warnings = super::warnings::merged(status, &status.warnings_under(None));
         let warnings = warnings.len() + status.incidents.len();
         let verb = |count| if count == 1 { "is" } else { "are" };
         let effect = match (silent, warnings) {

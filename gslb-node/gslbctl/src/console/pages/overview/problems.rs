@@ -1,5 +1,6 @@
 //! The problem list: the incidents with their consequences, and then the other warnings and regions that need attention.
 
+use gslb_api::StatusFinding;
 use super::warnings::{self, Warning};
 use crate::console::filter::Filter;
 use crate::console::widgets::condition::{Condition, Level};
@@ -58,8 +59,8 @@ impl<'s> IncidentProblem<'s> {
                 && region.overridden.is_none()
         };
         let regions = regions.extract_if(.., is_explained).map(|it| describe(it, status)).collect();
-        let texts = status.warnings_under(Some(&line.id));
-        let warnings = Folded::new(warnings::merged(status, texts, Some(&line.id)), WARNINGS_SHOWN);
+        let findings = status.warnings_under(Some(&line.id));
+        let warnings = Folded::new(warnings::merged(status, &findings), WARNINGS_SHOWN);
         let link = match line.pools.first().filter(|_| line.cause != IncidentCause::Site) {
             Some(pool) => format!("/pools/{pool}"),
             None => format!("/regions/{}", line.subject),
@@ -91,16 +92,15 @@ pub(super) struct NodeProblem {
 }
 
 impl NodeProblem {
-    /// Takes the warnings about unreachable nodes out of `texts`. Returns `None` if there are none.
-    fn extract(status: &StatusReply, texts: &mut Vec<&str>) -> Option<Self> {
+    /// Takes the warnings about unreachable nodes out of `findings`. Returns `None` if there are none.
+    fn extract(status: &StatusReply, findings: &mut Vec<StatusFinding>) -> Option<Self> {
         let silent = status.nodes.iter().filter(|it| !it.heard).map(|it| &it.node);
         // These nodes are not expected to report, and their warnings give the reason.
         let silent = silent
             .filter(|it| !it.too_old && !matches!(it.member, MemberKind::Added | MemberKind::Lost));
         let names = Vec::from_iter(silent.map(|node| node.name.as_str()));
-        let own = warnings::about_nodes(status, &names);
-        texts.retain(|text| !own.contains(text));
-        let warnings = warnings::merged(status, own, None);
+        let own = findings.extract_if(.., |it| warnings::is_about_nodes(status, it, &names));
+let warnings = warnings::merged(status, &Vec::from_iter(own));
         let first = warnings.first()?;
         let title = match names.as_slice() {
             [name] => format!("node {name} is unreachable"),
@@ -128,9 +128,9 @@ impl<'s> Problems<'s> {
     pub(super) fn new(status: &'s StatusReply, filter: &Filter) -> Self {
         let conditions = status.regions.iter().map(Condition::of);
         let mut regions: Vec<_> = conditions.filter(Condition::is_problem).collect();
-        let mut texts = status.warnings_under(None);
-        let mut nodes = NodeProblem::extract(status, &mut texts);
-        let mut warnings = warnings::merged(status, texts, None);
+        let mut findings = status.warnings_under(None);
+        let mut nodes = NodeProblem::extract(status, &mut findings);
+        let mut warnings = warnings::merged(status, &findings);
         let mut incidents = Vec::from_iter(
             status.incidents.iter().map(|it| IncidentProblem::new(it, status, &mut regions)),
         );

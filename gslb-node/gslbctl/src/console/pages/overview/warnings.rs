@@ -3,8 +3,7 @@
 use crate::console::widgets::mark::Mark;
 use crate::show::events::stable_text;
 use crate::show::status_check::has_quorum;
-use gslb_api::released_text::{NodeWarning, split_command, split_node};
-use gslb_api::{FindingSeverity, StatusReply, WarningCode};
+use gslb_api::{FindingSeverity, StatusFinding, StatusReply, WarningCode};
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
@@ -75,44 +74,50 @@ fn quorum_warning(status: &StatusReply) -> Option<&String> {
     coded.find(|(code, _)| **code == WarningCode::Node && !has_quorum(status)).map(|(_, text)| text)
 }
 
-/// Returns the warnings about nodes that contain one of `names`. The loss of the quorum is a problem of its own.
-pub(super) fn about_nodes<'s>(status: &'s StatusReply, names: &[&str]) -> Vec<&'s str> {
-    let quorum = quorum_warning(status);
-    let coded = status.codes.iter().zip(&status.warnings).filter(|(code, text)| {
-        matches!(code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
-            && Some(*text) != quorum
-            && contains_name(text, names)
-    });
-    coded.map(|(_, text)| text.as_str()).collect()
+/// Returns whether a warning is about one of the named nodes. The loss of the quorum is a problem of its own.
+pub(super) fn is_about_nodes(status: &StatusReply, warning: &StatusFinding, names: &[&str]) -> bool {
+    matches!(warning.code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
+        && Some(&warning.text) != quorum_warning(status)
+        && warning.nodes.iter().flatten().any(|it| names.contains(&it.as_str()))
 }
 
-fn contains_name(text: &str, names: &[&str]) -> bool {
-    text.split(' ').any(|word| names.contains(&word.trim_matches(['.', ',', ':', ';', '(', ')'])))
+/// A warning about one node, split around the words "node NAME" or "observer NAME".
+struct NodeWarning<'w> {
+    before: &'w str,
+    node: &'w str,
+    after: &'w str,
 }
 
-/// Merges the warnings `texts` of an incident, or for `None` of no incident, and keeps their order.
-pub(super) fn merged(
-    status: &StatusReply,
-    texts: Vec<&str>,
-    incident: Option<&str>,
-) -> Vec<Warning> {
-    let names = Vec::from_iter(status.nodes.iter().map(|status| status.node.name.as_str()));
-    let mut warnings = merge(texts, &names);
-    let critical =
-        status.texts(&FindingSeverity::Critical).into_iter().chain(quorum_warning(status));
-    let critical: BTreeSet<&str> = critical.map(|text| split_command(text).0).collect();
+impl<'w> NodeWarning<'w> {
+    fn new(warning: &'w StatusFinding) -> Option<Self> {
+        let [node] = warning.nodes.as_deref()? else { return None };
+        let split = |noun| warning.problem().split_once(&format!("{noun} {node}"));
+        let (before, after) = split("node").or_else(|| split("observer"))?;
+        Some(Self { before, node, after })
+    }
+}
+
+
+
+/// Merges the warnings of one incident, or those of no incident, and keeps their order.
+pub(super) fn merged(status: &StatusReply, findings: &[StatusFinding]) -> Vec<Warning> {
+    let mut warnings = merge(findings);
+    let is_critical = |it: &&StatusFinding| {
+        it.severity == FindingSeverity::Critical || Some(&it.text) == quorum_warning(status)
+    };
+    let critical = BTreeSet::from_iter(findings.iter().filter(is_critical).map(StatusFinding::problem));
     for warning in &mut warnings {
-        warning.key.push_str(incident.unwrap_or_default());
+        warning.key.extend(findings.first().and_then(|it| it.incident.as_deref()));
         warning.is_critical = critical.contains(warning.text.as_str());
     }
     warnings
 }
 
-fn merge<'s>(warnings: impl IntoIterator<Item = &'s str>, names: &[&str]) -> Vec<Warning> {
+fn merge(warnings: &[StatusFinding]) -> Vec<Warning> {
     let (mut groups, mut indexes) = (Vec::new(), HashMap::new());
     for warning in warnings {
-        let (text, command) = split_command(warning);
-        let node = split_node(text, names);
+        let (text, command) = (warning.problem(), warning.command.clone());
+        let node = NodeWarning::new(warning);
         let key = match &node {
             Some(node) => [node.before, node.after].map(stable_text),
             None => [text.to_owned(), String::new()],
@@ -142,6 +147,18 @@ fn merge<'s>(warnings: impl IntoIterator<Item = &'s str>, names: &[&str]) -> Vec
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_api::released_text::{named_nodes, split_command};
+
+    fn merge<const N: usize>(texts: [&str; N], names: &[&str]) -> Vec<Warning> {
+        super::merge(&texts.map(|text| StatusFinding {
+            code: WarningCode::Node,
+            severity: FindingSeverity::Warning,
+            text: text.to_owned(),
+            nodes: Some(named_nodes(text, names.iter().copied())),
+            command: split_command(text).1,
+            incident: None,
+        }))
+    }
 
     #[test]
     fn equal_warnings_are_one_entry_with_the_command_for_each_node() {
@@ -174,11 +191,7 @@ mod tests {
         assert_ne!(entries[1].key, entries[2].key);
     }
 
-    #[test]
-    fn only_a_whole_name_identifies_a_node() {
-        assert!(contains_name("voters: n2, n1. Start them", &["n1"]));
-        assert!(!contains_name("n10 and n1.example. and n1-b", &["n1"]));
-    }
+
 
     #[test]
     fn long_warning_is_folded_between_words() {
