@@ -2,11 +2,9 @@
 
 use gslb_data_path::outlook::baseline_state;
 use gslb_model::{Filter, SteeredName, Target};
-use std::collections::BTreeMap;
-use std::net::IpAddr;
-use gslb_state::health::Relearn;
 use gslb_node::Fuzzing;
 use gslb_state::command::{AcceptBrake, ClearOverride, Resume, SetOverride, SetWeight, Switchover};
+use gslb_state::health::Relearn;
 use gslb_state::history::RevertTarget;
 use gslb_state::{Command, OverrideKind, OverrideTarget, Revert, State};
 use gslb_test_model::promises::judge::{Exception, Promise};
@@ -17,6 +15,8 @@ use gslb_test_model::promises::{
     FIRST_DATABASE_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, check_seeds,
 };
 use gslb_tests::load::random::seeds;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -110,19 +110,23 @@ fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
             && name.pools.iter().all(|it| it.sources.is_empty())
             && endpoints.all(|it| matches!(it.target, Target::Address(IpAddr::V4(_))))
     };
-    let Some(name) = run.names().find(is_uniform).filter(|_| run.world.cut.is_empty()) else { return Ok(()) };
+    let Some(name) = run.names().find(is_uniform).filter(|_| run.world.cut.is_empty()) else {
+        return Ok(());
+    };
     let regions = |state: &State| {
         let (mut shares, counts) = (BTreeMap::new(), run.sample(state, &name.name, DRAWS));
         for (address, count) in &counts {
             let mut endpoints = name.pool_ids().flat_map(|id| &config.pools[id].endpoints);
-            let own = endpoints.find(|it| Some(&it.target) == address.map(Target::Address).as_ref());
+            let own =
+                endpoints.find(|it| Some(&it.target) == address.map(Target::Address).as_ref());
             *shares.entry(own.map(|it| &it.region)).or_default() +=
                 100.0 * *count as f64 / counts.values().sum::<usize>() as f64;
         }
         shares
     };
     let (usual, now): (BTreeMap<_, f64>, _) = (regions(&baseline_state(state)), regions(state));
-    let lost = usual.iter().map(|(region, share)| (share - now.get(region).unwrap_or(&0.0)).max(0.0));
+    let lost =
+        usual.iter().map(|(region, share)| (share - now.get(region).unwrap_or(&0.0)).max(0.0));
     let (lost, shown) = (lost.sum::<f64>(), Fuzzing::moved_percent(state, &name.name));
     require((lost - shown).abs() < 15.0, Promise::Truthful, || {
         format!("{}: {shown} % away, but the answers are {now:?} instead of {usual:?}", name.name)
@@ -134,20 +138,30 @@ fn parse_step(line: &str) -> Option<Command> {
     let reason = "test".to_owned();
     Some(match *Vec::from_iter(line.split(' ').skip(1)) {
         ["health", "--pool", _] => return None,
-        ["switchover", name, region, "--reason", _, "--plan"] => {
-            Command::Switchover(Switchover { name: name.parse().unwrap(), region: region.parse().unwrap(), reason })
-        }
+        ["switchover", name, region, "--reason", _, "--plan"] => Command::Switchover(Switchover {
+            name: name.parse().unwrap(),
+            region: region.parse().unwrap(),
+            reason,
+        }),
         ["set-weight", region, "70%", "--pool", pool, "--plan"] => {
             let weight = SetWeight::new(region.parse().unwrap(), Some(70));
             Command::SetWeight(SetWeight { pool: pool.parse().ok(), dial: true, ..weight })
         }
         ["drain", region, "--pool", pool, "--for", "1h", "--reason", _, "--plan"] => {
             let target = OverrideTarget::Pool(pool.parse().unwrap(), region.parse().unwrap());
-            Command::SetOverride(SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: Some(3_600_000) })
+            Command::SetOverride(SetOverride {
+                target,
+                kind: OverrideKind::Drain,
+                reason,
+                for_ms: Some(3_600_000),
+            })
         }
-        ["relearn", region, "--pool", pool, "--plan"] => {
-            Command::Relearn(Relearn { region: region.parse().unwrap(), pool: pool.parse().ok(), app: None, reason })
-        }
+        ["relearn", region, "--pool", pool, "--plan"] => Command::Relearn(Relearn {
+            region: region.parse().unwrap(),
+            pool: pool.parse().ok(),
+            app: None,
+            reason,
+        }),
         _ => panic!("unknown step: {line}"),
     })
 }

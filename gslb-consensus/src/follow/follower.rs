@@ -2,7 +2,8 @@
 //!
 //! The observer tries its configured upstream nodes first and then the members. It pauses if it could follow none of
 //! them. After a checksum mismatch or a gap in the feed, it requests the full state once from the same node. It returns
-//! to an earlier configured node as soon as that node is usable; see `preferred`.
+//! to an earlier configured node as soon as that node is usable; see `preferred`. If its node loses the quorum, the
+//! observer keeps that feed until it has found a node with a quorum.
 //!
 //! ```text
 //!  order: configured nodes, then members --> dial --> Hello, Full or nothing --> beats, deltas --+
@@ -18,14 +19,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use reqwest::Response;
 use tokio::sync::watch;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::blocks::BlockDecoder;
 use super::broadcast::Probes;
 use super::deaths::{Attempt, Deaths};
 use super::dialer::Dialer;
 use super::error::FollowError;
-use super::preferred::{ReturnDelay, first_usable};
+use super::preferred::{ReturnDelay, any_usable, first_usable};
 use super::round::Round;
 use super::traffic::Feed;
 use crate::dial::with_causes;
@@ -45,8 +46,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 /// has a quorum.
 const MAX_QUORUM_AGE_MS: u64 = 10_000;
 
-/// How long an upstream node without a quorum is followed as a last resort before the other nodes are tried again.
-const LAST_RESORT_DURATION: Duration = Duration::from_secs(15);
+const QUORUM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Maximum number of nodes that the feed may pass through before it reaches this node.
 const HOPS_MAX: usize = 2;
@@ -110,6 +110,15 @@ pub(crate) struct Follower {
     pub(crate) logged_failures: BTreeMap<String, String>,
 }
 
+/// The end of an attempt to follow a node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum End {
+    Followed,
+    /// The node was not followed, because it has no quorum.
+    CutOff,
+    Failed,
+}
+
 impl Follower {
     pub(crate) async fn run(mut self) {
         let (mut round, mut delay) = (Round::default(), ReturnDelay::default());
@@ -127,7 +136,7 @@ impl Follower {
             if followed {
                 round.succeeded();
             } else {
-                tokio::time::sleep(round.pause()).await;
+                sleep(round.pause()).await;
             }
         }
     }
@@ -146,15 +155,27 @@ impl Follower {
             beat.mark.revision >= states.borrow().revision()
                 && check_upstream(beat, own_id, false).is_ok()
         };
-        let (mut position, mut followed) = (0, false);
+        let progress = Arc::clone(&self.progress);
+        let (mut position, mut followed, mut last_resort) = (0, false, None);
         while let Some(upstream) = order.get(position) {
             let earlier = order.iter().take(position).take_while(|node| configured.contains(node));
             let preferred = Vec::from_iter(earlier.cloned());
             tokio::select! {
                 biased;
-                was_followed = self.try_one(upstream, is_last_resort) => {
-                    followed |= was_followed;
-                    position += 1;
+                end = self.try_one(upstream, is_last_resort || last_resort == Some(position)) => {
+                    followed |= end == End::Followed;
+                    // Trying silent nodes one after another would leave the observer without a feed for long.
+                    let later = order.get(position + 1..).unwrap_or_default();
+                    if end == End::CutOff && any_usable(&dialer, later, is_usable).await.is_none() {
+                        last_resort = Some(position);
+                    } else {
+                        position += 1;
+                    }
+                }
+                index = find_quorum(&dialer, order, &progress, delay.after_return(), is_usable) => {
+                    tracing::info!(upstream = order.get(index), "switching to a node with a quorum");
+                    delay.record_return();
+                    (position, followed) = (index, true);
                 }
                 index = first_usable(&dialer, &preferred, delay.get(), is_usable) => {
                     tracing::info!(upstream = preferred.get(index), "returning to a preferred node");
@@ -166,8 +187,8 @@ impl Follower {
         followed
     }
 
-    /// Follows one node until its feed fails. Returns whether the node was followed at all.
-    async fn try_one(&mut self, at: &str, is_last_resort: bool) -> bool {
+    /// Follows one node until its feed fails.
+    async fn try_one(&mut self, at: &str, is_last_resort: bool) -> End {
         let mut followed = false;
         let mut force_full = false;
         loop {
@@ -188,9 +209,14 @@ impl Follower {
                     current.resynced = Some(Instant::now());
                 }
             });
+            let end = match reason {
+                _ if followed => End::Followed,
+                FollowError::CutOff => End::CutOff,
+                _ => End::Failed,
+            };
             if reason == FollowError::OtherConfiguration {
                 tracing::debug!(upstream = at, %reason, "skipping this node");
-                return followed;
+                return end;
             }
             let reason = reason.to_string();
             if followed {
@@ -203,7 +229,7 @@ impl Follower {
             }
             // Retry once with the full state. If that is inconsistent too, move on to the next node.
             if !needs_resync || force_full {
-                return followed;
+                return end;
             }
             tracing::warn!(upstream = at, reason, "fetching the whole state again");
             force_full = true;
@@ -251,7 +277,6 @@ impl Follower {
             Ok(stream) => stream,
             Err(error) => return error,
         };
-        let since = Instant::now();
         // Do not use the node's probe results until a heartbeat has shown that it is a suitable upstream.
         let (mut probes, mut local, mut is_fed) = (BTreeMap::<Subject, bool>::new(), None, false);
         loop {
@@ -280,7 +305,7 @@ impl Follower {
                     });
                 }
                 FeedEvent::Beat(beat) => {
-                    let allow_cut_off = is_last_resort && since.elapsed() < LAST_RESORT_DURATION;
+                    let allow_cut_off = is_last_resort || *followed;
                     if let Err(error) =
                         self.handle_heartbeat(upstream, beat, allow_cut_off, followed)
                     {
@@ -331,6 +356,31 @@ impl Follower {
             }
         });
         Ok(())
+    }
+}
+
+/// Waits until the followed node has no quorum while one of `nodes` is usable, and returns the index of that node.
+async fn find_quorum(
+    dialer: &Dialer,
+    nodes: &[String],
+    progress: &watch::Sender<FeedProgress>,
+    delay: Duration,
+    is_usable: impl Fn(&FeedHeartbeat) -> bool + Copy,
+) -> usize {
+    let is_cut_off = || {
+        let current = progress.borrow();
+        current.status.upstream.is_some()
+            && current.quorum_age().is_none_or(|age| age > Duration::from_millis(MAX_QUORUM_AGE_MS))
+    };
+    sleep(delay).await;
+    loop {
+        sleep(QUORUM_POLL_INTERVAL).await;
+        if is_cut_off()
+            && let Some(index) = any_usable(dialer, nodes, is_usable).await
+            && is_cut_off()
+        {
+            return index;
+        }
     }
 }
 

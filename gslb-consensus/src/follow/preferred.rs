@@ -6,6 +6,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
 use reqwest::Method;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -33,6 +35,13 @@ impl ReturnDelay {
         recent.map_or(CHECK_INTERVAL, |(_, delay)| delay)
     }
 
+    /// Like `get`, but zero without a recent return, and short enough for leaving a node without a quorum.
+    pub(super) fn after_return(&self) -> Duration {
+        let recent =
+            self.last.map(|(at, delay)| delay.min(3 * CHECK_INTERVAL).saturating_sub(at.elapsed()));
+        recent.unwrap_or_default()
+    }
+
     pub(super) fn record_return(&mut self) {
         self.last = Some((Instant::now(), (2 * self.get()).min(DELAY_MAX)));
     }
@@ -56,6 +65,25 @@ pub(super) async fn first_usable(
         }
         sleep(CHECK_INTERVAL).await;
     }
+}
+
+/// Requests the heartbeats of all `nodes` at once, and returns the index of the first one that passes `is_usable`.
+pub(super) async fn any_usable(
+    dialer: &Dialer,
+    nodes: &[String],
+    is_usable: impl Fn(&FeedHeartbeat) -> bool,
+) -> Option<usize> {
+    let mut replies = FuturesUnordered::new();
+    for (index, node) in nodes.iter().enumerate() {
+        replies
+            .push(async move { (index, timeout(CHECK_INTERVAL, heartbeat(dialer, node)).await) });
+    }
+    while let Some((index, reply)) = replies.next().await {
+        if reply.ok().flatten().is_some_and(|beat| is_usable(&beat)) {
+            return Some(index);
+        }
+    }
+    None
 }
 
 /// Requests one heartbeat. Returns `None` if the node cannot send the feed, or runs a release before 0.5.

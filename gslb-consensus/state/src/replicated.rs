@@ -102,9 +102,7 @@ state! {
         /// The failures that a mass-failure brake keeps from the committed health. They follow from the votes, and are
         /// stored only from format generation 17 on.
         87 held: Arc<HeldFailures>, derived;
-        /// The failures of a node without a quorum that must not select a declared `all_down`, each with the time until
-        /// which later failures count as simultaneous. Always empty in the committed state.
-        92 unproven: Arc<BTreeMap<EndpointId, u64>>, derived;
+        // Tag 92 was used by version 0.7, and must not be reused.
         /// The active site of each pool with manual failback, from format generation 17 on.
         89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
         95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, derived;

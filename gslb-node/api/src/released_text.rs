@@ -57,8 +57,6 @@ pub fn split_command(warning: &str) -> (&str, Option<String>) {
     }
 }
 
-
-
 /// Returns those of the node names that a warning contains as whole words.
 pub fn named_nodes<'n>(warning: &str, names: impl Iterator<Item = &'n str>) -> Vec<String> {
     let words = || warning.split(' ').map(|it| it.trim_matches(['.', ',', ':', ';', '(', ')']));

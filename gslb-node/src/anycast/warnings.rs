@@ -1,7 +1,7 @@
 //! Warnings for operators about anycast routes.
 
-use crate::context::finding::Finding;
 use super::status::site_lines;
+use crate::context::finding::Finding;
 use gslb_api::{AnycastReport, NodeStatus, RouteState, SiteCondition};
 use gslb_state::State;
 
@@ -12,9 +12,12 @@ fn partly_failing(node: &str, report: &AnycastReport) -> Option<Finding> {
     let reason =
         report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
     let (name, route) = (family.family.label(), &family.route);
-    Some(Finding::of_node(node, format!(
-        "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {reason}"
-    )))
+    Some(Finding::of_node(
+        node,
+        format!(
+            "anycast: node {node} fails over {name}, whose routes are {route}: no answer at {reason}"
+        ),
+    ))
 }
 
 /// Returns warnings about sites that are not announced, and about routers with session problems. Also warns about each
@@ -40,8 +43,10 @@ pub(crate) fn anycast_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Findi
             for router in routers {
                 let Some(problem) = &router.problem else { continue };
                 let (node, at, asn) = (&node.node, &router.address, router.asn);
-                warnings
-                    .push(Finding::of_node(node, format!("anycast: node {node} and router {at} (AS {asn}): {problem}")));
+                warnings.push(Finding::of_node(
+                    node,
+                    format!("anycast: node {node} and router {at} (AS {asn}): {problem}"),
+                ));
             }
         }
     }

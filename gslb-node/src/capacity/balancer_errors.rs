@@ -1,9 +1,9 @@
 //! Warnings about load balancers that pass their probes but fail most requests, or have errors
 //! that `"auto"` cannot shed.
 
-use crate::context::finding::Finding;
 use super::balancers::ProbeResult;
 use super::leader::errors::pools::automatic_limit;
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
@@ -84,7 +84,7 @@ mod tests {
     use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_api::LatestErrors;
 
-    fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<String> {
+    fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<Finding> {
         let latest = LatestErrors { permille: Some(latest), is_idle, ..LatestErrors::default() };
         let probe = ProbeResult {
             node: 1,

@@ -24,7 +24,10 @@ pub(crate) fn capacity_warnings(regions: &[RegionStatus]) -> Vec<Finding> {
                 Some(RegionStatus { id, state, .. }) => {
                     Finding::with_change(format!("{id} is {state}:"), format!("clear {id} --plan"))
                 }
-                None => Finding::with_change("to see where traffic could go:", format!("set-weight {id} W --plan")),
+                None => Finding::with_change(
+                    "to see where traffic could go:",
+                    format!("set-weight {id} W --plan"),
+                ),
             };
             warnings.push(hint.after(format!("region {id} gets {used} % of its capacity;")));
         }

@@ -1,7 +1,7 @@
 //! Warnings and notes about rejected certificates and near expiries.
 
-use crate::context::finding::Finding;
 use super::expiries::certificate_reports;
+use crate::context::finding::Finding;
 use gslb_api::{Expiry, ExpiryKind, NodeStatus};
 
 /// The expiries that are warnings. The others are notes, which change no exit code.
@@ -16,7 +16,12 @@ pub(crate) fn certificate_warnings(nodes: &[NodeStatus], expiries: &[Expiry]) ->
             [("certificate files", report.refused.as_ref()), ("files for DNS over TLS", dns)]
         {
             warnings.extend(reason.map(|reason| {
-                Finding::of_node(node, format!("node {node} rejected its new {files} and keeps the old ones: {reason}"))
+                Finding::of_node(
+                    node,
+                    format!(
+                        "node {node} rejected its new {files} and keeps the old ones: {reason}"
+                    ),
+                )
             }));
         }
     }

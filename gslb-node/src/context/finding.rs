@@ -8,7 +8,7 @@ pub(crate) struct Finding {
     /// The description. It ends with `command`, if there is one.
     pub(crate) text: String,
     pub(crate) command: Option<String>,
-    needs_quorum: bool,
+    pub(crate) needs_quorum: bool,
     /// The names of the nodes that have the problem.
     pub(crate) nodes: Vec<String>,
     /// The pool and the region whose failure can cause the finding. One `None` matches every pool or region. If both
@@ -35,7 +35,11 @@ impl Finding {
         Self { nodes: vec![node.to_string()], ..finding.into() }
     }
 
-    pub(crate) fn about(pool: &PoolId, region: Option<&RegionId>, finding: impl Into<Self>) -> Self {
+    pub(crate) fn about(
+        pool: &PoolId,
+        region: Option<&RegionId>,
+        finding: impl Into<Self>,
+    ) -> Self {
         Self { pool: Some(pool.clone()), region: region.cloned(), ..finding.into() }
     }
 
@@ -50,8 +54,11 @@ impl Finding {
 
     /// Adds that the command has to wait for a quorum, if it needs one.
     pub(crate) fn without_quorum(self) -> Self {
-        let Some(command) = self.command.as_ref().filter(|_| self.needs_quorum) else { return self };
-        let problem = self.text.strip_suffix(command).unwrap_or_default().trim_end_matches([' ', ':']);
+        let Some(command) = self.command.as_ref().filter(|_| self.needs_quorum) else {
+            return self;
+        };
+        let problem =
+            self.text.strip_suffix(command).unwrap_or_default().trim_end_matches([' ', ':']);
         Self { text: format!("{problem}, once there is a quorum: {command}"), ..self }
     }
 }
@@ -71,6 +78,18 @@ mod tests {
 
         fn deref(&self) -> &str {
             &self.text
+        }
+    }
+
+    impl std::borrow::Borrow<str> for Finding {
+        fn borrow(&self) -> &str {
+            &self.text
+        }
+    }
+
+    impl Display for Finding {
+        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+            f.write_str(&self.text)
         }
     }
 

@@ -130,11 +130,17 @@ impl ClusterServfail {
             let (queries, window) = (failure.line.queries, format_span(SERVFAIL_WINDOW_S));
             let noun = if queries == 1 { "query" } else { "queries" };
             let (subject, answer) = (failure.subject(), failure.describe());
-            Finding::from(format!("{subject} answers {answer}: {queries} {noun} in the last {window}"))
+            Finding::from(format!(
+                "{subject} answers {answer}: {queries} {noun} in the last {window}"
+            ))
         };
-        let mut warnings: Vec<Finding> = failures.by_ref().take(WARNINGS_MAX).map(warning).collect();
+        let mut warnings: Vec<Finding> =
+            failures.by_ref().take(WARNINGS_MAX).map(warning).collect();
         if failures.next().is_some() {
-            warnings.push(Finding::with_command("more zones or names answer SERVFAIL:", "names --problems"));
+            warnings.push(Finding::with_command(
+                "more zones or names answer SERVFAIL:",
+                "names --problems",
+            ));
         }
         warnings
     }

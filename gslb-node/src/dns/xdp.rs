@@ -1,7 +1,7 @@
 //! The switch, report, warnings and metrics of AF_XDP.
 
-use crate::context::finding::Finding;
 use super::server::Dns;
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Body, Context, Principal, Result};
 use crate::telemetry::{Exposition, by};
@@ -66,7 +66,10 @@ pub(crate) fn warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let warnings = reachable_reports(nodes).flat_map(|report| {
         report.xdp.iter().filter_map(|XdpLine { interface, reason, .. }| {
             let (node, reason) = (&report.name, reason.as_ref()?);
-            Some(Finding::of_node(node, format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}")))
+            Some(Finding::of_node(
+                node,
+                format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}"),
+            ))
         })
     });
     warnings.collect()

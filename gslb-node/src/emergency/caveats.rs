@@ -1,21 +1,24 @@
 //! Notes about servers that do not follow a change during an outage, and about changes that may still take effect.
 
-use crate::context::finding::Finding;
 use crate::context::Context;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::finding::Finding;
 use gslb_api::EmergencyLine;
 use gslb_state::State;
 
 /// Returns the notes for the reply to an emergency change, and for its preview.
 pub(crate) fn notes(context: &Context) -> Vec<String> {
-    unconfirmed(context).into_iter().chain(secondaries(&context.cluster.state())).collect()
+    unconfirmed(context)
+        .into_iter()
+        .chain(secondaries(&context.cluster.state()).map(|it| it.text))
+        .collect()
 }
 
 /// Returns the same notes as warnings of `status`, while they apply.
 pub(crate) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     if has_lost_quorum(&context.cluster.status()) {
-        warnings.extend(unconfirmed(context));
+        warnings.extend(unconfirmed(context).map(Finding::from));
     }
     if lines.iter().any(EmergencyLine::is_active) {
         warnings.extend(secondaries(&context.cluster.state()));

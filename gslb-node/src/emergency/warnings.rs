@@ -36,11 +36,14 @@ pub(crate) fn uncommitted(lines: &[EmergencyLine], file_error: Option<String>) -
 pub(crate) fn dropped(lines: &[EmergencyLine]) -> Vec<Finding> {
     let warnings = lines.iter().filter(|line| line.is_dropped()).map(|line| {
         let id = &line.id;
-        Finding::with_change(format!(
-            "the emergency change {} was dropped, because {}. To end this warning:",
-            line.describe(),
-            line.conflict.as_deref().unwrap_or_default()
-        ), format!("emergency acknowledge {id}"))
+        Finding::with_change(
+            format!(
+                "the emergency change {} was dropped, because {}. To end this warning:",
+                line.describe(),
+                line.conflict.as_deref().unwrap_or_default()
+            ),
+            format!("emergency acknowledge {id}"),
+        )
     });
     warnings.collect()
 }

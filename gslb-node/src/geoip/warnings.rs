@@ -27,9 +27,15 @@ pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
         .map(|(r, reason)| {
             let (name, label) = (&r.name, &r.places.label);
             if has_no_data(r) {
-                return Finding::of_node(name, format!("node {name} has no GeoIP data to locate clients: {reason}"));
+                return Finding::of_node(
+                    name,
+                    format!("node {name} has no GeoIP data to locate clients: {reason}"),
+                );
             }
-            Finding::of_node(name, format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}"))
+            Finding::of_node(
+                name,
+                format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}"),
+            )
         })
         .collect()
 }
@@ -54,9 +60,14 @@ pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Findi
         let (name, label) = (&report.name, &report.places.label);
         let reason = match &report.places.refused {
             None => "it is still loading them".to_owned().into(),
-            Some(error) => Finding::with_change(format!("{error}. Roll out these or newer files:"), "geo rollout"),
+            Some(error) => Finding::with_change(
+                format!("{error}. Roll out these or newer files:"),
+                "geo rollout",
+            ),
         };
-        Finding::of_node(name, reason).after(format!("node {name} steers by {label} instead of the rolled-out GeoIP files ({files}):"))
+        Finding::of_node(name, reason).after(format!(
+            "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}):"
+        ))
     };
     reachable_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
 }

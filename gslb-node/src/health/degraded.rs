@@ -246,7 +246,8 @@ impl<'s> DegradedGroups<'s> {
         for pool in state.config.pools.values() {
             let found =
                 pool.endpoints.iter().filter_map(|it| Some((it, state.degraded(pool, it)?)));
-            let found = Vec::from_iter(found);
+            // These endpoints have their own warning.
+            let found = Vec::from_iter(found.filter(|(it, _)| !state.is_guarded(&it.id)));
             if found.is_empty() {
                 continue;
             }
@@ -320,20 +321,24 @@ impl<'s> DegradedGroups<'s> {
             let first = ids.first().filter(|_| code == wanted)?;
             let verb = if ids.len() == 1 { "is" } else { "are" };
             let (pool, endpoint) = self.state.config.endpoint(first)?;
-let reason = reason(self.state, first, self.state.degraded(pool, endpoint)?.cause);
-let ids = first_and_more(ids);
-let text = format!("{ids} in {region} {verb} degraded: {reason}. {}", effect.describe());
-let monitor = self.state.config.monitor_by_endpoint(first);
-let text = match effect {
-    Effect::ManualFailback if self.state.is_single_site(&pool.id) || monitor.is_some_and(|it| self.state.is_unprobed(first, it)) => {
-        format!("{text}; they need a `switchover`").into()
-    }
-    Effect::ManualFailback => Finding::with_change(
-        format!("{text}; to move those of pool {}:", pool.id),
-        format!("drain {region} --pool {} --for 1h --reason \"...\"", pool.id),
-    ),
-    _ => text.into(),
-};
+            let reason = reason(self.state, first, self.state.degraded(pool, endpoint)?.cause);
+            let ids = first_and_more(ids);
+            let text =
+                format!("{ids} in {region} {verb} degraded: {reason}. {}", effect.describe());
+            let monitor = self.state.config.monitor_by_endpoint(first);
+            let text = match effect {
+                Effect::ManualFailback
+                    if self.state.is_single_site(&pool.id)
+                        || monitor.is_some_and(|it| self.state.is_unprobed(first, it)) =>
+                {
+                    format!("{text}; they need a `switchover`").into()
+                }
+                Effect::ManualFailback => Finding::with_change(
+                    format!("{text}; to move those of pool {}:", pool.id),
+                    format!("drain {region} --pool {} --for 1h --reason \"...\"", pool.id),
+                ),
+                _ => text.into(),
+            };
             Some(Finding::about(&pool.id, Some(endpoint.physical_region()), text))
         });
         texts.collect()

@@ -1,7 +1,7 @@
 //! Warnings about sites that cannot reach a region, and are outvoted by the sites that can.
 
-use crate::context::finding::Finding;
 use super::remarks::Remarks;
+use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::ProbePhase;
 use gslb_model::{Endpoint, Pool, RegionId};
@@ -98,7 +98,7 @@ mod tests {
 
     /// Returns the warnings if each node in `failing` has voted its endpoint down since time 0. Nodes 3 and 4 are at
     /// site `sin`, and the region `fra` has the endpoints `a` and `b`.
-    fn warnings_at(now_ms: u64, failing: &[(u64, &str)], phase: ProbePhase) -> Vec<String> {
+    fn warnings_at(now_ms: u64, failing: &[(u64, &str)], phase: ProbePhase) -> Vec<Finding> {
         let mut file = TrafficFile::default();
         file.region("fra");
         file.monitor("m", "tcp").port(80);

@@ -11,6 +11,7 @@ pub(crate) mod active_sites;
 pub(crate) mod addresses;
 pub(crate) mod degraded;
 pub(crate) mod detours;
+pub(crate) mod guarded;
 pub(crate) mod hints;
 pub(crate) mod lost_paths;
 pub(crate) mod metrics;

@@ -173,11 +173,14 @@ impl<'p> Remarks<'p> {
         });
         let ids = Vec::from_iter(flaky.map(|(_, it)| &it.id));
         let note = || {
-            Finding::with_command(format!(
-                "endpoint {}: about a tenth of the probes fail, or more, but it stays in service. To move its clients, \
+            Finding::with_command(
+                format!(
+                    "endpoint {}: about a tenth of the probes fail, or more, but it stays in service. To move its clients, \
                  lower the monitor's `degrade`. For details:",
-                first_and_more(&ids)
-            ), "health --probes")
+                    first_and_more(&ids)
+                ),
+                "health --probes",
+            )
         };
         Vec::from_iter((!ids.is_empty()).then(note))
     }

@@ -50,7 +50,10 @@ pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<Findin
             Uplink::Down => "reaches none",
             _ => return None,
         };
-        Some(Finding::of_node(&report.name, format!("node {} {problem} of its `references`: check them in node.toml", report.name)))
+        Some(Finding::of_node(
+            &report.name,
+            format!("node {} {problem} of its `references`: check them in node.toml", report.name),
+        ))
     });
     notes.collect()
 }

@@ -112,7 +112,10 @@ pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {
 
 /// Returns a warning for each frozen pool. `suspect` names the recent change after which a pool got worse, together with
 /// the way back.
-pub(crate) fn frozen_alarms(state: &State, suspect: impl Fn(&PoolId) -> Option<Finding>) -> Vec<Finding> {
+pub(crate) fn frozen_alarms(
+    state: &State,
+    suspect: impl Fn(&PoolId) -> Option<Finding>,
+) -> Vec<Finding> {
     let warnings = frozen(state).into_iter().filter_map(|FrozenPool { pool, mut held, .. }| {
         let is_confirmed = |id: &&String| state.held.get(id.as_str()).is_some_and(|it| it.is_confirmed);
         let exception = match held.iter().filter(is_confirmed).count() {

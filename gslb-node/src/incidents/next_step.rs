@@ -21,8 +21,7 @@ impl Incident {
             command: command.map(|it| format!("gslbctl {it}")),
             runbook: format!("docs/{page}"),
         };
-        let shedding =
-            self.failures.iter().find(|it| fails_requests(state, it));
+        let shedding = self.failures.iter().find(|it| fails_requests(state, it));
         // The command must name a pool that has the problem which the advice is about.
         let undone = self.failures.iter().find(|it| it.has_undone_move());
         let first = undone.or(shedding).or(self.failures.first()).unwrap_or(&self.origin);
@@ -85,9 +84,12 @@ impl Incident {
 fn fails_requests(state: &State, Failure { pool, region, .. }: &Failure) -> bool {
     let is_on_trial = |pool: &Pool| {
         let mut here = pool.endpoints.iter().filter(|it| it.region == *region);
-        here.any(|it| state.degraded(pool, it).is_some_and(|it| it.cause == Degradation::RequestErrors))
+        here.any(|it| {
+            state.degraded(pool, it).is_some_and(|it| it.cause == Degradation::RequestErrors)
+        })
     };
-    state.error_share(pool, region).is_some() || state.config.pools.get(pool).is_some_and(|it| is_on_trial(it))
+    state.error_share(pool, region).is_some()
+        || state.config.pools.get(pool).is_some_and(|it| is_on_trial(it))
 }
 
 /// Returns whether the nodes learn the response times of a pool, instead of comparing them with a declared limit.

@@ -1,8 +1,8 @@
 //! Alarms about the members of the cluster, each with advice for the operator.
 
-use crate::context::finding::Finding;
 use super::Members;
 use super::upgrade::upgrade_alarms;
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use gslb_api::MemberKind;
 use gslb_state::Revision;

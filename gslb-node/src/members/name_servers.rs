@@ -4,8 +4,8 @@
 //! for its nodes. A name server that matches no node is never reported, because its address may belong to a NAT
 //! gateway, a proxy or another provider.
 
-use crate::context::finding::Finding;
 use crate::context::Context;
+use crate::context::finding::Finding;
 use crate::context::peers::Heartbeats;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
@@ -105,10 +105,13 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Fi
         Cause::Unreachable => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
             .to_owned(),
     };
-    Finding::of_node(name, format!(
-        "name server {servers} of zone {zones} is node {name}, which {problem} its NS record and addresses from the \
+    Finding::of_node(
+        name,
+        format!(
+            "name server {servers} of zone {zones} is node {name}, which {problem} its NS record and addresses from the \
          zone and from the parent zone"
-    ))
+        ),
+    )
 }
 
 /// Returns whether a node answers queries, and this node or any peer reaches it.
@@ -212,7 +215,7 @@ mod tests {
 
     /// Returns the warnings for a zone whose only name server has `address`, after `change` has modified two nodes.
     /// Node 1 (192.0.2.1) runs, and node 2 (192.0.2.2) is dead.
-    fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<String> {
+    fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<Finding> {
         let records = format!(
             "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\n@ 60 NS ns.other.test.\nns 60 A {address}"
         );

@@ -18,68 +18,68 @@ pub(crate) fn warnings(observers: &[NodeStatus], revision: Revision) -> Vec<Find
 
 fn problems(status: &NodeStatus, revision: Revision) -> Vec<String> {
     let mut warnings = Vec::new();
-        let name = &status.node.name;
-        if status.node.too_old {
-            warnings.push(format!(
+    let name = &status.node.name;
+    if status.node.too_old {
+        warnings.push(format!(
                 "observer {name} is too old for the cluster: it keeps its last answers, and receives no health \
                  changes or drains. Upgrade it"
             ));
-            return warnings;
-        }
-        let Some(report) = &status.report else {
-            warnings.push(format!(
-                "observer {name} is not connected: check that it is running. If it is, its log \
+        return warnings;
+    }
+    let Some(report) = &status.report else {
+        warnings.push(format!(
+            "observer {name} is not connected: check that it is running. If it is, its log \
                  shows the reason, such as a firewall or a version that is too old"
-            ));
-            return warnings;
-        };
-        if !status.heard {
-            let seconds = status.heard_ms_ago.unwrap_or(0) / 1_000;
-            warnings.push(format!(
-                "observer {name} has been unreachable for {seconds} s: it is down, or answers from \
+        ));
+        return warnings;
+    };
+    if !status.heard {
+        let seconds = status.heard_ms_ago.unwrap_or(0) / 1_000;
+        warnings.push(format!(
+            "observer {name} has been unreachable for {seconds} s: it is down, or answers from \
                  revision {}. Check that it is running and reaches a node in its [observe] from",
-                report.served
-            ));
-            return warnings;
-        }
-        let reads = report.reads_generation;
-        if reads < Generation::LAST_AUTOMATIC {
-            warnings.push(format!(
-                "observer {name} runs an older version: upgrade it. New features wait for \
+            report.served
+        ));
+        return warnings;
+    }
+    let reads = report.reads_generation;
+    if reads < Generation::LAST_AUTOMATIC {
+        warnings.push(format!(
+            "observer {name} runs an older version: upgrade it. New features wait for \
                  it, up to an hour after it was last reachable"
-            ));
-        }
-        if report.served < revision && !has_failed_build(report) {
-            let served = report.served;
-            let note = match &report.pending {
-                Some(pending) if pending.traffic_served >= revision => {
-                    ". It is receiving or building a large change; its health, drains and weights are current"
-                }
-                _ => "",
-            };
-            warnings.push(format!(
+        ));
+    }
+    if report.served < revision && !has_failed_build(report) {
+        let served = report.served;
+        let note = match &report.pending {
+            Some(pending) if pending.traffic_served >= revision => {
+                ". It is receiving or building a large change; its health, drains and weights are current"
+            }
+            _ => "",
+        };
+        warnings.push(format!(
                 "observer {name} is behind: it serves revision {served}, the cluster is at {revision}{note}"
             ));
-        }
-        if report.space.level != SpaceLevel::Roomy {
-            warnings.push(format!("observer {name}: {}", report.space));
-        }
-        let Some(feed) = &report.feed else { return warnings };
-        let ago = |ms: u64| ms.saturating_add(status.heard_ms_ago.unwrap_or(0));
-        if let Some(ago) = feed.resynced_ms_ago.map(ago).filter(|ago| *ago < RESYNC_RECENT_MS) {
-            let (times, seconds) = (feed.resyncs, ago / 1_000);
-            warnings.push(format!(
-                "observer {name} had to fetch the whole state again {seconds} s ago ({times} times \
+    }
+    if report.space.level != SpaceLevel::Roomy {
+        warnings.push(format!("observer {name}: {}", report.space));
+    }
+    let Some(feed) = &report.feed else { return warnings };
+    let ago = |ms: u64| ms.saturating_add(status.heard_ms_ago.unwrap_or(0));
+    if let Some(ago) = feed.resynced_ms_ago.map(ago).filter(|ago| *ago < RESYNC_RECENT_MS) {
+        let (times, seconds) = (feed.resyncs, ago / 1_000);
+        warnings.push(format!(
+            "observer {name} had to fetch the whole state again {seconds} s ago ({times} times \
                  since its start): its log says why"
-            ));
-        }
-        if feed.places.as_ref().is_some_and(|upstream| *upstream != report.places.id) {
-            warnings.push(format!(
-                "observer {name} uses different GeoIP data than the node that it follows: give it the \
+        ));
+    }
+    if feed.places.as_ref().is_some_and(|upstream| *upstream != report.places.id) {
+        warnings.push(format!(
+            "observer {name} uses different GeoIP data than the node that it follows: give it the \
                  same files, or set [place] from = \"feed\""
-            ));
-        }
-warnings
+        ));
+    }
+    warnings
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
 //! Alarms about the quorum: whether changes are accepted, and how many more voters may fail.
 
-use crate::context::finding::Finding;
 use super::Members;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
+use crate::context::finding::Finding;
 use gslb_api::{CriticalSite, Miss};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Feature, Revision, State};
@@ -43,7 +43,9 @@ impl Members<'_> {
             }
             Some(ms) if ms > QUORUM_AGE_MS_MAX => {
                 let (seconds, advice) = (ms / 1_000, self.recovery_advice(&lost, voters));
-                Some(advice.after(format!("no quorum for {seconds} s, as seen from this node: {meanwhile}.")))
+                Some(advice.after(format!(
+                    "no quorum for {seconds} s, as seen from this node: {meanwhile}."
+                )))
             }
             None => {
                 let advice = self.recovery_advice(&lost, voters);
@@ -81,7 +83,10 @@ impl Members<'_> {
                     that its address in [raft] is the one that `gslbctl node add` was given".to_owned().into();
         }
         if !self.other_side.is_empty() {
-            return Finding::with_command("The cluster is split, and this side has too few voters:", "cluster choose NODE --plan");
+            return Finding::with_command(
+                "The cluster is split, and this side has too few voters:",
+                "cluster choose NODE --plan",
+            );
         }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
@@ -97,8 +102,11 @@ impl Members<'_> {
             ));
         }
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
-        let meanwhile =
-            if self.supports_emergency() { Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan") } else { WITHOUT_QUORUM_OR_UPGRADE.to_owned().into() };
+        let meanwhile = if self.supports_emergency() {
+            Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan")
+        } else {
+            WITHOUT_QUORUM_OR_UPGRADE.to_owned().into()
+        };
         let fails_tls = |id: &u64| {
             self.reports()
                 .any(|it| it.ways.get(id).is_some_and(|way| way.missed == Some(Miss::Distrust)))
@@ -139,7 +147,7 @@ impl Members<'_> {
         let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
         let needs_no_restart = lost.iter().all(is_stranger);
         let nodes = lost.iter().map(|id| self.name(*id).to_string()).collect();
-let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
+        let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
         let mut finding = Finding::from(match spare {
             0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
             0 => format!(
@@ -148,7 +156,7 @@ let lost = format!("{count} of {voters} voters unreachable or stopped: {names}")
             ),
             more => format!("{lost}. {more} more can fail before changes are refused"),
         });
-finding.nodes = nodes;
-finding
+        finding.nodes = nodes;
+        finding
     }
 }

@@ -1,7 +1,7 @@
 //! Alarms for problems that nodes report about themselves, each with advice for the operator.
 
-use crate::context::finding::Finding;
 use super::Members;
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{DiskPace, NodeReport, NodeRole, SIGNATURES_LOW_S, SpaceLevel};
@@ -16,7 +16,9 @@ impl Members<'_> {
             let is_comparable = !self.other_side.contains(&report.id);
             node_alarms(report, if is_comparable { revision } else { report.revision })
         });
-        per_node.chain(self.stray_nodes().into_iter().chain(self.versions()).map(Finding::from)).collect()
+        per_node
+            .chain(self.stray_nodes().into_iter().chain(self.versions()).map(Finding::from))
+            .collect()
     }
 
     /// Returns one alarm for each node that contacts members although it is not a member itself.
@@ -115,7 +117,10 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<Finding> {
         ));
     }
     alarms.extend(behind(report, revision));
-    stranger(report).into_iter().chain(alarms.into_iter().map(|it| Finding::of_node(name, it))).collect()
+    stranger(report)
+        .into_iter()
+        .chain(alarms.into_iter().map(|it| Finding::of_node(name, it)))
+        .collect()
 }
 
 fn stranger(NodeReport { name, is_stranger, .. }: &NodeReport) -> Option<Finding> {
@@ -124,7 +129,8 @@ fn stranger(NodeReport { name, is_stranger, .. }: &NodeReport) -> Option<Finding
          and cannot vote. Put the right directory back. If that is lost, start the node with an empty one, and \
          run:"
     );
-    is_stranger.then(|| Finding::of_node(name, Finding::with_change(text, format!("node readmit {name}"))))
+    is_stranger
+        .then(|| Finding::of_node(name, Finding::with_change(text, format!("node readmit {name}"))))
 }
 
 /// Returns an alarm for a node that does not serve `revision`, unless another warning gives the reason.

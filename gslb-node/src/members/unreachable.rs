@@ -8,8 +8,8 @@
 //!  reachable from this node, but not from another    --> the link is broken
 //! ```
 
-use crate::context::finding::Finding;
 use super::Members;
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use gslb_api::{MemberKind, Miss, NodeStatus, Way};
 use gslb_consensus::raft::Timers;
@@ -33,10 +33,13 @@ impl Members<'_> {
         }
         if status.node.member == MemberKind::Added {
             let address = self.address(id);
-            return Some(Finding::of_node(name, format!(
-                "node {name} was added but has not joined: start it. If it is running, check that \
+            return Some(Finding::of_node(
+                name,
+                format!(
+                    "node {name} was added but has not joined: start it. If it is running, check that \
                  {address} is its address"
-            )));
+                ),
+            ));
         }
         let since = match status.heard_ms_ago {
             Some(ms) => format!("has been unreachable for {}", format_span(ms / 1_000)),

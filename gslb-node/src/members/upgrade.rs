@@ -68,9 +68,12 @@ pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
         true => "To finish it".to_owned(),
         false => format!("Upgrade {}, then finish it", first_and_more(&older)),
     };
-    vec![Finding::with_change(format!(
-        "the upgrade to {new} is not finished, so any node can still return to {old}. {when}:"
-    ), "cluster finish-upgrade")]
+    vec![Finding::with_change(
+        format!(
+            "the upgrade to {new} is not finished, so any node can still return to {old}. {when}:"
+        ),
+        "cluster finish-upgrade",
+    )]
 }
 
 /// Returns whether the last report of a node came from an older version.

@@ -80,7 +80,9 @@ impl Rule {
                 probes.values().filter(|verdict| verdict.up || verdict.evidence < *minimum);
             !up && !self.invert && decides(others.count()) == Some(false)
         };
-        let evidence = [Evidence::Refusal, Evidence::Silence].into_iter().find(is_down_by);
+        let evidence = [Evidence::ServerError, Evidence::Refusal, Evidence::Silence]
+            .into_iter()
+            .find(is_down_by);
         // The endpoint is degraded if it would be down without its degraded probes.
         let causes = probes.values().filter_map(|verdict| verdict.degraded.filter(|_| verdict.up));
         let needs_degraded =
@@ -274,6 +276,7 @@ impl Board {
     pub(crate) fn results(&self) -> OwnResults {
         let result = |(subject, OwnVerdict { up, reason, evidence, degraded })| {
             let failure = match evidence {
+                Evidence::ServerError => Failure::ServerError,
                 Evidence::Refusal => Failure::Refusal,
                 Evidence::Silence => Failure::Timeout,
                 _ => Failure::Doubtful,

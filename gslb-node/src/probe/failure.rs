@@ -5,6 +5,7 @@ use rustix::io::Errno;
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 use super::tls;
 
@@ -14,22 +15,24 @@ pub enum Evidence {
     /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
     /// descriptor.
     NotTried,
-    /// This node has no route to the endpoint. Regular probes treat this like `Unable`.
+    /// This node has no route to the endpoint's network. Regular probes treat this like `Unable`.
     NoRoute,
     /// This node has no source address for the endpoint, or no compatible TLS setup. Such a failure only counts against
     /// the endpoint if the check has passed from this node before.
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
     TooSoon,
-    /// A router has reported that it cannot reach the endpoint.
+    /// A route of this node declares the endpoint unreachable.
     HostUnreachable,
     /// The endpoint may still serve its clients, and reject only this node.
     #[default]
     Doubtful,
-    /// The check timed out. The endpoint is down if this node's own network works.
+    /// The check timed out, or a router cannot reach the endpoint. The endpoint is down if this node's own network works.
     Silence,
-    /// The endpoint is down: it refused or reset the connection, or responded with an HTTP 5xx status.
+    /// The endpoint is down: it, or a firewall, refused or reset the connection.
     Refusal,
+    /// The endpoint is down, and has reported that itself, for example with an HTTP 5xx status.
+    ServerError,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,7 +46,7 @@ impl Failure {
     pub(super) fn status(status: u16, reason: String) -> Self {
         let evidence = match status {
             429 => Evidence::TooSoon,
-            500..600 => Evidence::Refusal,
+            500..600 => Evidence::ServerError,
             _ => Evidence::Doubtful,
         };
         Self { reason, evidence }
@@ -62,10 +65,28 @@ impl Failure {
         Self { reason, evidence }
     }
 
+    /// Counts a missing route as silence if this node has a route, because the error then comes from further away.
+    pub(super) fn towards(self, address: SocketAddr) -> Self {
+        let is_unrouted = matches!(self.evidence, Evidence::NoRoute | Evidence::HostUnreachable);
+        if is_unrouted && has_route(address) {
+            Self { evidence: Evidence::Silence, ..self }
+        } else {
+            self
+        }
+    }
+
     /// Returns this failure with the step that succeeded before it, as in "HTTP 200, then connection reset".
     pub(super) fn after(self, step: &str) -> Self {
         Self { reason: format!("{step}, then {}", self.reason), ..self }
     }
+}
+
+/// Connects a UDP socket, which looks up the route and sends nothing.
+fn has_route(mut address: SocketAddr) -> bool {
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    address.set_port(address.port().max(1));
+    UdpSocket::bind((any, 0)).and_then(|socket| socket.connect(address)).is_ok()
 }
 
 impl Evidence {
@@ -138,6 +159,18 @@ mod tests {
             (600, Evidence::Doubtful),
         ] {
             assert_eq!(Failure::status(status, String::new()).evidence, evidence, "{status}");
+        }
+    }
+
+    #[test]
+    fn missing_route_is_silence_only_if_this_node_has_a_route() {
+        for errno in [Errno::NETUNREACH, Errno::HOSTUNREACH] {
+            let failure = Failure::from(io::Error::from(errno));
+            let evidence =
+                |address: &str| failure.clone().towards(address.parse().unwrap()).evidence;
+            assert_eq!(evidence("127.0.0.1:0"), Evidence::Silence);
+            // A link-local address without an interface has no route.
+            assert_eq!(evidence("[fe80::1]:80"), failure.evidence);
         }
     }
 }

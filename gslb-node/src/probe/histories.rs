@@ -59,8 +59,8 @@ impl Histories {
     pub(super) fn take(&self, id: &TaskId, target: &Target) -> Option<Learned> {
         let key = target.monitor.learns_response_time().then(|| key(id))?;
         let entry = self.stored.lock().ignore_poison().tasks.remove(&key);
-        let entry =
-            entry.filter(|(known, history)| *known == checksum(target) && history.times.is_valid())?;
+        let entry = entry
+            .filter(|(known, history)| *known == checksum(target) && history.times.is_valid())?;
         self.current.lock().ignore_poison().insert(key, entry.clone());
         Some(entry.1)
     }
@@ -119,7 +119,11 @@ mod tests {
         let (directory, histories) = (tempfile::tempdir().unwrap(), Arc::new(Histories::default()));
         let usual_ms = |path| {
             let (id, target) = target(path);
-            Histories::read(directory.path()).take(&id, &target).filter(|it| it.flaps == 3)?.times.usual_ms()
+            Histories::read(directory.path())
+                .take(&id, &target)
+                .filter(|it| it.flaps == 3)?
+                .times
+                .usual_ms()
         };
         let (id, own) = target("/a");
         histories.put(&id, Some((&own, Learned { times: UsualTime::starting_at(180), flaps: 3 })));

@@ -59,6 +59,7 @@ impl Network {
             .collect();
         let works = failures.is_empty()
             || failures.contains(&Failure::Refusal)
+            || failures.contains(&Failure::ServerError)
             || self.reaches_any(served, &sample).await;
         if works { Connectivity::Working } else { Connectivity::Broken }
     }

@@ -389,7 +389,10 @@ impl RareErrors {
     ) {
         let is_error = !probe.ok
             && !follows_failure
-            && matches!(probe.evidence, Evidence::Refusal | Evidence::Doubtful);
+            && matches!(
+                probe.evidence,
+                Evidence::Refusal | Evidence::ServerError | Evidence::Doubtful
+            );
         if is_error && self.reason.is_some() {
             let was_checking =
                 self.errors.trailing_zeros() >= RARE_PASSES && self.failed_checks < RARE_CHECKS_MAX;

@@ -129,7 +129,11 @@ impl Verdict {
     /// Returns a verdict that starts with what this node had learned before it started.
     pub(super) fn with_history(learned: Option<Learned>, now: Instant) -> Self {
         let flaps = learned.as_ref().map_or(0, |it| it.flaps);
-        Self { flaps, symptoms: Symptoms::with_history(learned.map(|it| it.times)), ..Self::new(now) }
+        Self {
+            flaps,
+            symptoms: Symptoms::with_history(learned.map(|it| it.times)),
+            ..Self::new(now)
+        }
     }
 
     pub(super) fn learned(&self) -> Option<Learned> {

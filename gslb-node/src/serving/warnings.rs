@@ -31,13 +31,16 @@ fn warning(report: &NodeReport) -> Option<Finding> {
         }
         false => "",
     };
-    Some(Finding::of_node(&report.name, format!(
-        "node {} died twice while it built {}, probably for lack of memory. {meanwhile}. Go back ({}), or give the \
+    Some(Finding::of_node(
+        &report.name,
+        format!(
+            "node {} died twice while it built {}, probably for lack of memory. {meanwhile}. Go back ({}), or give the \
          node more memory and restart it{regions}",
-        report.name,
-        parts.join(" and "),
-        remedies.join("; ")
-    )))
+            report.name,
+            parts.join(" and "),
+            remedies.join("; ")
+        ),
+    ))
 }
 
 /// Returns the display name of a part of the state, and advice on how to roll back a change to that part.

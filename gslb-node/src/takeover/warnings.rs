@@ -1,7 +1,7 @@
 //! The warnings of `status` about a split cluster, lost nodes and discarded changes.
 
-use crate::context::finding::Finding;
 use super::overview::Overview;
+use crate::context::finding::Finding;
 use gslb_api::{ConflictLine, DiscardedLine};
 use std::collections::BTreeSet;
 
@@ -11,11 +11,14 @@ const DISCARDED_WARNING_MS: u64 = 24 * 3_600_000;
 impl Overview {
     pub(crate) fn split_warnings(&self) -> Vec<Finding> {
         let warning = |ConflictLine { nodes, reason, .. }: &ConflictLine| {
-            Finding::with_command(format!(
-                "the cluster is split, and its sides may give different answers. The other side ({}) \
+            Finding::with_command(
+                format!(
+                    "the cluster is split, and its sides may give different answers. The other side ({}) \
                  cannot be merged with this side: {reason}. An admin must choose the side that stays:",
-                nodes.join(", ")
-            ), "cluster choose NODE --plan")
+                    nodes.join(", ")
+                ),
+                "cluster choose NODE --plan",
+            )
         };
         self.conflicts.iter().map(warning).collect()
     }
@@ -34,11 +37,14 @@ impl Overview {
             }
             false => "",
         };
-        vec![Finding::with_change(format!(
-            "lost since a takeover: {}. A lost node rejoins by itself when it returns.{paused} If a node \
+        vec![Finding::with_change(
+            format!(
+                "lost since a takeover: {}. A lost node rejoins by itself when it returns.{paused} If a node \
              will not return:",
-            lost.join(", ")
-        ), format!("node remove {first}"))]
+                lost.join(", ")
+            ),
+            format!("node remove {first}"),
+        )]
     }
 
     pub(crate) fn discarded_warnings(&self, now_ms: u64) -> Vec<Finding> {
@@ -51,11 +57,14 @@ impl Overview {
         if nodes.is_empty() {
             return Vec::new();
         }
-        vec![Finding::with_command(format!(
-            "changes that were made on {} have been discarded, because the other side of the cluster \
+        vec![Finding::with_command(
+            format!(
+                "changes that were made on {} have been discarded, because the other side of the cluster \
              stayed. Repeat the changes that you still need:",
-            Vec::from_iter(nodes).join(", ")
-        ), "cluster takeovers")]
+                Vec::from_iter(nodes).join(", ")
+            ),
+            "cluster takeovers",
+        )]
     }
 }
 

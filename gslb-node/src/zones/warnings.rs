@@ -1,8 +1,8 @@
 //! Warnings about secondary zones that cannot be refreshed, about harmful transfers, and about secondary servers that
 //! may be out of date.
 
-use crate::context::finding::Finding;
 use super::Zones;
+use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
@@ -13,7 +13,6 @@ use gslb_state::secondary_zones::{SecondaryZone, accept_command, zone_command};
 
 /// Maximum number of zones that are listed. One failing primary may affect thousands of zones.
 const ZONES_LISTED_MAX: usize = 5;
-
 
 pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut all: Vec<&(DnsName, SecondaryZone)> = state.secondary_zones.iter().collect();
@@ -40,7 +39,11 @@ pub(crate) fn zone_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
 }
 
 /// Formats a warning for each of the first items. A last warning has the number of other items, followed by `more`.
-pub(super) fn listed<T, F: Into<Finding>>(all: &[T], more: Finding, warning: impl Fn(&T) -> F) -> Vec<Finding> {
+pub(super) fn listed<T, F: Into<Finding>>(
+    all: &[T],
+    more: Finding,
+    warning: impl Fn(&T) -> F,
+) -> Vec<Finding> {
     let rest = (all.len() > ZONES_LISTED_MAX).then(|| more.after(all.len() - ZONES_LISTED_MAX));
     all.iter().take(ZONES_LISTED_MAX).map(|it| warning(it).into()).chain(rest).collect()
 }
@@ -76,10 +79,13 @@ pub(crate) fn loss_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut all: Vec<_> =
         zones.filter_map(|(apex, zone)| Some((apex, zone.served_loss.as_deref()?))).collect();
     all.retain(|(_, loss)| now_ms.saturating_sub(loss.at_ms) < LOSS_REPORTED_MS);
-    
+
     listed(&all, more_zones(), |(apex, loss)| {
         let text = format!("serial {} of {apex} has removed {}", loss.serial, loss.description);
-match state.rule(&Rule::ProtectAnswers) { Some(_) => text.into(), None => Finding::with_change(text + ". To hold such transfers:", "rule add-defaults") }
+        match state.rule(&Rule::ProtectAnswers) {
+            Some(_) => text.into(),
+            None => Finding::with_change(text + ". To hold such transfers:", "rule add-defaults"),
+        }
     })
 }
 

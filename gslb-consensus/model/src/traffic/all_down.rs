@@ -32,6 +32,11 @@ pub enum Fallback {
 }
 
 impl AllDown {
+    /// Returns whether clients get something other than the failed endpoints.
+    pub fn is_declared(&self) -> bool {
+        !matches!(self, Self::All | Self::LastGood)
+    }
+
     /// Returns the keyword for this setting, as used in traffic files, warnings and explanations.
     pub fn keyword(&self) -> &'static str {
         match self {

@@ -2,10 +2,11 @@
 
 use super::all_down::AllDown;
 use crate::filter::{Client, Failover, Filter, Latency};
-use crate::id::PolicyId;
+use crate::id::{PolicyId, RegionId};
 use crate::latency::Measured;
 use geo::Place;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// A policy: an ordered list of filters that narrow down the candidate regions. A final choice is then made among the
@@ -70,6 +71,15 @@ impl Policy {
     /// Returns whether the policy has a `fence` filter, which restricts some clients to certain regions.
     pub fn has_fence(&self) -> bool {
         self.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
+    }
+
+    /// Returns the regions that each fence rule permits, and `None` for the clients without a fence.
+    pub fn audiences(&self) -> BTreeSet<Option<&[RegionId]>> {
+        let rules = self.filters.iter().flat_map(|filter| match filter {
+            Filter::Fence(fence) => fence.rules.as_slice(),
+            _ => &[],
+        });
+        rules.map(|rule| Some(&*rule.regions)).chain([None]).collect()
     }
 
     /// Returns whether answers contain endpoints from every region that is up.

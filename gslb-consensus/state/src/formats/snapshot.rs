@@ -28,8 +28,8 @@ impl State {
             bytes.truncate(start);
             extensible::append(&(TAGGED, self.generation), &mut bytes);
             // A node also stores its served state, whose local fields older versions cannot read.
-            let (rescued, unproven, lone_voter) = Default::default();
-            Self { held: self.stored_held(), rescued, unproven, lone_voter, ..self.clone() }
+            let (rescued, lone_voter) = Default::default();
+            Self { held: self.stored_held(), rescued, lone_voter, ..self.clone() }
                 .write_sections(&mut bytes);
             extensible::append(&END, &mut bytes);
         }

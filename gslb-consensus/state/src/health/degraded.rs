@@ -33,7 +33,8 @@ pub enum Degradation {
         monitor: [u8; 2],
     },
     RareErrors,
-    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause.
+    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause, and the
+    /// endpoints for which [`State::is_guarded`] holds.
     Unreachable,
 }
 

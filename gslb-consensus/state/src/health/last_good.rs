@@ -3,8 +3,40 @@
 use crate::{EndpointState, State};
 use gslb_model::Pool;
 use gslb_model::small_code::OrderBy;
+use gslb_model::{Endpoint, RegionId};
+
+/// A region that has been down for this much longer than another one is less likely to work, in ms.
+const LONG_FAILURE_MS: u64 = 60_000;
 
 impl State {
+    /// Returns the time of the last failure in some pools, or `None` if one of their endpoints is up.
+    pub fn total_failure_ms<'p>(&self, pools: impl Iterator<Item = &'p Pool>) -> Option<u64> {
+        let mut last_ms = None;
+        for (pool, it) in pools.flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it))) {
+            match self.endpoint_state(pool, it).0 {
+                EndpointState::Up => return None,
+                EndpointState::Sick => last_ms = last_ms.max(self.down_since_ms(it)),
+                _ => {}
+            }
+        }
+        last_ms
+    }
+
+    /// Returns the regions of a pool whose endpoints had all failed long before `last_ms`.
+    pub fn long_failed_regions(&self, pool: &Pool, last_ms: u64) -> Vec<RegionId> {
+        let is_old = |it: &Endpoint| {
+            self.steered_target(it).is_none()
+                && self.down_since_ms(it).is_some_and(|ms| ms + LONG_FAILURE_MS < last_ms)
+        };
+        let are_old =
+            |id: &&RegionId| pool.endpoints.iter().filter(|it| it.region == **id).all(is_old);
+        pool.regions().into_iter().filter(are_old).cloned().collect()
+    }
+
+    fn down_since_ms(&self, endpoint: &Endpoint) -> Option<u64> {
+        self.health.agreed.get(&endpoint.id).filter(|it| !it.up).map(|it| it.since_ms)
+    }
+
     /// Returns the states of a pool's endpoints, in pool order, as they were when a region was last up. Returns `None`
     /// if a region is up now or none ever was.
     ///

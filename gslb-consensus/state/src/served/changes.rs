@@ -68,7 +68,7 @@ impl<K: Ord + Clone> Table<K, bool> for BTreeSet<K> {
 }
 
 macro_rules! tables {
-    ($($name:ident: $key:ty, $value:ty = $field:ident $(.$inner:ident)?;)+) => {
+    ($($name:ident: $key:ty, $value:ty $(= $field:ident $(.$inner:ident)?)?;)+) => {
         /// The effect of a node's own probe results, lookups and clock. It is empty while the node commits its votes.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct LocalChanges {
@@ -80,7 +80,8 @@ macro_rules! tables {
             pub(super) fn between(base: &State, copy: &State) -> Self {
                 Self {
                     lone_voter: copy.lone_voter,
-                    $($name: base.$field$(.$inner)?.delta_to(&copy.$field$(.$inner)?),)+
+                    $($($name: base.$field$(.$inner)?.delta_to(&copy.$field$(.$inner)?),)?)+
+                    ..Self::default()
                 }
             }
 
@@ -89,15 +90,16 @@ macro_rules! tables {
             }
 
             fn write_tables(&self, state: &mut State) {
-                $(for (key, value) in &self.$name {
+                $($(for (key, value) in &self.$name {
                     Arc::make_mut(&mut state.$field)$(.$inner)?.put(key, value.clone());
-                })+
+                })?)+
             }
         }
     };
 }
 
 // The parts of the state that a node may change alone. This list is part of feed 9 and of version 2 of `failovers`.
+// Only version 0.7 fills `unused`.
 tables! {
     health: EndpointId, Health = health.agreed;
     votes: EndpointId, Votes = health.votes;
@@ -108,7 +110,7 @@ tables! {
     brakes: PoolId, Brake = brakes.pools;
     recent_failures: EndpointId, u64 = brakes.recent_failures;
     held: EndpointId, HeldFailure = held;
-    unproven: EndpointId, u64 = unproven;
+    unused: EndpointId, u64;
     rescued: EndpointId, u64 = rescued;
     hosts: DnsName, Vec<IpAddr> = hosts;
     kept_addresses: EndpointId, KeptAddresses = kept_addresses;
@@ -195,7 +197,6 @@ impl LocalChanges {
         self.health.remove(id);
         self.votes.remove(id);
         self.held.remove(id);
-        self.unproven.remove(id);
         self.address_health.remove(id);
         self.excluded_addresses.remove(id);
         self.degraded_addresses.remove(id);

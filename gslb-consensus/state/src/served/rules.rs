@@ -15,13 +15,18 @@ impl LocalChanges {
             facts.keep_only_removals(base);
         }
         let (served, mut kept) = (self.applied_to(base), self.clone());
-        let mut guarded = facts.contact.guarded_pools(base, &served);
+        for id in facts.results.keys().map(|it| &it.endpoint).filter(|id| served.is_guarded(id)) {
+            kept.forget(id);
+        }
+        let mut guarded = facts.guarded_pools(base, &served);
         let mut copy = kept.copy_with(base, &facts);
-        let switching = copy.switching_endpoints(base, &guarded);
+        let mut switching = copy.switching_endpoints(base, &guarded);
+        switching.append(&mut facts.silent_last_endpoints(base, &copy));
         if !switching.is_empty() {
             switching.iter().for_each(|id| kept.forget(id));
             facts.results.retain(|it, _| !switching.contains(&it.endpoint));
-            copy = kept.copy_with(base, &facts);
+            let unguarded = std::mem::replace(&mut copy, kept.copy_with(base, &facts));
+            copy.mark_guarded(&switching, [&unguarded, &served]);
         }
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
         // The time that a guarded site has for its recovery still passes.
@@ -76,7 +81,6 @@ impl LocalChanges {
         copy.update_unprobed(
             (facts.contact.is_lost && !facts.contact.hears_leader).then_some(facts.node),
         );
-        copy.mark_unproven(base, &facts.results);
         if copy.release_kept_addresses() {
             copy.reconcile_addresses();
         }
@@ -117,7 +121,7 @@ impl State {
             }
             let is_confirmed = match failure {
                 Some(Failure::Timeout) => facts.connectivity == Connectivity::ReachesReference,
-                other => *other == Some(Failure::Refusal),
+                other => matches!(other, Some(Failure::Refusal | Failure::ServerError)),
             };
             let vote =
                 Vote { up, since_ms, reason, is_confirmed, is_old: false, degraded: *degraded };

@@ -1,17 +1,18 @@
-//! The only ways in which an isolated node decides differently from a leader. `docs/behaviour.md` has the same list.
+//! The only ways in which an isolated node decides differently from a leader. `docs/no-quorum.md` has the same list.
 //!
 //! 1. A node whose own network may be broken changes nothing further (`Survivor::advance`).
-//! 2. Only refusals and 5xx select a declared `all_down` (`mark_unproven`).
-//! 3. One site's lookup never removes the last passing address (`with_passing_addresses`).
-//! 4. The node does not switch a name with manual failback against a likely majority (`guarded_pools`). It checks a
-//!    committed failure itself before it switches (`pools_with_old_failures`). Standbys that a failover skips under
-//!    `single_site` await failback too (`skipped_standbys`).
-//! 5. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
+//! 2. One site's lookup never removes the last passing address (`with_passing_addresses`).
+//! 3. Against a likely majority, the node does not switch a name with manual failback (`guarded_pools`), and silence
+//!    selects no declared `all_down` (`silent_last_endpoints`). Such failures are recorded as a degradation, which
+//!    only the other names treat as a failure (`is_guarded`). The node checks a committed failure itself before it
+//!    switches (`pools_with_old_failures`). Standbys that a failover skips under `single_site` await failback too
+//!    (`skipped_standbys`).
+//! 4. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
-use super::{Contact, Facts, Failure, LocalChanges, OwnResults};
+use super::{Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
-use crate::{EndpointState, Feature, Hosts, OverrideKind, State, Subject};
-use gslb_model::{EndpointId, Pool, PoolId, RegionId, Target};
+use crate::{Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, State};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -26,15 +27,56 @@ impl Facts {
     }
 }
 
-impl Contact {
-    /// Returns the pools that only committed health may switch to another site. If the quorum survives the loss of any
-    /// site, the node is probably cut off from a majority that still serves the active one.
+impl Facts {
+    /// Returns whether the quorum survives the loss of any site, so that this node is probably cut off from a majority.
+    fn is_likely_minority(&self, base: &State) -> bool {
+        !self.contact.voters.is_empty() && base.survives_site_loss(&self.contact.voters)
+    }
+
+    fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
+        let failed = self.results.iter().filter(|(_, it)| it.failure == Some(failure));
+        failed.map(|(it, _)| &it.endpoint).collect()
+    }
+
+    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients.
+    pub(super) fn silent_last_endpoints(&self, base: &State, copy: &State) -> BTreeSet<EndpointId> {
+        let (silent, mut found) = (self.has_failed_with(Failure::Timeout), BTreeSet::new());
+        let names = base.config.names.values().take_while(|_| !silent.is_empty());
+        let uses = names.flat_map(|name| name.pool_ids().map(|pool| (pool, &name.policy)));
+        for (pool, policy) in
+            BTreeSet::from_iter(uses).into_iter().filter(|_| self.is_likely_minority(base))
+        {
+            let policy = policy.as_ref().and_then(|id| base.config.policies.get(id));
+            let policy = policy.filter(|it| it.all_down.is_declared());
+            let Some((pool, policy)) = base.config.pools.get(pool).zip(policy) else { continue };
+            let works = |it: &Endpoint| {
+                copy.endpoint_state(pool, it).0 == EndpointState::Up
+                    && !copy.held.contains_key(&it.id)
+            };
+            for fence in policy.audiences() {
+                let mut regions = pool.regions();
+                regions.retain(|id| fence.is_none_or(|it| it.contains(id)));
+                if !regions.iter().any(|id| copy.has_enough(pool, id, &works)) {
+                    let behind = regions.iter().flat_map(|id| base.endpoints_behind(pool, id));
+                    found.extend(
+                        behind.map(|(_, it)| &it.id).filter(|id| silent.contains(id)).cloned(),
+                    );
+                }
+            }
+        }
+        found
+    }
+
+    /// Returns the pools that only committed health may switch to another site. A 5xx from the active site shows that
+    /// the path to it works, but a firewall can refuse a connection.
     pub(super) fn guarded_pools<'s>(
         &self,
         base: &'s State,
         served: &State,
     ) -> BTreeSet<&'s PoolId> {
-        let has_majority = !self.voters.is_empty() && base.survives_site_loss(&self.voters);
+        let (has_majority, hears_leader) =
+            (self.is_likely_minority(base), self.contact.hears_leader);
+        let replying = self.has_failed_with(Failure::ServerError);
         let is_guarded = |pool: &&Arc<Pool>| {
             let has_failed_over = || {
                 let is_lost = |id: &&RegionId| {
@@ -49,11 +91,19 @@ impl Contact {
                 }),
                 false => base.is_only_taken_out(pool, id),
             };
+            let reports_failure = |id: &&RegionId| {
+                let linked = base.linked_pools(&pool.id).pools;
+                let mut behind = linked.iter().flat_map(|it| base.endpoints_behind(it, id));
+                !base.is_single_site(&pool.id) && behind.any(|(_, it)| replying.contains(&it.id))
+            };
             base.has(Feature::RememberedFailovers)
                 && base.has_manual_failback(&pool.id)
-                && (has_majority || (self.hears_leader && !has_failed_over()))
-                && (self.hears_leader
-                    || !base.active_regions_in(pool).iter().all(has_operator_left))
+                && (has_majority || (hears_leader && !has_failed_over()))
+                && (hears_leader
+                    || !base
+                        .active_regions_in(pool)
+                        .iter()
+                        .all(|id| has_operator_left(id) || reports_failure(id)))
         };
         base.config.pools.values().filter(is_guarded).map(|pool| &pool.id).collect()
     }
@@ -85,6 +135,11 @@ impl LocalChanges {
     }
 }
 
+/// No vote gives an endpoint that is up this cause.
+fn is_guarded(health: &Health) -> bool {
+    health.degraded.is_some_and(|it| it.cause == Degradation::Unreachable)
+}
+
 impl State {
     /// Returns the endpoints whose local health would move the clients of the `guarded` pools to another site.
     pub(super) fn switching_endpoints(
@@ -114,26 +169,36 @@ impl State {
         found
     }
 
-    /// Records the failures that only this node has seen, and that its own path or check could explain.
-    pub(super) fn mark_unproven(&mut self, base: &Self, results: &OwnResults) {
-        let mut unproven = BTreeMap::clone(&self.unproven);
-        unproven.retain(|id, _| !results.contains_key(&id.into()));
-        for (subject @ Subject { endpoint, .. }, result) in results {
-            if result.failure.is_some_and(|it| it != Failure::Refusal)
-                && !(base.is_committed_down(subject) || base.held.contains_key(endpoint))
-                && let Some((pool, _)) = self.config.endpoint(endpoint)
+    /// Returns whether this node finds an endpoint down, but a likely majority keeps some names from leaving it.
+    pub fn is_guarded(&self, id: &EndpointId) -> bool {
+        self.lone_voter.is_some() && self.health.agreed.get(id).is_some_and(is_guarded)
+    }
+
+    /// Records the endpoints among `guarded` that are up here, but have failed in the state `unguarded`.
+    pub(super) fn mark_guarded(
+        &mut self,
+        guarded: &BTreeSet<EndpointId>,
+        [unguarded, earlier]: [&Self; 2],
+    ) {
+        let cause = Degradation::Unreachable;
+        for id in guarded {
+            let has_failed = !unguarded.health.is_up(id) || unguarded.held.contains_key(id);
+            if has_failed
+                && self.has(cause.feature())
+                && self.health.is_up(id)
+                && !self.held.contains_key(id)
             {
-                // An adopted failure is older than this node's vote.
-                let known =
-                    self.health.agreed.get(endpoint).filter(|it| !it.up).map(|it| it.since_ms);
-                let vote = self.lone_voter.and_then(|node| self.vote_on(subject, node));
-                let since_ms = known.into_iter().chain(vote.map(|it| it.since_ms)).min();
-                unproven
-                    .entry(endpoint.clone())
-                    .or_insert(since_ms.unwrap_or(0) + self.window_ms(pool));
+                let known = earlier.health.agreed.get(id).filter(|it| is_guarded(it));
+                let degraded = known
+                    .and_then(|it| it.degraded)
+                    .or(Some(Degraded { cause, since_ms: self.time_ms }));
+                let health =
+                    self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, self.time_ms));
+                Arc::make_mut(&mut self.health)
+                    .agreed
+                    .insert(id.clone(), Health { degraded, ..health });
             }
         }
-        self.unproven = Arc::new(unproven);
     }
 
     /// Completes the addresses that only one site has looked up. In each family, the passing addresses stay until a new

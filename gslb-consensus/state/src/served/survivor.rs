@@ -21,8 +21,9 @@ pub enum Failure {
     /// A failure that may concern only this node or its check, such as HTTP 404.
     Doubtful,
     Timeout,
-    /// A refused connection or a 5xx status.
     Refusal,
+    /// A reply that reports a failure, such as HTTP 503.
+    ServerError,
 }
 
 /// A node's own verdict on an endpoint or address.

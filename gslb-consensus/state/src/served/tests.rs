@@ -14,6 +14,7 @@ struct Node {
     bench: Bench,
     survivor: Survivor,
     facts: Facts,
+    failure: Failure,
 }
 
 impl Node {
@@ -21,17 +22,17 @@ impl Node {
         let bench = two_and_one(Generation::NEWEST, file);
         let contact = Contact { is_lost: true, voters: vec![1, 2, 3], ..Contact::default() };
         let facts = Facts { node: 3, now_ms: bench.now_ms, contact, ..Facts::default() };
-        Self { bench, survivor: Survivor::default(), facts }
+        Self { bench, survivor: Survivor::default(), facts, failure: Failure::Timeout }
     }
 
     fn automatic() -> Self {
         Self::new(&TRAFFIC.replace("manual", "auto"))
     }
 
-    /// Lets time pass and the `failing` endpoints time out. Returns the endpoints in service.
+    /// Lets time pass and the `failing` endpoints fail. Returns the endpoints in service.
     fn after(&mut self, ms: u64, failing: &str) -> String {
         let result = |id: &str| {
-            let failure = failing.contains(id).then_some(Failure::Timeout);
+            let failure = failing.contains(id).then_some(self.failure);
             (
                 id.parse::<EndpointId>().unwrap().into(),
                 OwnResult { failure, ..OwnResult::default() },
@@ -147,7 +148,7 @@ fn failure_survives_a_restart_in_both_formats() {
 #[test]
 fn lookup_replaces_the_last_passing_address_only_with_a_passing_one() {
     let file = TRAFFIC.replace("manual", "auto").replace("endpoints", "flatten = true\nendpoints");
-    let Node { mut bench, mut survivor, mut facts } =
+    let Node { mut bench, mut survivor, mut facts, .. } =
         Node::new(&file.replace(r#"address = "192.0.2.81""#, r#"alias = "lb.cloud.example""#));
     let (host, id): (DnsName, _) = ("lb.cloud.example".parse().unwrap(), "i".parse().unwrap());
     let [old, new] = [1, 2].map(|last| IpAddr::from([198, 18, 0, last]));
@@ -210,14 +211,29 @@ fn adopted_failover_outlasts_an_old_failure_until_the_node_has_probed() {
 }
 
 #[test]
-fn adopted_failure_is_not_simultaneous_with_a_later_one() {
-    let mut node = Node::automatic();
-    node.after(0, "f");
-    let first = node.survivor.changes.unproven.clone();
-    Arc::make_mut(&mut node.survivor.changes).unproven.clear();
-    node.facts.node = 1;
-    node.after(600_000, "f");
-    assert_eq!((first.len(), &first), (1, &node.survivor.changes.unproven));
+fn only_a_5xx_switches_against_a_likely_majority_and_never_a_single_site() {
+    let single = TRAFFIC.replace("policy = ", "single_site = true\npolicy = ");
+    for (file, failure, switches) in [
+        (TRAFFIC, Failure::Timeout, false),
+        (TRAFFIC, Failure::Refusal, false),
+        (TRAFFIC, Failure::Doubtful, false),
+        (TRAFFIC, Failure::ServerError, true),
+        (&single, Failure::ServerError, false),
+    ] {
+        let mut node = Node { failure, ..Node::new(file) };
+        Arc::make_mut(&mut node.bench.state.sites).insert(2, "ams".to_owned());
+        let mut after = |failing| {
+            let in_service = node.after(60_000, failing);
+            let served = node.survivor.changes.applied_to(&node.bench.state);
+            (in_service, served.is_guarded(&"f".parse().unwrap()))
+        };
+        assert_eq!(
+            after("f"),
+            (if switches { "i" } else { "fi" }.to_owned(), !switches),
+            "{failure:?}"
+        );
+        assert!(!after("").1);
+    }
 }
 
 #[test]

@@ -55,7 +55,6 @@ impl LocalChanges {
                 && base.health.is_up(&endpoint) != up
                 && !base.held.contains_key(&endpoint)
             {
-                changes.unproven.extend((!up).then(|| (endpoint.clone(), Some(base.time_ms))));
                 changes.health.insert(endpoint, Some(Health::new(up, base.time_ms)));
             }
         }

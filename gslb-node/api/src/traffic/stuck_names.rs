@@ -99,7 +99,7 @@ impl StayingNames {
                 true => format!("fenced {outcome}: no other region in their fence can take them"),
                 false => format!("{outcome}: no other region can take them"),
             };
-(text, Some(commands).filter(|it| !it.is_empty()))
+            (text, Some(commands).filter(|it| !it.is_empty()))
         })
     }
 

@@ -29,6 +29,16 @@ pub(crate) fn judge_signatures(mut status: StatusReply) -> StatusReply {
     };
     status.codes.insert(0, code.clone());
     status.warnings.insert(0, text.clone());
-    status.findings.insert(0, StatusFinding { code, severity, text, nodes: Some(Vec::new()), command: None, incident: None });
+    status.findings.insert(
+        0,
+        StatusFinding {
+            code,
+            severity,
+            text,
+            nodes: Some(Vec::new()),
+            command: None,
+            incident: None,
+        },
+    );
     status
 }

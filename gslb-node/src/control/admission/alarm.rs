@@ -45,11 +45,14 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let describe = |Alarm { loss, worst, count }: Alarm<'_>| {
         let UnconfirmedLoss { revision, at_ms, actor, .. } = loss;
         let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
-        Finding::with_change(format!(
-            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back:",
-            worst.description,
-            if count > 1 { format!(", and {} more", count - 1) } else { String::new() }
-        ), format!("undo {revision}"))
+        Finding::with_change(
+            format!(
+                "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back:",
+                worst.description,
+                if count > 1 { format!(", and {} more", count - 1) } else { String::new() }
+            ),
+            format!("undo {revision}"),
+        )
     };
     alarms(state, now_ms).map(describe).collect()
 }

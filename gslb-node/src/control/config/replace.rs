@@ -322,5 +322,10 @@ fn hidden_notes(state: &State, next: &Arc<Config>) -> Vec<String> {
         return Vec::new();
     }
     let hidden = HiddenReport::new(&state.with_config(Arc::clone(next)));
-    [hidden.steered_warnings(), hidden.record_warnings()].concat()
+    hidden
+        .steered_warnings()
+        .into_iter()
+        .chain(hidden.record_warnings())
+        .map(|it| it.text)
+        .collect()
 }

@@ -1,8 +1,5 @@
 //! Gives the model test in `tests/properties` the parts of `status` that follow from a state alone.
 
-use crate::incidents::conditions::with_only;
-use gslb_data_path::outlook::stuck_names;
-use gslb_model::DnsName;
 use super::clients::CurrentAnswers;
 use super::regions::regions;
 use super::summary::SummaryInputs;
@@ -13,8 +10,11 @@ use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::health::detours;
 use crate::health::warnings::frozen_alarms;
+use crate::incidents::conditions::with_only;
 use crate::incidents::grouping::Incident;
 use gslb_api::IncidentLine;
+use gslb_data_path::outlook::stuck_names;
+use gslb_model::DnsName;
 use gslb_state::State;
 use gslb_state::history::RecentChanges;
 
@@ -48,7 +48,10 @@ impl crate::Fuzzing {
         let texts =
             [inputs.summary()].into_iter().chain(warnings.into_iter().flatten().map(|it| it.text));
         let stays = stuck_names(state);
-        let line = |it: &Incident| IncidentLine { next_step: Some(it.next_step(state, &stays, true)), ..it.line() };
+        let line = |it: &Incident| IncidentLine {
+            next_step: Some(it.next_step(state, &stays, true)),
+            ..it.line()
+        };
         (answers.incidents.iter().map(line).collect(), texts.collect())
     }
 

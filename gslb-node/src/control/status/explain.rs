@@ -9,6 +9,7 @@ use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use crate::features::Features;
+use crate::health::guarded;
 use axum::Json;
 use geo::{Country, Prefix};
 use gslb_api::{AnswerKind, DecidedBy, ExplainParams, ExplainReply, Explanation};
@@ -62,6 +63,12 @@ pub(crate) async fn explain(
             build_reply(&features, &explained, &name, (client, subnet), resolver, rtype);
         if let Some(region) = without.filter(|_| reply.decision.is_some()) {
             reply.summary = format!("if {region} was down, {}", reply.summary);
+        }
+        let regions = reply.decision.iter().flat_map(|it| &it.regions);
+        let given = regions.flat_map(|it| &it.endpoints).filter(|it| it.given);
+        let given = Vec::from_iter(given.filter_map(|it| it.id.parse().ok()));
+        for warning in guarded::warnings(&explained, &given) {
+            reply.summary = format!("{}; {}", reply.summary, warning.text);
         }
         replace_if_hidden(&mut reply, &explained, &name);
         let is_address = ["A", "AAAA"].contains(&reply.rtype.as_str());

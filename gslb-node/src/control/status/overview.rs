@@ -90,6 +90,7 @@ pub(crate) async fn status(
         nodes: &nodes,
         serving: &serving,
         stays: &stays,
+        failing: &answers.failing,
         emergency: &emergency,
         suspects: &suspects,
         failed_copies: &failed_copies,
@@ -144,10 +145,13 @@ fn status_reply(
     let lacks_quorum = is_quorum_lost && !features.context.was_removed();
     let findings = view.findings(&coded_warnings, &answers.incidents, lacks_quorum);
     let mut below = BTreeMap::<_, Vec<&str>>::new();
-for it in findings.iter().filter(|it| it.code != WarningCode::RegionOut) {
-    below.entry(it.incident.clone()).or_default().push(&it.text);
-}
-let with_next_step = |it: &Incident| IncidentLine { next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)), ..it.line_above(below.get(&Some(it.id())).map_or(&[], Vec::as_slice)) };
+    for it in findings.iter().filter(|it| it.code != WarningCode::RegionOut) {
+        below.entry(it.incident.clone()).or_default().push(&it.text);
+    }
+    let with_next_step = |it: &Incident| IncidentLine {
+        next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)),
+        ..it.line_above(below.get(&Some(it.id())).map_or(&[], Vec::as_slice))
+    };
     let (codes, warnings): (Vec<_>, Vec<_>) =
         coded_warnings.into_iter().map(|(code, it)| (code, it.text)).unzip();
     let down = down_endpoints(answers, &features.probes.lines());

@@ -304,9 +304,10 @@ pub(crate) fn region_warnings(regions: &[RegionStatus], app: Option<&AppId>) -> 
         let is_planned = matches!(state, HealthState::Drained | HealthState::ForcedDown);
         Some(Finding {
             text,
-            pool: None,
+
             region: id.parse().ok().filter(|_| !is_planned),
             is_critical,
+            ..Finding::default()
         })
     });
     warnings.collect()

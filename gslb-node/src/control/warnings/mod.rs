@@ -32,10 +32,10 @@ use gslb_api::{
     StayingNames, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_model::AppId;
 use gslb_model::small_code::CollectMap;
+use gslb_model::{AppId, EndpointId};
 use gslb_state::{Revision, State};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use suspects::Suspects;
 
 /// The findings that the status of one app has. They follow from the names and pools in the state.
@@ -58,8 +58,6 @@ const ABOUT_AN_APP: [WarningCode; 16] = [
     WarningCode::Webhook,
 ];
 
-
-
 pub(crate) struct ClusterView<'a> {
     pub(crate) state: &'a State,
     /// The app to which the state and the warnings are limited.
@@ -77,6 +75,8 @@ pub(crate) struct ClusterView<'a> {
     /// The nodes that answer DNS queries.
     pub(crate) serving: &'a [NodeStatus],
     pub(crate) stays: &'a [StayingNames],
+    /// The endpoints that clients get although they fail.
+    pub(crate) failing: &'a BTreeSet<EndpointId>,
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
     pub(crate) failed_copies: &'a zones::primary::failed_copies::FailedCopies,
@@ -119,6 +119,7 @@ impl ClusterView<'_> {
             group(WarningCode::ClusterSplit, takeovers.split_warnings()),
             group(WarningCode::Node, first),
             group(WarningCode::Emergency, caveats),
+            group(WarningCode::NamesStay, health::guarded::warnings(state, self.failing)),
             group(WarningCode::InvalidSignatures, signatures),
             group(WarningCode::UnconfirmedLoss, alarm::warnings(state, now_ms)),
             group(WarningCode::SuspectChange, self.suspects.warnings(state)),
@@ -172,11 +173,12 @@ impl ClusterView<'_> {
     /// Describes either the names that stay because their owner has set `single_site`, or all others that stay.
     fn staying(&self, by_choice: bool) -> Vec<Finding> {
         let stays = self.stays.iter().filter(|it| it.switchover.is_some() == by_choice);
-        let finding = |(text, command): (String, Option<String>)| {
-            match command.as_ref().and_then(|it| it.strip_prefix("gslbctl ")) {
-                Some(arguments) => Finding::with_change(text, arguments),
-                None => text.into(),
-            }
+        let finding = |(text, command): (String, Option<String>)| match command
+            .as_ref()
+            .and_then(|it| it.strip_prefix("gslbctl "))
+        {
+            Some(arguments) => Finding::with_change(text, arguments),
+            None => text.into(),
         };
         StayingNames::with_commands(&Vec::from_iter(stays.cloned())).map(finding).collect()
     }
@@ -206,8 +208,8 @@ impl ClusterView<'_> {
             code: code.clone(),
             severity: if it.is_critical { FindingSeverity::Critical } else { code.severity() },
             text: it.text.clone(),
-nodes: Some(it.nodes.clone()),
-command: it.command.clone(),
+            nodes: Some(it.nodes.clone()),
+            command: it.command.clone(),
             incident: by_subject
                 .get(&(it.pool.as_ref(), it.region.as_ref()))
                 .or_else(|| {
@@ -256,7 +258,8 @@ command: it.command.clone(),
             flatten(notes, lacks_quorum).into_iter().filter(|(code, _)| self.includes(code));
         warnings
             .chain(notes.map(|(code, Finding { text, nodes, command, .. })| StatusFinding {
-nodes: Some(nodes), command,
+                nodes: Some(nodes),
+                command,
                 incident: None,
                 code,
                 severity: FindingSeverity::Note,
@@ -315,7 +318,10 @@ nodes: Some(nodes), command,
     /// the node has lost the quorum or was removed.
     fn member_alarms(&self, features: &Features, raft: &RaftStatus) -> (Vec<Finding>, bool) {
         if features.context.cluster.is_observer() {
-            return (disconnected_warning(features).into_iter().map(Finding::from).collect(), false);
+            return (
+                disconnected_warning(features).into_iter().map(Finding::from).collect(),
+                false,
+            );
         }
         if features.context.was_removed() {
             return (vec![members::quorum::REMOVED.to_owned().into()], true);
@@ -359,13 +365,9 @@ fn flatten(
     let coded = groups
         .into_iter()
         .flat_map(|(code, all)| all.into_iter().map(move |it| (code.clone(), it)));
-    let coded = coded.map(|(code, it)| {
-        (code, if lacks_quorum { it.without_quorum() } else { it })
-    });
+    let coded = coded.map(|(code, it)| (code, if lacks_quorum { it.without_quorum() } else { it }));
     coded.collect()
 }
-
-
 
 /// Returns a warning if this node is an observer without an upstream node.
 fn disconnected_warning(features: &Features) -> Option<String> {
@@ -377,4 +379,3 @@ fn disconnected_warning(features: &Features) -> Option<String> {
         features.context.served()
     ))
 }
-

@@ -17,12 +17,15 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let forgotten = forgotten.map(|(target, entry)| {
         let age = format_span(now_ms.saturating_sub(entry.since_ms) / 1_000);
         let clear = clear_arguments(target);
-        Finding::with_change(format!(
-            "the {} on {target} was set {age} ago without an end{}. Is it still needed? \
+        Finding::with_change(
+            format!(
+                "the {} on {target} was set {age} ago without an end{}. Is it still needed? \
              To remove it:",
-            entry.kind,
-            attribution(&entry.owner, &entry.reason)
-        ), format!("clear {clear}"))
+                entry.kind,
+                attribution(&entry.owner, &entry.reason)
+            ),
+            format!("clear {clear}"),
+        )
     });
     let remaining = |entry: &Override| ends_soon(entry.since_ms, entry.expires_ms?, now_ms);
     let ending = state.overrides.iter().filter(|(_, entry)| remaining(entry).is_some());
@@ -84,7 +87,10 @@ pub(crate) fn forced_warnings(state: &State, app: Option<&AppId>) -> Vec<Finding
         let covers_others = matches!(target, OverrideTarget::Region(id) if app.is_some()
             || state.config.pools.values().any(|it| it.reaches(id) && !pools.contains(&it.id)));
         let advice = match !covers_others && all.iter().all(|it| it.2 == *target) {
-            true => Finding::with_change("To end the override:", format!("clear {}", clear_arguments(target))),
+            true => Finding::with_change(
+                "To end the override:",
+                format!("clear {}", clear_arguments(target)),
+            ),
             false => Finding::with_command("To list the overrides:", "overrides"),
         };
         let text = format!(
@@ -144,7 +150,7 @@ mod tests {
         State { overrides: Arc::new([(target, entry)].into()), ..declared(&traffic_file()) }
     }
 
-    fn drain_warnings(expires_ms: Option<u64>, now_ms: u64) -> Vec<String> {
+    fn drain_warnings(expires_ms: Option<u64>, now_ms: u64) -> Vec<Finding> {
         let target = OverrideTarget::Pool("web".parse().unwrap(), "fra".parse().unwrap());
         override_warnings(&set(target, OverrideKind::Drain, expires_ms), now_ms)
     }

@@ -65,7 +65,11 @@ impl Suspects {
     }
 
     fn arguments(&self, suspect: &Suspect) -> String {
-        format!("{}{}", suspect.way_back, if self.reaches_further(suspect) { " --plan" } else { "" })
+        format!(
+            "{}{}",
+            suspect.way_back,
+            if self.reaches_further(suspect) { " --plan" } else { "" }
+        )
     }
 
     fn way_back(&self, suspect: &Suspect) -> Finding {
@@ -132,9 +136,11 @@ impl Suspects {
                 count => format!("; more pools or zones are affected ({count})"),
             };
             let change = self.describe_change(suspect);
-            let mut finding = self.way_back(suspect).after(format!("answers got worse after {change}: {first}{more}."));
-finding.pool = pool;
-Some(finding)
+            let mut finding = self
+                .way_back(suspect)
+                .after(format!("answers got worse after {change}: {first}{more}."));
+            finding.pool = pool;
+            Some(finding)
         };
         self.list.iter().filter_map(warning).collect()
     }

@@ -139,15 +139,15 @@ impl Recorder {
                     )
             };
             let failed = Vec::from_iter(causes.iter().filter(is_unplanned));
-let returns = last.into_iter().flat_map(|last| describe_returns(last, state, &pools));
+            let returns = last.into_iter().flat_map(|last| describe_returns(last, state, &pools));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));
             let why = why.chain(describe_causes(&causes, is_planned));
-let why = Vec::from_iter(why.chain(returns.filter(|_| !is_planned))).join("; ");
+            let why = Vec::from_iter(why.chain(returns.filter(|_| !is_planned))).join("; ");
             let failover =
                 (!failed.is_empty() && !is_planned && either.state.is_healthy()).then(|| {
                     // Failed requests show in passing probes.
-let probed = failed.iter().filter(|it| it.reason != Reason::FailedRequests);
-let first_ms = probed.filter_map(|it| first_failures.get(it.endpoint)).min();
+                    let probed = failed.iter().filter(|it| it.reason != Reason::FailedRequests);
+                    let first_ms = probed.filter_map(|it| first_failures.get(it.endpoint)).min();
                     Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) }
                 });
             let fact =
@@ -340,7 +340,8 @@ fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String
 fn describe_returns(last: &State, state: &State, pools: &BTreeSet<&PoolId>) -> BTreeSet<String> {
     let mut texts = BTreeSet::new();
     for pool in pools.iter().filter_map(|id| state.config.pools.get(*id)) {
-        let undone = |state: &State| state.undone_moves.get(&pool.id).filter(|it| !it.is_over).cloned();
+        let undone =
+            |state: &State| state.undone_moves.get(&pool.id).filter(|it| !it.is_over).cloned();
         texts.extend(undone(state).filter(|_| undone(last).is_none()).map(|it| it.to_string()));
         let has_ended = |id: &&RegionId| {
             last.error_share(&pool.id, id).is_some() && state.error_share(&pool.id, id).is_none()
@@ -348,7 +349,9 @@ fn describe_returns(last: &State, state: &State, pools: &BTreeSet<&PoolId>) -> B
         let ended = pool.regions().into_iter().filter(has_ended);
         texts.extend(ended.map(|id| format!("{id} no longer sheds traffic")));
         let is_healthy_again = |it: &&Endpoint| {
-            last.degraded(pool, it).is_some() && state.degraded(pool, it).is_none() && state.health.is_up(&it.id)
+            last.degraded(pool, it).is_some()
+                && state.degraded(pool, it).is_none()
+                && state.health.is_up(&it.id)
         };
         let ids = first_and_more(pool.endpoints.iter().filter(is_healthy_again).map(|it| &it.id));
         texts.extend((!ids.is_empty()).then(|| format!("{ids} no longer degraded")));

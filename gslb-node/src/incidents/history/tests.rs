@@ -8,7 +8,9 @@ use super::{DAY_MS, History, Span};
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
-use gslb_state::{Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove};
+use gslb_state::{
+    Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove,
+};
 use gslb_test_traffic::TrafficFile;
 use std::path::Path;
 use std::sync::Arc;

@@ -22,6 +22,7 @@ use crate::probe::observation::{Observation, Passed};
 use crate::probe::stopwatch::within;
 use crate::probe::target::Target;
 use crate::probe::tls::TlsSettings;
+use std::net::SocketAddr;
 use std::pin::pin;
 
 /// Maximum number of bytes that are read from a target before the connection is closed.
@@ -34,6 +35,7 @@ pub type Checker =
 /// Probes one target. No connection is reused between probes.
 pub struct Prober {
     kind: Kind,
+    address: SocketAddr,
     timeout: Duration,
     max_response_time: Option<Duration>,
     invert: bool,
@@ -95,7 +97,13 @@ impl Prober {
             .response_time_ms
             .or(learned_ms)
             .map(|ms| Duration::from_millis(ms.into()));
-        Self { kind, max_response_time, timeout: target.timeout(), invert: target.monitor.invert }
+        Self {
+            kind,
+            address: target.address,
+            max_response_time,
+            timeout: target.timeout(),
+            invert: target.monitor.invert,
+        }
     }
 
     /// Runs the check. Repeats it if a stall of this node may have caused a failure, such as the server's own timeout.
@@ -114,7 +122,7 @@ impl Prober {
         let (done, took) = self.timed_check().await;
         let observation = match done {
             Some(Ok(passed)) => Observation::passed(passed, took),
-            Some(Err(failure)) => Observation::failed(failure, took),
+            Some(Err(failure)) => Observation::failed(failure.towards(self.address), took),
             None => {
                 let limit = format_ms(u64::try_from(self.timeout.as_millis()).unwrap_or(u64::MAX));
                 let reason = format!("no answer within {limit}");

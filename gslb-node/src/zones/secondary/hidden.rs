@@ -90,7 +90,7 @@ impl HiddenReport {
         [self.pending_warnings(), self.static_warnings()].concat()
     }
 
-    fn pending_warnings(&self) -> Vec<String> {
+    fn pending_warnings(&self) -> Vec<Finding> {
         let all: Vec<_> = entries(&self.pending).collect();
         listed(&all, more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
             format!(
@@ -101,7 +101,7 @@ impl HiddenReport {
         })
     }
 
-    fn static_warnings(&self) -> Vec<String> {
+    fn static_warnings(&self) -> Vec<Finding> {
         let all: Vec<_> =
             entries(&self.by_zone).filter(|(_, hidden)| !hidden.others.is_empty()).collect();
         listed(&all, more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {

@@ -41,7 +41,6 @@ pub enum Exception {
     Alias,
     ProbePause,
     OwnNetwork,
-    UnprovenFailure,
     LikelyMajority,
 }
 

@@ -6,7 +6,7 @@ use super::run::{Answers, Run, Violation, require};
 use super::servers::{Client, Server, Truth};
 use super::world::World;
 use gslb_model::DnsName;
-use gslb_state::State;
+use gslb_state::{Feature, State};
 
 impl Truth<'_> {
     /// Returns the safeguard of an isolated node that may change the answers from these `servers`.
@@ -15,18 +15,22 @@ impl Truth<'_> {
         if !nodes.is_alone() {
             return None;
         }
-        let manual =
-            if nodes.layout == Layout::TwoSites { [].into() } else { state.manual_sites() };
-        let is_guarded = |it: &Server<'_>| it.any(|step| manual.contains_key(&step.endpoint.id));
-        // The probes of an alias also fail if its name has no address for them.
-        let is_unproven = |it: &Server<'_>| {
-            (matches!(it.mode, Mode::Missing | Mode::Silent) || it.fails_outer_check)
-                && it.any(|step| !step.fails_open())
+        // Before format generation 18, the safeguard holds all names of a pool.
+        let shared = if state.has(Feature::AutoDegrade) { [].into() } else { state.manual_sites() };
+        let is_guarded = |it: &Server<'_>| {
+            let is_silent = matches!(it.mode, Mode::Silent | Mode::Unreachable);
+            it.any(|step| {
+                step.is_manual()
+                    || shared.contains_key(&step.endpoint.id)
+                    || (is_silent && !step.fails_open())
+            })
         };
         let safeguards = [
             (Exception::OwnNetwork, nodes.has_broken_network()),
-            (Exception::LikelyMajority, servers.iter().any(is_guarded)),
-            (Exception::UnprovenFailure, servers.iter().any(is_unproven)),
+            (
+                Exception::LikelyMajority,
+                nodes.layout != Layout::TwoSites && servers.iter().any(is_guarded),
+            ),
         ];
         safeguards.into_iter().find_map(|(exception, applies)| applies.then_some(exception))
     }

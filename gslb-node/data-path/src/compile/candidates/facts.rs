@@ -25,8 +25,8 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     Uplink,
-    /// A failure that only an isolated node has seen, and that must not select `all_down`.
-    Unproven,
+    /// A failure that only a node has seen which is probably cut off from a majority.
+    Guarded,
     Brake(HeldFailure),
 }
 
@@ -115,7 +115,6 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
                 health.degraded.is_some() || health.avoided_paths().next().is_some()
             })
             || state.degraded_addresses.contains_key(&it.id)
-            || state.unproven.contains_key(&it.id)
             || doubt(state, it).is_some()
             || state.is_held_back(&pool.id, &it.region)
             || withdrawal(state, pool, it).is_some()
@@ -132,7 +131,11 @@ pub(super) fn avoidance_for(state: &State, pool: &Pool, cause: Option<Degradatio
 
 fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
     let held = || state.held.get(&endpoint.id).copied().map(Doubt::Brake);
-    state.is_offline(endpoint).then_some(Doubt::Uplink).or_else(held)
+    state
+        .is_offline(endpoint)
+        .then_some(Doubt::Uplink)
+        .or_else(held)
+        .or_else(|| state.is_guarded(&endpoint.id).then_some(Doubt::Guarded))
 }
 
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(StateSource, u16)> {

@@ -6,7 +6,7 @@ use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::small_code::CollectMap;
-use gslb_model::{AllDown, Failover, Filter, Policy, Pool, RegionId, Target};
+use gslb_model::{AllDown, Failover, Policy, Pool, RegionId, Target};
 use gslb_state::health::HeldFailure;
 use gslb_state::sites::PathState;
 use gslb_state::{Dial, EndpointState, State, StateSource};
@@ -22,13 +22,7 @@ fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
 
 /// Sets the grade of every candidate of a name. Each address family is judged on its own.
 pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, state: &State) {
-    let rules = policy.iter().flat_map(|it| &it.filters).flat_map(|filter| match filter {
-        Filter::Fence(fence) => fence.rules.as_slice(),
-        _ => &[],
-    });
-    let audiences = BTreeSet::from_iter(rules.map(|rule| Some(&*rule.regions)).chain([None]));
-    let declares_all_down =
-        policy.is_some_and(|it| !matches!(it.all_down, AllDown::All | AllDown::LastGood));
+    let audiences = policy.map_or_else(|| [None].into(), Policy::audiences);
     extend_brake(candidates, state);
     for is_ipv6 in [false, true] {
         // A name does not use its fallback while a drilled region keeps the IPv4 clients.
@@ -39,9 +33,7 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
         let mut family = Vec::from_iter(candidates.iter_mut().filter(|it| it.is_ipv6() == is_ipv6));
         remove_failures(&mut family, policy);
         // While IPv4 works, AAAA queries get NODATA instead of `all_down`.
-        if !state.unproven.is_empty() && declares_all_down && !(is_ipv6 && has_ipv4) {
-            audiences.iter().for_each(|audience| keep_unproven(&mut family, *audience, state));
-        }
+        remove_guarded(&mut family, policy, &audiences, is_ipv6 && has_ipv4);
         exclude_frozen_refuges(&mut family);
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
@@ -139,9 +131,8 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
         });
     for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
         let (is_removed, cause) = match it.doubt {
-            None => continue,
+            None | Some(Doubt::Guarded) => continue,
             Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
-            Some(Doubt::Unproven) => (has_other, StateSource::Probes),
             Some(Doubt::Brake(_)) => (overrules_brake(it) && !would_switch, StateSource::Probes),
         };
         if is_removed {
@@ -150,25 +141,37 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     }
 }
 
-/// Keeps the candidates that failed last in the answers, if their unproven failure would select a declared `all_down`.
-fn keep_unproven(family: &mut [&mut Candidate<'_>], audience: Audience<'_>, state: &State) {
-    let counts =
-        |it: &Candidate<'_>| it.role != Role::Fallback && it.is_offered && permits(audience, it);
-    let own = || family.iter().filter(|it| counts(it));
-    if own().any(|it| it.grade.state == EndpointState::Up && it.role == Role::Regular) {
+/// Removes the candidates that only a cut-off node finds down, unless that would switch the name or select `all_down`.
+fn remove_guarded(
+    family: &mut [&mut Candidate<'_>],
+    policy: Option<&Policy>,
+    audiences: &BTreeSet<Audience<'_>>,
+    has_other_family: bool,
+) {
+    let is_guarded = |it: &Candidate<'_>| {
+        it.doubt == Some(Doubt::Guarded) && it.grade.state == EndpointState::Up
+    };
+    if !family.iter().any(|it| is_guarded(it))
+        || policy.and_then(Policy::failover).is_some_and(Failover::is_manual)
+    {
         return;
     }
-    let last_ms = last_failure_ms(own().map(|it| &**it), state);
-    for it in family.iter_mut().filter(|it| counts(it) && it.grade.state == EndpointState::Sick) {
-        let is_taken_out = || {
-            state.config.pools.get(it.home.0).is_none_or(|pool| {
-                state.state_without_nesting(pool, it.origin).0 > EndpointState::Sick
-            })
-        };
-        if state.unproven.get(&it.origin.id).is_some_and(|until_ms| *until_ms >= last_ms)
-            && !is_taken_out()
-        {
-            it.keep_despite(Doubt::Unproven);
+    let declares_all_down = policy.is_some_and(|it| it.all_down.is_declared());
+    let is_stuck = |audience: &&Audience<'_>| {
+        !family.iter().any(|it| it.can_take_over() && permits(**audience, it))
+    };
+    let stuck = Vec::from_iter(
+        audiences
+            .iter()
+            .filter(|_| declares_all_down && !has_other_family)
+            .filter(is_stuck)
+            .copied(),
+    );
+    let has_other = has_other_family || family.iter().any(|it| it.works() && it.is_offered);
+    for it in family.iter_mut().filter(|it| is_guarded(it) && has_other) {
+        if it.role == Role::Fallback || !stuck.iter().any(|audience| permits(*audience, it)) {
+            it.grade =
+                Grade { state: EndpointState::Sick, cause: Some(StateSource::Probes), ..it.grade };
         }
     }
 }
@@ -345,7 +348,7 @@ impl Candidate<'_> {
             && (self.degraded == Avoidance::None || self.stands_in);
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
         let service = match self.doubt {
-            Some(Doubt::Brake(_) | Doubt::Unproven) => Service::Failing,
+            Some(Doubt::Brake(_) | Doubt::Guarded) => Service::Failing,
             _ if self.hides_failure && matches!(self.entry.target, Target::Alias(_)) => {
                 Service::Failing
             }

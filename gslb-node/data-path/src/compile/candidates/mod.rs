@@ -31,9 +31,12 @@ use std::collections::BTreeSet;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// The views that names share, by pool, by whether aliases are resolved, by rulings, and by chosen regions.
+/// The pool, whether aliases are resolved, the rulings, and the chosen and the long failed regions.
+type ViewKey = (PoolId, bool, Rulings, [Vec<RegionId>; 2]);
+
+/// The views that names share.
 #[derive(Default)]
-pub(in crate::compile) struct Views(HashMap<(PoolId, bool, Rulings, Vec<RegionId>), Arc<PoolView>>);
+pub(in crate::compile) struct Views(HashMap<ViewKey, Arc<PoolView>>);
 
 /// The work on one queried name, including the names behind its aliases.
 struct Decision<'s, 'v> {
@@ -44,7 +47,7 @@ struct Decision<'s, 'v> {
     /// The number of names that were decided behind the current outermost alias.
     steps: usize,
     needs_causes: bool,
-    /// The continent whose paths count.
+    /// The continent of the clients for which the name is decided.
     continent: Option<Continent>,
     /// The continents that cannot reach a candidate.
     detours: BTreeSet<Continent>,
@@ -128,20 +131,28 @@ impl<'s, 'v> Decision<'s, 'v> {
             pools.chain(fallback.map(|pool| (&**pool, facts::Role::Fallback, false))),
         );
         let candidates = self.judged(&pools, policy.map(AsRef::as_ref), flattens);
+        let last_ms = state.total_failure_ms(members.iter().map(|(pool, ..)| &***pool));
+        let long_failed =
+            |pool: &Pool| last_ms.map(|ms| state.long_failed_regions(pool, ms)).unwrap_or_default();
 
         let mut view = |pool: &Arc<Pool>, order: Option<&Failover>| {
             let key = (
                 pool.id.clone(),
                 group.is_resolved,
                 judge::rulings(&candidates, pool, group.is_resolved),
-                order.map(|it| state.chosen_tier(pool, it)).unwrap_or_default(),
+                [
+                    order.map(|it| state.chosen_tier(pool, it)).unwrap_or_default(),
+                    long_failed(pool),
+                ],
             );
-            let new = |(_, is_resolved, rulings, chosen): &(_, _, _, Vec<_>)| {
-                Arc::new(
-                    PoolView::with_rulings(state, pool, *is_resolved, rulings)
-                        .preferring(state, chosen),
-                )
-            };
+            let new =
+                |(_, is_resolved, rulings, [chosen, long_failed]): &(_, _, _, [Vec<_>; 2])| {
+                    Arc::new(
+                        PoolView::with_rulings(state, pool, *is_resolved, rulings)
+                            .ranking_last(long_failed)
+                            .preferring(state, chosen),
+                    )
+                };
             Arc::clone(self.views.0.entry(key).or_insert_with_key(new))
         };
         let fallback = fallback.map(|pool| view(pool, None));

@@ -28,7 +28,6 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         rescued,
         settling,
         held,
-        unproven,
         active_sites,
         undone_moves,
         error_shares,
@@ -45,7 +44,6 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.rescued, rescued));
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
-    endpoints.extend(differing(&old.unproven, unproven));
 
     let mut regions = BTreeSet::from_iter(differing(&old.weights.regions, &weights.regions));
     regions.extend(old.offline_regions.symmetric_difference(offline_regions));
@@ -171,7 +169,6 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         settling: _,
         degraded_addresses: _,
         held: _,
-        unproven: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.error_shares, error_shares, is_removed);

@@ -42,8 +42,9 @@ impl PoolView {
         let best = (0..self.regions.len()).map(|region| self.best_state(region, kind));
         let regions: Vec<(&RegionStatus, Option<EndpointState>)> =
             self.status.iter().zip(best).collect();
-        let is_servable =
-            |best: Option<EndpointState>| best.is_some_and(|best| best <= EndpointState::Sick);
+        let is_servable = |region: &RegionStatus, best: Option<EndpointState>| {
+            region.servable && best.is_some_and(|best| best <= EndpointState::Sick)
+        };
         let passing = RegionSet::from_iter((0..regions.len()).filter(|at| self.passes(*at, kind)));
         let agrees = |(at, (region, best)): (usize, &(&RegionStatus, Option<EndpointState>))| {
             match region.up {
@@ -51,7 +52,7 @@ impl PoolView {
                 false => {
                     best.is_some()
                         && (region.servable, region.passes)
-                            == (is_servable(*best), passing.contains(at))
+                            == (is_servable(region, *best), passing.contains(at))
                 }
             }
         };
@@ -61,7 +62,7 @@ impl PoolView {
         let down_status = regions.iter().enumerate().map(|(at, (region, best))| RegionStatus {
             up: false,
             passes: passing.contains(at),
-            servable: is_servable(*best),
+            servable: is_servable(region, *best),
             ..**region
         });
         let healthy = RegionSet::filter(&regions, |(region, best)| {
@@ -115,7 +116,7 @@ impl PoolView {
         let region = match (self.best_state(at, kind), self.status.get(at)) {
             (Some(EndpointState::Up), Some(region)) if region.up => region,
             _ if self.passes(at, kind) => return Offer::new(Standing::Short),
-            (Some(EndpointState::Up | EndpointState::Sick), _) => {
+            (Some(EndpointState::Up | EndpointState::Sick), Some(region)) if region.servable => {
                 return Offer::new(Standing::Failing);
             }
             (Some(_), _) => return Offer::new(Standing::Out),

@@ -117,6 +117,14 @@ impl PoolView {
         }
     }
 
+    /// Fails open to these regions only if a client may get no other one.
+    pub(in crate::compile) fn ranking_last(mut self, regions: &[RegionId]) -> Self {
+        for (region, it) in self.regions.iter().zip(&mut self.status) {
+            it.servable &= !regions.contains(&region.id);
+        }
+        self
+    }
+
     /// Puts the `chosen` regions first. A single site keeps all its traffic, and the other regions count as down.
     pub(in crate::compile) fn preferring(mut self, state: &State, chosen: &[RegionId]) -> Self {
         self.is_single_site = !chosen.is_empty() && state.is_single_site(&self.pool.id);

@@ -28,7 +28,7 @@ pub(super) struct Stats {
 /// `is_down` is false if an operator took the balancer out of service. Such a failure counts as weaker evidence,
 /// because stopping all balancers at once is probably a mistake.
 pub(in crate::probe::check) fn out_of_service(reason: impl Into<String>, is_down: bool) -> Failure {
-    let evidence = if is_down { Evidence::Refusal } else { Evidence::Doubtful };
+    let evidence = if is_down { Evidence::ServerError } else { Evidence::Doubtful };
     Failure { reason: reason.into(), evidence }
 }
 

@@ -1,12 +1,12 @@
 //! The problem list: the incidents with their consequences, and then the other warnings and regions that need attention.
 
-use gslb_api::StatusFinding;
 use super::warnings::{self, Warning};
 use crate::console::filter::Filter;
 use crate::console::widgets::condition::{Condition, Level};
 use crate::console::widgets::mark::Mark;
 use crate::print::{minute, utc};
 use crate::traffic::describe_override;
+use gslb_api::StatusFinding;
 use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
 use gslb_model::small_code::OrderBy;
 use gslb_model::{AppId, PoolId, RegionId};
@@ -100,7 +100,7 @@ impl NodeProblem {
             .filter(|it| !it.too_old && !matches!(it.member, MemberKind::Added | MemberKind::Lost));
         let names = Vec::from_iter(silent.map(|node| node.name.as_str()));
         let own = findings.extract_if(.., |it| warnings::is_about_nodes(status, it, &names));
-let warnings = warnings::merged(status, &Vec::from_iter(own));
+        let warnings = warnings::merged(status, &Vec::from_iter(own));
         let first = warnings.first()?;
         let title = match names.as_slice() {
             [name] => format!("node {name} is unreachable"),

@@ -75,7 +75,11 @@ fn quorum_warning(status: &StatusReply) -> Option<&String> {
 }
 
 /// Returns whether a warning is about one of the named nodes. The loss of the quorum is a problem of its own.
-pub(super) fn is_about_nodes(status: &StatusReply, warning: &StatusFinding, names: &[&str]) -> bool {
+pub(super) fn is_about_nodes(
+    status: &StatusReply,
+    warning: &StatusFinding,
+    names: &[&str],
+) -> bool {
     matches!(warning.code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
         && Some(&warning.text) != quorum_warning(status)
         && warning.nodes.iter().flatten().any(|it| names.contains(&it.as_str()))
@@ -97,15 +101,14 @@ impl<'w> NodeWarning<'w> {
     }
 }
 
-
-
 /// Merges the warnings of one incident, or those of no incident, and keeps their order.
 pub(super) fn merged(status: &StatusReply, findings: &[StatusFinding]) -> Vec<Warning> {
     let mut warnings = merge(findings);
     let is_critical = |it: &&StatusFinding| {
         it.severity == FindingSeverity::Critical || Some(&it.text) == quorum_warning(status)
     };
-    let critical = BTreeSet::from_iter(findings.iter().filter(is_critical).map(StatusFinding::problem));
+    let critical =
+        BTreeSet::from_iter(findings.iter().filter(is_critical).map(StatusFinding::problem));
     for warning in &mut warnings {
         warning.key.extend(findings.first().and_then(|it| it.incident.as_deref()));
         warning.is_critical = critical.contains(warning.text.as_str());
@@ -190,8 +193,6 @@ mod tests {
         assert_eq!([entries[1].text.as_str(), entries[2].text.as_str()], warnings[2..]);
         assert_ne!(entries[1].key, entries[2].key);
     }
-
-
 
     #[test]
     fn long_warning_is_folded_between_words() {
