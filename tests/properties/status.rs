@@ -1,6 +1,5 @@
 //! Runs the model test together with the checks of `status`, which need the daemon.
 
-use gslb_data_path::outlook::baseline_state;
 use gslb_model::{Filter, SteeredName, Target};
 use gslb_node::Fuzzing;
 use gslb_state::command::{AcceptBrake, ClearOverride, Resume, SetOverride, SetWeight, Switchover};
@@ -107,6 +106,7 @@ fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
         let filters = name.policy.as_ref().map(|id| &*config.policies[id].filters);
         let mut endpoints = name.pool_ids().flat_map(|id| &config.pools[id].endpoints);
         matches!(filters, Some([Filter::Failover(_)]))
+            && !name.single_site
             && name.pools.iter().all(|it| it.sources.is_empty())
             && endpoints.all(|it| matches!(it.target, Target::Address(IpAddr::V4(_))))
     };
@@ -124,7 +124,10 @@ fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
         }
         shares
     };
-    let (usual, now): (BTreeMap<_, f64>, _) = (regions(&baseline_state(state)), regions(state));
+    let (active_sites, shifts) = (Arc::new(state.chosen_sites()), Arc::clone(&state.shifts));
+    let all_well =
+        State { active_sites, shifts, ..state.clone().with_traffic(State::default().traffic()) };
+    let (usual, now): (BTreeMap<_, f64>, _) = (regions(&all_well), regions(state));
     let lost =
         usual.iter().map(|(region, share)| (share - now.get(region).unwrap_or(&0.0)).max(0.0));
     let (lost, shown) = (lost.sum::<f64>(), Fuzzing::moved_percent(state, &name.name));
