@@ -50,7 +50,7 @@ pub(crate) fn active_remark(state: &State, pool: &PoolId) -> String {
 pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let warnings = state.active_sites.iter().filter_map(|(id, site)| {
         let pool = state.config.pools.get(id)?;
-        let region = site.regions.iter().find(|it| state.has_failed_in(pool, it) && !state.awaits_failback(id, it))?;
+        let region = site.regions.iter().find(|it| state.site(pool, it).has_failed() && !state.awaits_failback(id, it))?;
         let consequence = match site.outage {
             None | Some(Outage::Total) if state.is_single_site(id) => {
                 "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted".to_owned()

@@ -383,7 +383,7 @@ impl Exchange<'_> {
         // The majority will accept a `force down` as a failure too.
         let view = self.core.emergency_view();
         let is_forced = pools.iter().any(|it| {
-            state.is_single_site(&it.id) && view.state.has_failed_in(it, &failover.key.1)
+            state.is_single_site(&it.id) && view.state.site(it, &failover.key.1).has_failed()
         });
         regions.map(|it| it.healthy).min() > Some(0)
             && !is_forced

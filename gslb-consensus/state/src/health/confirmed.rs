@@ -113,7 +113,7 @@ impl State {
             self.commit_health(changes);
             // Clients get the fallback rather than a standby that fails its check.
             let needs_fallback =
-                !has_working && !active.iter().any(|it| self.can_be_active(pool, it));
+                !has_working && !active.iter().any(|it| self.site(pool, it).is_up());
             if needs_fallback || self.held_by_brake(&pool.id).is_empty() {
                 self.accept_votes(pool);
             }

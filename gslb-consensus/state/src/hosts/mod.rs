@@ -5,6 +5,7 @@
 //! [`PreviousTarget`]. Names in the cluster's own zones need no lookup: each member resolves them when it applies a
 //! change ([`OwnHosts`]).
 
+mod aliases;
 mod kept;
 mod nested;
 mod own;
@@ -15,6 +16,7 @@ mod previous;
 mod previous_tests;
 mod put_hosts;
 
+pub use aliases::NestedPools;
 pub use kept::KeptAddresses;
 pub use own::OwnHosts;
 pub use previous::{NewHosts, PreviousTarget, PreviousTargets};

@@ -205,27 +205,6 @@ impl State {
         name.public_pools().chain(self.all_down(name).pool())
     }
 
-    /// Returns `pools` and the pools that can take over their clients in some name: those of the same group, and those
-    /// behind the other aliases of an outer name.
-    pub fn with_alternatives(&self, mut pools: BTreeSet<PoolId>) -> Vec<&Pool> {
-        self.add_outer_pools(&mut pools);
-        let groups = pools.iter().filter_map(|id| self.config.names.index().groups_of(id));
-        let (mut pending, mut found) =
-            (Vec::from_iter(groups.flatten().flatten().chain(&pools)), BTreeMap::new());
-        while let Some(id) = pending.pop() {
-            if let Some(pool) = self.config.pools.get(id)
-                && found.insert(id, &**pool).is_none()
-            {
-                let inner = pool
-                    .endpoints
-                    .iter()
-                    .filter_map(|it| self.config.names.get(self.steered_target(it)?));
-                pending.extend(inner.flat_map(|name| name.public_pools()));
-            }
-        }
-        found.into_values().collect()
-    }
-
     /// Returns whether the clients of `pool` can move to an endpoint of another pool that is up and eligible.
     pub(crate) fn has_alternative(
         &self,
@@ -239,26 +218,6 @@ impl State {
         };
         self.has(Feature::WholeNames)
             && self.with_alternatives([pool.id.clone()].into()).into_iter().any(can_take_over)
-    }
-
-    /// Adds the pools whose aliases depend on any of `pools`, directly or through other aliases.
-    pub fn add_outer_pools(&self, pools: &mut BTreeSet<PoolId>) {
-        let mut affected = BTreeSet::new();
-        for _ in 0..=NESTED_ALIASES_MAX {
-            let is_affected = |host: &&DnsName| {
-                let name = self.steered_name_of(host).and_then(|name| self.config.names.get(name));
-                name.is_some_and(|name| self.reachable_pools(name).any(|pool| pools.contains(pool)))
-            };
-            let known = affected.len();
-            affected.extend(self.own_hosts.keys().filter(is_affected));
-            if affected.len() == known {
-                return;
-            }
-            let outer = self.config.endpoints().filter(|(_, endpoint)| {
-                self.alias_of(endpoint).is_some_and(|host| affected.contains(host))
-            });
-            pools.extend(outer.map(|(pool, _)| pool.id.clone()));
-        }
     }
 
     /// Updates manual failback and slow start in the pools with aliases to steered names. A command that touches only

@@ -56,7 +56,7 @@ impl Facts {
             for fence in policy.audiences() {
                 let mut regions = pool.regions();
                 regions.retain(|id| fence.is_none_or(|it| it.contains(id)));
-                if !regions.iter().any(|id| copy.has_enough(pool, id, &works)) {
+                if !regions.iter().any(|id| copy.site(pool, id).has_enough(&works)) {
                     let behind = regions.iter().flat_map(|id| base.endpoints_behind(pool, id));
                     found.extend(
                         behind.map(|(_, it)| &it.id).filter(|id| silent.contains(id)).cloned(),
@@ -79,17 +79,18 @@ impl Facts {
         let replying = self.has_failed_with(Failure::ServerError);
         let is_guarded = |pool: &&Arc<Pool>| {
             let has_failed_over = || {
-                let is_lost = |id: &&RegionId| {
-                    base.can_be_active(pool, id) && !served.can_be_active(pool, id)
-                };
+                let is_lost =
+                    |id: &&RegionId| base.site(pool, id).is_up() && !served.site(pool, id).is_up();
                 pool.endpoints.iter().any(|it| base.awaits_failback(&pool.id, &it.region))
                     || base.active_regions_in(pool).iter().any(is_lost)
             };
             let has_operator_left = |id: &&RegionId| match base.is_single_site(&pool.id) {
                 true => base.linked_pools(&pool.id).pools.iter().any(|it| {
-                    !base.has_enough(it, id, &|e| !base.is_forced(it, e, OverrideKind::ForceDown))
+                    !base
+                        .site(it, id)
+                        .has_enough(&|e| !base.is_forced(it, e, OverrideKind::ForceDown))
                 }),
-                false => base.is_only_taken_out(pool, id),
+                false => base.site(pool, id).is_only_taken_out(),
             };
             let reports_failure = |id: &&RegionId| {
                 let linked = base.linked_pools(&pool.id).pools;
@@ -122,7 +123,7 @@ impl LocalChanges {
         let mut found = BTreeSet::new();
         for pool in base.awaiting_failback.keys().filter_map(|(id, _)| base.config.pools.get(id)) {
             let is_unchecked = |id| {
-                base.has_failed_in(pool, id)
+                base.site(pool, id).has_failed()
                     && base.endpoints_behind(pool, id).into_iter().any(|(_, it)| is_old(&it.id))
             };
             if !found.contains(&pool.id)
@@ -151,11 +152,10 @@ impl State {
         for pool in guarded.iter().filter_map(|id| base.config.pools.get(*id)) {
             let active = base.active_regions_in(pool);
             let switches =
-                |id: &&RegionId| match (base.can_be_active(pool, id), self.can_be_active(pool, id))
-                {
+                |id: &&RegionId| match (base.site(pool, id).is_up(), self.site(pool, id).is_up()) {
                     (true, false) => active.contains(id),
                     (false, true) => active.iter().any(|it| {
-                        it != id && base.has_failed_in(pool, it) && !self.can_be_active(pool, it)
+                        it != id && base.site(pool, it).has_failed() && !self.site(pool, it).is_up()
                     }),
                     _ => false,
                 };

@@ -253,9 +253,9 @@ impl State {
 
     fn outage_of(&self, pool: &Pool, active: &BTreeSet<RegionId>) -> Option<Outage> {
         let is_failing = |id| {
-            self.is_held_up(pool, id)
-                || self.has_failed_in(pool, id)
-                || (self.can_be_active(pool, id) && self.has_lost_ipv4(pool, id))
+            self.site(pool, id).is_held_up()
+                || self.site(pool, id).has_failed()
+                || (self.site(pool, id).is_up() && self.site(pool, id).has_lost_ipv4())
         };
         if pool.regions().len() > 1 && pool.regions().into_iter().all(is_failing) {
             return Some(Outage::Total);
@@ -272,7 +272,7 @@ impl State {
             }
         };
         let is_waiting = until_ms > self.time_ms
-            && active.iter().any(|id| self.has_failed_in(pool, id))
+            && active.iter().any(|id| self.site(pool, id).has_failed())
             && !pool.endpoints.iter().any(|it| self.is_forced_up(pool, it));
         is_waiting.then_some(Outage::Recovering { until_ms })
     }
@@ -381,7 +381,7 @@ impl<'s> LinkedPools<'s> {
         let must_switch = active.iter().all(|id| has_failed(id));
         // A pool without the new region would keep its clients on the old one.
         let stays = |pool: &Pool, id| {
-            !has_region(pool, id) && active.iter().any(|it| state.can_be_active(pool, it))
+            !has_region(pool, id) && active.iter().any(|it| state.site(pool, it).is_up())
         };
         let takes = |id| {
             self.works(id)

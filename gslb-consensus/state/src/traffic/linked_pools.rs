@@ -1,9 +1,9 @@
-//! The pools that switch sites together, because names with manual failback link them, and the facts about their regions.
+//! The pools that switch sites together, because names with manual failback link them.
 
 use super::manual_failback::{manual_failovers, tiers_of};
-use crate::{EndpointState, Feature, OverrideTarget, State};
+use crate::{Feature, State};
 use gslb_model::small_code::{CollectMap, OrderBy};
-use gslb_model::{Endpoint, EndpointId, Failover, Pool, PoolId, RegionId};
+use gslb_model::{EndpointId, Failover, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) type Regions<'s> = Vec<&'s RegionId>;
@@ -38,98 +38,6 @@ impl State {
             self,
             found.into_iter().filter_map(|id| Some(&**config.pools.get(id)?)).collect(),
         )
-    }
-
-    /// Returns the endpoints of a region, and those of the steered names behind them.
-    pub fn endpoints_behind<'s>(
-        &'s self,
-        pool: &'s Pool,
-        region: &RegionId,
-    ) -> Vec<(&'s Pool, &'s Endpoint)> {
-        let mut open = Vec::from_iter(
-            pool.endpoints.iter().filter(|it| it.region == *region).map(|it| (pool, it)),
-        );
-        let (mut found, mut seen) = (Vec::new(), BTreeSet::from([&pool.id]));
-        while let Some((pool, endpoint)) = open.pop() {
-            found.push((pool, endpoint));
-            let name = self.steered_target(endpoint).and_then(|name| self.config.names.get(name));
-            let ids =
-                name.into_iter().flat_map(|name| name.public_pools()).filter(|id| seen.insert(id));
-            for inner in ids.filter_map(|id| self.config.pools.get(id)) {
-                open.extend(inner.endpoints.iter().map(|it| (&**inner, it)));
-            }
-        }
-        found
-    }
-
-    /// Returns whether a region is down because of a failure, and not because of a later drain or drill.
-    pub fn has_failed_in(&self, pool: &Pool, region: &RegionId) -> bool {
-        if self.is_single_site(&pool.id) {
-            return !self.is_site_up(pool, region, &|it| self.is_offline(it));
-        }
-        self.is_cut_off(pool, region)
-            || (self.is_region_lost(pool, region)
-                && (self.has_lost_site_of(region)
-                    || !self.was_drained_last(self.endpoints_behind(pool, region))))
-    }
-
-    /// Returns whether a region is up only because its endpoints have no replacement for their lost uplink.
-    fn is_cut_off(&self, pool: &Pool, region: &RegionId) -> bool {
-        !self.offline_regions.is_empty() && self.depends_on(pool, region, |it| self.is_offline(it))
-    }
-
-    /// Returns whether a region is up, but only with endpoints that have a fault.
-    fn depends_on(
-        &self,
-        pool: &Pool,
-        region: &RegionId,
-        has_fault: impl Fn(&Endpoint) -> bool,
-    ) -> bool {
-        if self.is_single_site(&pool.id) {
-            return self.can_be_active(pool, region) && !self.is_site_up(pool, region, &has_fault);
-        }
-        let works = |(pool, it): (&Pool, &Endpoint)| {
-            self.is_forced_up(pool, it)
-                || (self.steered_target(it).is_none()
-                    && !has_fault(it)
-                    && self.state_without_nesting(pool, it).0 == EndpointState::Up)
-        };
-        self.can_be_active(pool, region)
-            && !self.endpoints_behind(pool, region).into_iter().any(works)
-    }
-
-    /// Returns whether an alias fails its probes because the steered name behind it is drained.
-    pub(super) fn follows_drain(&self, pool: &Pool, alias: &Endpoint) -> bool {
-        let others = || {
-            self.endpoints_behind(pool, &alias.region)
-                .into_iter()
-                .filter(|(of, _)| of.id != pool.id)
-        };
-        self.nested_failure(pool, alias).is_some() && self.was_drained_last(others().collect())
-    }
-
-    /// Returns whether an operator or a drill took out one of these endpoints after the last failure among the others.
-    fn was_drained_last(&self, endpoints: Vec<(&Pool, &Endpoint)>) -> bool {
-        let event = |(pool, it): (&Pool, &Endpoint)| {
-            let down_ms = self.health.agreed.get(&it.id).filter(|it| !it.up).map(|it| it.since_ms);
-            let overrides = OverrideTarget::covering(pool, it)
-                .filter_map(|(at, _)| Some(self.overrides.get(&at)?.since_ms));
-            let drills =
-                it.regions().filter_map(|id| Some(self.drill_on(&pool.id, id)?.started_ms));
-            match self.state_without_nesting(pool, it).0 {
-                EndpointState::Up => self.excluded_addresses.get(&it.id).map(|_| (u64::MAX, true)),
-                EndpointState::Sick => {
-                    Some((down_ms.unwrap_or(u64::MAX), !self.failed_while_out.contains(&it.id)))
-                }
-                _ => Some((overrides.chain(drills).min()?, false)),
-            }
-        };
-        endpoints.into_iter().filter_map(event).max().is_some_and(|(_, is_failure)| !is_failure)
-    }
-
-    /// Returns whether a region is up only because the brake holds back its failures.
-    pub(super) fn is_held_up(&self, pool: &Pool, region: &RegionId) -> bool {
-        !self.held.is_empty() && self.depends_on(pool, region, |it| self.held.contains_key(&it.id))
     }
 
     /// Returns the endpoints under manual failback, including those behind nested names.
@@ -222,9 +130,10 @@ impl<'s> LinkedPools<'s> {
             tiers.iter().map(left).enumerate().find(|(_, tier)| !tier.is_empty())
         };
         let serves = |id: &RegionId| match self.state.has(Feature::ContestedSwitches) {
-            true => {
-                self.pools.iter().any(|it| has_region(it, id) && !self.state.has_failed_in(it, id))
-            }
+            true => self
+                .pools
+                .iter()
+                .any(|it| has_region(it, id) && !self.state.site(it, id).has_failed()),
             false => !self.has_failed(id),
         };
         first(&|id| order.regions().any(|it| it == id) || serves(id))
@@ -241,7 +150,7 @@ impl<'s> LinkedPools<'s> {
     }
 
     pub(super) fn has_failed(&self, region: &RegionId) -> bool {
-        self.pools.iter().any(|pool| self.state.has_failed_in(pool, region))
+        self.pools.iter().any(|pool| self.state.site(pool, region).has_failed())
     }
 
     pub(super) fn is_turned_off(&self, region: &RegionId) -> bool {
@@ -251,11 +160,6 @@ impl<'s> LinkedPools<'s> {
     /// Returns whether a region can serve the clients of every pool in which it has endpoints.
     pub(super) fn works(&self, region: &RegionId) -> bool {
         let mut pools = self.pools.iter().filter(|pool| has_region(pool, region));
-        pools.all(|pool| {
-            self.state.can_be_active(pool, region)
-                && !self.state.is_held_up(pool, region)
-                && !self.state.is_cut_off(pool, region)
-                && (!self.is_single_site() || self.state.is_eligible(pool, region))
-        })
+        pools.all(|pool| self.state.site(pool, region).can_take_over())
     }
 }

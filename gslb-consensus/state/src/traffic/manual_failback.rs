@@ -13,7 +13,7 @@
 //! From format generation 17 on, `active_site` decides which regions wait, instead of `update_failback_by_order`.
 
 use crate::{EndpointState, Feature, State, SwitchCause};
-use gslb_model::{Config, Endpoint, EndpointId, Failover, Pool, PoolId, RegionId, Target};
+use gslb_model::{Config, EndpointId, Failover, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,94 +25,6 @@ impl State {
     pub fn awaits_failback(&self, pool: &PoolId, region: &RegionId) -> bool {
         !self.awaiting_failback.is_empty()
             && self.awaiting_failback.contains_key(&(pool.clone(), region.clone()))
-    }
-
-    /// Returns whether a region can be the active one of a name with manual failback. The clients of both address
-    /// families leave a region whose IPv4 addresses are all out, if another region has a healthy one.
-    pub fn can_be_active(&self, pool: &Pool, region: &RegionId) -> bool {
-        if self.is_single_site(&pool.id) {
-            return self.is_site_up(pool, region, &|_| false);
-        }
-        let is_up = |region: &RegionId| self.region_in(pool, region).is_up();
-        let serves_ipv4 = |endpoint: &Endpoint| {
-            self.ipv4_state(pool, endpoint) == Some(EndpointState::Up) && is_up(&endpoint.region)
-        };
-        is_up(region) && !(self.is_ipv4_out(pool, region) && pool.endpoints.iter().any(serves_ipv4))
-    }
-
-    /// Returns whether a region passes its probes and is in service.
-    pub fn is_eligible(&self, pool: &Pool, region: &RegionId) -> bool {
-        let is_sound = |pool: &Pool, it: &Endpoint| {
-            self.passes(pool, it) && !self.held.contains_key(&it.id) && !self.is_offline(it)
-        };
-        let mut behind = self.endpoints_behind(pool, region).into_iter();
-        self.has_enough(pool, region, &|it| {
-            is_sound(pool, it) && self.endpoint_state(pool, it).0 == EndpointState::Up
-        }) && behind.any(|(pool, it)| self.steered_target(it).is_none() && is_sound(pool, it))
-    }
-
-    /// Returns whether an endpoint is healthy regardless of its overrides, and has not lost all its IPv4 addresses.
-    pub(super) fn passes(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        let excluded = self.excluded_addresses.get(&endpoint.id);
-        let all =
-            self.address_health.get(&endpoint.id).into_iter().flat_map(|it| it.addresses.keys());
-        let are_out = all
-            .filter(|it| it.is_ipv4())
-            .map(|it| excluded.is_some_and(|all| all.contains_key(it)));
-        self.is_healthy(pool, endpoint) && are_out.min() != Some(true)
-    }
-
-    /// Returns whether the endpoints that count meet a region's minimum, and include an IPv4 endpoint if it has any.
-    pub(crate) fn has_enough(
-        &self,
-        pool: &Pool,
-        region: &RegionId,
-        counts: &dyn Fn(&Endpoint) -> bool,
-    ) -> bool {
-        let here = || pool.endpoints.iter().filter(|it| it.region == *region);
-        here().filter(|it| counts(it)).count() >= pool.required_endpoints(here().count())
-            && here().filter(|it| self.ipv4_state(pool, it).is_some()).map(counts).max()
-                != Some(false)
-    }
-
-    pub fn has_lost_ipv4(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.best_ipv4_state(pool, region) == Some(EndpointState::Sick)
-    }
-
-    /// Returns whether an operator or a drill has taken out endpoints of a region, and its other endpoints are up.
-    pub fn is_only_taken_out(&self, pool: &Pool, region: &RegionId) -> bool {
-        let here = pool.endpoints.iter().filter(|it| it.region == *region);
-        let states = BTreeSet::from_iter(here.map(|it| self.endpoint_state(pool, it).0));
-        states.last() > Some(&EndpointState::Sick) && !states.contains(&EndpointState::Sick)
-    }
-
-    fn is_ipv4_out(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.best_ipv4_state(pool, region).is_some_and(|best| best != EndpointState::Up)
-    }
-
-    /// Returns the best state of a region's IPv4 addresses. Returns `None` before format generation 16, when only
-    /// whole regions failed over.
-    fn best_ipv4_state(&self, pool: &Pool, region: &RegionId) -> Option<EndpointState> {
-        let here = pool.endpoints.iter().filter(|it| it.region == *region);
-        let states = here.filter_map(|it| self.ipv4_state(pool, it));
-        self.has(Feature::FamilyFailover).then(|| states.min()).flatten()
-    }
-
-    /// Returns the best state of an endpoint's IPv4 addresses. Returns `None` if the endpoint has none. A host name
-    /// whose addresses are not probed individually is assumed to have one.
-    fn ipv4_state(&self, pool: &Pool, endpoint: &Endpoint) -> Option<EndpointState> {
-        let state = self.endpoint_state(pool, endpoint).0;
-        if let Target::Address(address) = endpoint.target {
-            return address.is_ipv4().then_some(state);
-        }
-        let Some(host) = self.address_health.get(&endpoint.id) else { return Some(state) };
-        let excluded = self.excluded_addresses.get(&endpoint.id);
-        let excluded = excluded.filter(|_| !self.is_forced_up(pool, endpoint));
-        let state_of = |address| match excluded.is_some_and(|all| all.contains_key(address)) {
-            true => state.max(EndpointState::Sick),
-            false => state,
-        };
-        host.addresses.keys().filter(|address| address.is_ipv4()).map(state_of).min()
     }
 
     /// Updates the failback state of the pools of `endpoints`, after the health of their addresses has changed.
@@ -197,12 +109,12 @@ impl State {
         let Some(at) = serving.or_else(|| self.first_up(pool, &tiers, |_| true)) else { return };
         let mut changes: Vec<(&RegionId, bool)> = Vec::new();
         if serving.is_none() && self.are_others_lost(pool) {
-            let up = tiers.get(at).into_iter().flatten().filter(|id| self.can_be_active(pool, id));
+            let up = tiers.get(at).into_iter().flatten().filter(|id| self.site(pool, id).is_up());
             changes.extend(up.map(|region| (*region, false)));
         }
         let before = tiers.iter().take(at + 1).flatten().filter(|id| named.contains(*id));
         let lost = before
-            .filter(|id| self.is_region_lost(pool, id) && !self.awaits_failback(&pool.id, id));
+            .filter(|id| self.site(pool, id).is_lost() && !self.awaits_failback(&pool.id, id));
         changes.extend(lost.map(|region| (*region, true)));
         for (region, is_waiting) in changes {
             let (key, waiting) =
@@ -227,7 +139,7 @@ impl State {
             let takes = |region: &&RegionId| {
                 is_eligible(region)
                     && self.share(pool, region) >= min_weight
-                    && self.can_be_active(pool, region)
+                    && self.site(pool, region).is_up()
             };
             tiers.iter().position(|tier| tier.iter().any(takes))
         };
@@ -240,27 +152,7 @@ impl State {
     fn are_others_lost(&self, pool: &Pool) -> bool {
         let regions = pool.regions();
         let mut others = regions.iter().filter(|id| !self.awaits_failback(&pool.id, id)).peekable();
-        others.peek().is_none() || others.any(|id| self.is_region_lost(pool, id))
-    }
-
-    /// Returns whether a region is down in a pool because of its probes rather than an operator or a drill. An endpoint
-    /// that failed while it was drained, for example during a restart, does not count as failed. This holds even if the
-    /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
-    pub(super) fn is_region_lost(&self, pool: &Pool, region: &RegionId) -> bool {
-        let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-        // If a region's IPv4 addresses are all out, its clients have already moved, so IPv6 failures do not count.
-        let is_ipv4_out = self.is_ipv4_out(pool, region);
-        let is_sick = |endpoint: &Endpoint| {
-            let state = match is_ipv4_out {
-                true => self.ipv4_state(pool, endpoint),
-                false => Some(self.endpoint_state(pool, endpoint).0),
-            };
-            (state == Some(EndpointState::Sick) && !self.failed_while_out.contains(&endpoint.id))
-                || (self.has(Feature::RememberedFailovers)
-                    && !self.health.is_up(&endpoint.id)
-                    && self.has_lost_site_of(region))
-        };
-        !self.can_be_active(pool, region) && here.any(is_sick)
+        others.peek().is_none() || others.any(|id| self.site(pool, id).is_lost())
     }
 
     /// Cancels the failovers of a pool since `since_ms`, after the mass-failure brake has identified them as a false

@@ -24,6 +24,7 @@ mod set_override;
 mod set_weight;
 mod shift_pool;
 mod single_site;
+mod site;
 mod stack;
 mod switchover;
 mod weight_expiry;

@@ -128,12 +128,12 @@ impl State {
         region: &RegionId,
     ) -> Result<(), Reply> {
         let is_ready = match self.has(Feature::Switchovers) {
-            true => self.is_eligible(pool, region),
-            false => self.can_be_active(pool, region) && !self.has_lost_ipv4(pool, region),
+            true => self.site(pool, region).is_eligible(),
+            false => self.site(pool, region).is_up() && !self.site(pool, region).has_lost_ipv4(),
         };
         if is_ready || (self.has(Feature::ForcedSwitches) && self.would_stay_active(pool, region)) {
             return Ok(());
-        } else if self.has(Feature::FamilyFailover) && self.is_only_taken_out(pool, region) {
+        } else if self.has(Feature::FamilyFailover) && self.site(pool, region).is_only_taken_out() {
             refuse!(
                 Conflict,
                 "region {region} is taken out of pool {id}: end its drain, override or drill first"
@@ -161,10 +161,11 @@ impl State {
     /// Returns whether a region is in service and would not fail over at once. Its probes may fail nevertheless, if it
     /// is forced up or frozen. The proposing node reports that as a finding.
     fn would_stay_active(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.has_enough(pool, region, &|it| self.endpoint_state(pool, it).0 == EndpointState::Up)
-            && self.can_be_active(pool, region)
-            && !self.has_lost_ipv4(pool, region)
-            && !self.has_failed_in(pool, region)
+        self.site(pool, region)
+            .has_enough(&|it| self.endpoint_state(pool, it).0 == EndpointState::Up)
+            && self.site(pool, region).is_up()
+            && !self.site(pool, region).has_lost_ipv4()
+            && !self.site(pool, region).has_failed()
     }
 
     /// Ends the wait of these regions, also for nodes that remember an earlier failover.

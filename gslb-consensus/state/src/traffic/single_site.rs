@@ -29,7 +29,7 @@ impl State {
     /// Returns the state of an endpoint at a single site. A drain applies only if the site can do without the endpoint.
     pub fn state_at_single_site(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
         match self.state_without_nesting(pool, endpoint).0 {
-            EndpointState::Drained if self.is_eligible(pool, &endpoint.region) => {
+            EndpointState::Drained if self.site(pool, &endpoint.region).is_eligible() => {
                 EndpointState::Drained
             }
             _ => self.undrained_state(pool, endpoint),
@@ -53,23 +53,6 @@ impl State {
     /// Returns whether an endpoint has an override of this kind, even behind a drain.
     pub fn is_forced(&self, pool: &Pool, endpoint: &Endpoint, kind: OverrideKind) -> bool {
         self.overrides_for(pool, endpoint).any(|(set, _)| set.kind == kind)
-    }
-
-    /// Returns whether a site would be up without planned work, if the endpoints with a fault were down.
-    pub(super) fn is_site_up(
-        &self,
-        pool: &Pool,
-        region: &RegionId,
-        has_fault: &dyn Fn(&Endpoint) -> bool,
-    ) -> bool {
-        self.has_enough(pool, region, &|it| {
-            // A longer drain by another author can cover a `force down` of the same target.
-            let mut all = self.overrides_for(pool, it).flat_map(|(set, _)| set.all());
-            // A new address has not failed.
-            let passes = self.passes(pool, it) || self.awaiting_verdict.contains(&it.id);
-            all.all(|set| set.kind != OverrideKind::ForceDown)
-                && ((passes && !has_fault(it)) || self.is_forced(pool, it, OverrideKind::ForceUp))
-        })
     }
 
     /// Makes the failovers that follow from assumed failures. Other names need no record to leave a failed region.

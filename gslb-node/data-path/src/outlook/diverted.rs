@@ -17,7 +17,7 @@ pub fn diverted(state: &State) -> BTreeMap<Diversion, BTreeSet<&DnsName>> {
         state.config.pools.get(id).is_some_and(|pool| {
             let status = state.region_in(pool, region);
             (!status.has_full_traffic() || status.dial < Dial::WHOLE)
-                && !state.has_failed_in(pool, region)
+                && !state.site(pool, region).has_failed()
         })
     };
     let sites = state.active_sites.iter().filter(|(id, _)| !state.is_single_site(id));

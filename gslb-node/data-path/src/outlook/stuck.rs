@@ -82,7 +82,7 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
 /// Returns the working single site of a group, if other names would leave it in whole or in part.
 fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s RegionId> {
     let pool = state.config.pools.get(group.pool)?;
-    let site = state.single_site(pool).filter(|it| !state.has_failed_in(pool, it))?;
+    let site = state.single_site(pool).filter(|it| !state.site(pool, it).has_failed())?;
     let usual = state.region_in(pool, site);
     let out = pool
         .endpoints
@@ -90,7 +90,7 @@ fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s Reg
         .filter(|it| it.region == *site)
         .find_map(|it| taken_out(state, pool, it));
     let is_reduced = usual.dial < Dial::WHOLE || state.load_shedding.contains_key(site);
-    out.filter(|_| !state.is_eligible(pool, site)).or(is_reduced.then_some(site))
+    out.filter(|_| !state.site(pool, site).is_eligible()).or(is_reduced.then_some(site))
 }
 
 fn stuck_regions<'o>(

@@ -8,9 +8,9 @@ use axum::http::Uri;
 use futures::future::join_all;
 use gslb_api::{LastHourParams, LastHourReply};
 use gslb_data_path::demand::Tally;
-use gslb_model::host_name::HostName;
 use gslb_model::{DnsName, PoolId};
 use gslb_state::State;
+use gslb_state::hosts::NestedPools;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -79,17 +79,10 @@ fn selection<'s>(
 
 /// Adds the pools of the steered names to which the aliases in `pools` lead.
 fn with_nested<'s>(state: &'s State, mut pools: BTreeSet<&'s PoolId>) -> BTreeSet<&'s PoolId> {
-    let mut open = Vec::from_iter(pools.iter().copied());
-    while let Some(id) = open.pop() {
-        let endpoints = state.config.pools.get(id).into_iter().flat_map(|pool| &pool.endpoints);
-        for alias in endpoints.filter_map(|endpoint| state.alias_of(endpoint)) {
-            if let HostName::Steered(name) = state.host_name(alias)
-                && let Some(nested) = state.config.names.get(&name)
-            {
-                open.extend(nested.pool_ids().filter(|id| pools.insert(id)));
-            }
-        }
-    }
+    let endpoints =
+        pools.iter().filter_map(|id| state.config.pools.get(*id)).flat_map(|it| &it.endpoints);
+    let inner = state.pools_behind(endpoints, pools.clone(), NestedPools::All);
+    pools.extend(inner.into_iter().map(|it| &it.id));
     pools
 }
 

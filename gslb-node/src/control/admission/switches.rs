@@ -17,7 +17,7 @@ pub(super) fn check(case: &mut Case) {
         return case.block(ApiError::conflict(advice));
     }
     let Some((region, mut pools)) = destination(&before, case) else { return };
-    pools.retain(|pool| !before.is_eligible(pool, &region));
+    pools.retain(|pool| !before.site(pool, &region).is_eligible());
     if pools.is_empty() {
         return;
     } else if matches!(&case.command, Command::Resume(it) if it.as_standby) {

@@ -432,7 +432,7 @@ fn no_effect_reason(
     let recovered = |pool: &Arc<Pool>| {
         let mut waiting =
             pool.regions().into_iter().filter(|id| after.awaits_failback(&pool.id, id));
-        waiting.find(|id| *id != region && after.is_eligible(pool, id)).cloned()
+        waiting.find(|id| *id != region && after.site(pool, id).is_eligible()).cloned()
     };
     // The shares cover all names, and mean nothing if the concerned pools have left the region.
     let has_left = pools().all(|pool| after.awaits_failback(&pool.id, region));

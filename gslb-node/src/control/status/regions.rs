@@ -214,7 +214,8 @@ fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {
 fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPool) -> RegionPool {
     // A single site stays in use during its drain.
     let here = pool.endpoints.iter().filter(|it| it.region == *region);
-    let up = match state.single_site(pool) == Some(region) && !state.has_failed_in(pool, region) {
+    let up = match state.single_site(pool) == Some(region) && !state.site(pool, region).has_failed()
+    {
         true => here.filter(|it| state.state_at_single_site(pool, it) == EndpointState::Up).count(),
         false => counts.up,
     };

@@ -74,19 +74,18 @@ impl SummaryInputs<'_> {
         let pools = BTreeSet::from_iter(causes.iter().map(|it| it.pool));
         let weight = |pool| state.weights.get(&(pool, region.clone()));
         // A failback switches all linked pools, so each of them must have recovered.
-        let can_fail_back =
-            || {
-                state.linked_pools(&pool.id).pools.iter().all(|it| {
-                    !state.awaits_failback(&it.id, region) || state.is_eligible(it, region)
-                })
-            };
+        let can_fail_back = || {
+            state.linked_pools(&pool.id).pools.iter().all(|it| {
+                !state.awaits_failback(&it.id, region) || state.site(it, region).is_eligible()
+            })
+        };
         Some(match reason {
             Reason::TakenOut => self.describe_override(causes)?,
             Reason::Failed => self.describe_failure(region, causes, &pools),
             Reason::AwaitsFailback if can_fail_back() => {
                 format!("{region} has recovered and {}", awaits_failback(state, region, pools))
             }
-            Reason::AwaitsFailback if state.has_lost_ipv4(pool, region) => {
+            Reason::AwaitsFailback if state.site(pool, region).has_lost_ipv4() => {
                 format!("{region} has no IPv4 endpoint that is up")
             }
             Reason::AwaitsFailback => {

@@ -19,7 +19,7 @@ pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     out.gauges("all_down_names", help, down)?;
     let awaiting_failback = state.awaiting_failback.keys().map(|(pool, region)| {
         let known = state.config.pools.get(pool);
-        let is_up = known.is_some_and(|pool| state.is_eligible(pool, region));
+        let is_up = known.is_some_and(|pool| state.site(pool, region).is_eligible());
         let labels = vec![("pool", pool.to_string()), ("region", region.to_string())];
         (labels, f64::from(is_up))
     });

@@ -138,9 +138,9 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             format!("region {region} of pool {pool} failed over {since} ago{linked}{active}");
         let is_down_in = |id: &&PoolId| {
             state.awaits_failback(id, region)
-                && state.config.pools.get(*id).is_some_and(|it| !state.is_eligible(it, region))
+                && state.config.pools.get(*id).is_some_and(|it| !state.site(it, region).is_eligible())
         };
-        let advice = match state.is_eligible(declared, region) {
+        let advice = match state.site(declared, region).is_eligible() {
             _ if state.is_single_site(pool) => {
                 "may have stale data, so it is no standby; once it has caught up, readmit it with"
             }
@@ -160,7 +160,7 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
                     }
                 }
             }
-            false if state.is_only_taken_out(declared, region) => {
+            false if state.site(declared, region).is_only_taken_out() => {
                 "is taken out; once that ends, fail back with"
             }
             false => "is still down; after it recovers, fail back with",

@@ -92,7 +92,7 @@ impl Candidate<'_> {
         self.entry_state = state.state_at_single_site(pool, entry);
         (self.grade.state, self.is_turned_off) = (self.entry_state, false);
         self.role =
-            if state.can_be_active(pool, &entry.region) { Role::Regular } else { Role::Short };
+            if state.site(pool, &entry.region).is_up() { Role::Regular } else { Role::Short };
         self.withdrawal.take_if(|(source, _)| *source != StateSource::Deleted);
         self.setting
             .take_if(|_| self.entry_state <= EndpointState::Sick && self.withdrawal.is_none());
