@@ -165,6 +165,9 @@ generations! {
         FinalResponses: "The error rates of NGINX Plus and of Envoy's `/clusters` include the requests that the load \
             balancer fails itself, and omit those that a retry has rescued.",
         Relearning: "`relearn` accepts the present response times and errors of a region as normal.",
+        StaleSites: "With `single_site`, a site awaits failback also after it was missing from the file, and a name \
+            stays at a site that no node has reached since its start.",
+        Elections: "Pools can set `expect = \"one\"`.",
     ]
 }
 

@@ -66,7 +66,7 @@ pub use load_limits::LoadLimits;
 pub use monitor::{Check, Monitor};
 pub use name::DnsName;
 pub use policy::{FamilyTiers, Policy};
-pub use pool::Pool;
+pub use pool::{Expect, Pool};
 pub use pool_entry::{PoolEntry, PoolGroup};
 pub use record::{Record, RecordRef};
 pub use region::{PerRegion, Region};

@@ -190,6 +190,8 @@ state! {
         /// The time at which each slow or recently slow region lost its clients.
         97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
         104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
+        /// The sites of names with `single_site` that await failback, while the file lacks the name or the site.
+        105 absent_stale_sites: Arc<BTreeMap<(DnsName, RegionId), u64>>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

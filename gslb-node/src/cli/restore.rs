@@ -3,7 +3,7 @@
 use crate::config;
 use gslb_backup::{Backup, BackupFile};
 use gslb_consensus::follow::PlaceStore;
-use gslb_consensus::raft::{Restore, RestoreError, restore as restore_data};
+use gslb_consensus::raft::{Restore, RestoreError, Restored, restore as restore_data};
 use gslb_consensus::trail::Trail;
 use gslb_identity::{ClusterKey, Identity, ZoneKey};
 use gslb_model::SigningAlgorithm;
@@ -38,6 +38,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
     let known = known.map(|node| (node.id, node.name.as_str()));
     let others = other_nodes(&identity.name, known, is_same_cluster.then_some(&backup.state));
     let unconfirmed = backup.state.pending_rollbacks().map(|(_, pending)| pending.revision).max();
+    let active_sites = backup.state.describe_active_sites();
     let record = NodeRecord {
         name: identity.name.clone(),
         raft: config.raft.advertise.clone(),
@@ -59,15 +60,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         reason: reason.to_owned(),
         at_ms: gslb_clock::unix_ms(),
     };
-    let done = match restore_data(request.clone()) {
-        Err(RestoreError::NeedsConfirmation) => {
-            let is_new = !identity.founder && !config.data.join("data.toml").exists();
-            confirm(&identity.cluster, is_new, args.confirm.as_deref())?;
-            restore_data(Restore { confirmed: true, ..request })
-        }
-        done => done,
-    };
-    let done = done.map_err(|error| CtlError::File(error.to_string()))?;
+    let done = restore_if_confirmed(request, args.confirm.as_deref(), output)?;
     let missing_geoip = restore_files(&file, &config.data, done.before.as_deref())?;
     let summary = serde_json::json!({
         "cluster": identity.cluster,
@@ -81,6 +74,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         "without_zone_key": lost.zones,
         "without_secret": lost.keys,
         "missing_geoip_files": missing_geoip,
+        "active_sites": active_sites,
     });
     output.show(&summary, |o| {
         let (from, now) = (about.revision(), done.revision);
@@ -95,8 +89,29 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_lost_keys(&lost.zones, &lost.keys, o);
         print_missing_geoip(&missing_geoip, o);
         print_cancelled_rollback(unconfirmed, o);
+        print_active_sites(&active_sites, o);
         print_next_steps(&others, done.new_cluster, o);
     })
+}
+
+/// Restores the data directory. A cluster that has already run needs a confirmation first.
+fn restore_if_confirmed(
+    request: Restore<'_>,
+    answer: Option<&str>,
+    output: Output,
+) -> Result<Restored, CtlError> {
+    let done = match restore_data(request.clone()) {
+        Err(RestoreError::NeedsConfirmation) => {
+            let is_new = !request.identity.founder && !request.data_dir.join("data.toml").exists();
+            if answer.is_none() && std::io::stdin().is_terminal() {
+                print_active_sites(&request.backup.state.describe_active_sites(), output);
+            }
+            confirm(&request.identity.cluster, is_new, answer)?;
+            restore_data(Restore { confirmed: true, ..request })
+        }
+        done => done,
+    };
+    done.map_err(|error| CtlError::File(error.to_string()))
 }
 
 /// Restores the files that are kept outside the Raft log. Returns the names of the active GeoIP files that are missing.
@@ -123,6 +138,15 @@ fn restore_files(
     // may still have the file.
     let missing = file.missing_geoip_files().filter(|geoip| store.open(geoip).is_none());
     Ok(missing.map(|geoip| geoip.name.clone()).collect())
+}
+
+fn print_active_sites(sites: &[String], o: Output) {
+    if !sites.is_empty() {
+        let warning = "warning: the backup sets these active sites. If a name has switched since then, stop its \
+                       servers at the listed site before you start the node, and run gslbctl switchover:";
+        o.paragraph(Tone::Warn, warning);
+        sites.iter().for_each(|site| o.line(&format!("  {site}")));
+    }
 }
 
 fn print_missing_geoip(files: &[String], o: Output) {

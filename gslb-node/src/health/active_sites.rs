@@ -2,6 +2,7 @@
 
 use crate::context::finding::Finding;
 use crate::context::text::{awaits_failback, format_list, without_dot};
+use gslb_api::shell::quoted;
 use gslb_api::{ActiveLine, SwitchWord};
 use gslb_data_path::outlook::{Diversion, diverted};
 use gslb_data_path::steer::blend::WHOLE;
@@ -51,6 +52,13 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let warnings = state.active_sites.iter().filter_map(|(id, site)| {
         let pool = state.config.pools.get(id)?;
         let region = site.regions.iter().find(|it| state.site(pool, it).has_failed() && !state.awaits_failback(id, it))?;
+        if let Some(arguments) = switchover_from_unseen_site(state, id) {
+            let text = format!(
+                "the active site {region} of pool {id} has been silent since the nodes started. It may still serve \
+                 clients behind a broken link, so its names stay. If {region} has really failed:"
+            );
+            return Some(Finding::about(id, Some(region), Finding::with_change(text, arguments)).critical_if(true));
+        }
         let consequence = match site.outage {
             None | Some(Outage::Total) if state.is_single_site(id) => {
                 "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted".to_owned()
@@ -68,6 +76,17 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         Some(Finding::about(id, Some(region), text).critical_if(state.is_single_site(id)))
     });
     warnings.collect()
+}
+
+/// Returns the arguments of the command that switches a pool away from a site which no node has reached yet.
+pub(crate) fn switchover_from_unseen_site(state: &State, pool: &PoolId) -> Option<String> {
+    let next = state.is_active_site_unseen(pool).then(|| state.next_site(pool))??;
+    let name = state
+        .config
+        .names
+        .values()
+        .find(|it| it.single_site && it.pool_ids().any(|id| id == pool))?;
+    Some(format!("switchover {} {next} --reason \"...\"", quoted(&without_dot(&name.name))))
 }
 
 /// Describes the names that are split between sites, or use a site that awaits failback.

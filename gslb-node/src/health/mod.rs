@@ -13,6 +13,7 @@ pub(crate) mod degraded;
 pub(crate) mod detours;
 pub(crate) mod guarded;
 pub(crate) mod hints;
+pub(crate) mod leaders;
 pub(crate) mod lost_paths;
 pub(crate) mod metrics;
 pub(crate) mod move_metrics;

@@ -5,6 +5,8 @@ use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, Uplink};
 use gslb_model::Config;
+use gslb_model::RegionId;
+use gslb_model::moment::utc;
 use gslb_state::State;
 use gslb_state::sites::Site;
 use gslb_state::sites::Unprobed;
@@ -117,21 +119,38 @@ pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
         .collect()
 }
 
-pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<String> {
+/// Warns for an hour about the pools with manual failback whose clients got two sites during a partition.
+pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut splits: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for ((pool, region), settled) in state.settled_failovers.iter() {
-        let age_ms = now_ms.saturating_sub(settled.at_ms);
-        if let Some(node) = settled
-            .overruled
-            .filter(|_| age_ms < SPLIT_REPORTED_MS && !state.awaits_failback(pool, region))
-        {
-            splits.entry((age_ms, node, region)).or_default().push(pool);
+        let is_single = state.is_single_site(pool);
+        let is_current = now_ms.saturating_sub(settled.at_ms) < SPLIT_REPORTED_MS
+            && (is_single || !state.awaits_failback(pool, region));
+        if let Some(node) = settled.overruled.filter(|_| is_current) {
+            splits
+                .entry((settled.at_ms, settled.split_since_ms, node, region, is_single))
+                .or_default()
+                .push(pool);
         }
     }
-    let warnings = splits.into_iter().map(|((age_ms, node, region), pools)| {
-        let (node, pools, age) = (state.describe_site(Site::Node(node)), first_and_more(&pools), format_span(age_ms / 1_000));
-        format!("the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while the majority kept \
-             serving region {region}. Check the standby for writes")
+    let warnings = splits.into_iter().filter_map(|((until_ms, since_ms, node, region, is_single), pools)| {
+        let (pool, pools) = (state.config.pools.get(*pools.first()?)?, first_and_more(&pools));
+        let (node, age) = (state.describe_site(Site::Node(node)), format_span(now_ms.saturating_sub(until_ms) / 1_000));
+        if !is_single {
+            return Some(Finding::from(format!(
+                "the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while \
+                 the majority kept serving region {region}. Check the standby for writes"
+            )));
+        }
+        let other = state.single_site(pool).filter(|it| *it != region).or_else(|| state.next_site(&pool.id));
+        let other = other.map_or("its standby", RegionId::as_str);
+        let since = if since_ms > 0 { format!(" from {}", utc(since_ms)) } else { String::new() };
+        let text = format!(
+            "the answers from pool {pools} were split while {node} was cut off: clients got both {region} and \
+             {other}{since} until {}. Each site may have writes that the other lacks, so compare them",
+            utc(until_ms)
+        );
+        Some(Finding::from(text).critical_if(true))
     });
     warnings.collect()
 }

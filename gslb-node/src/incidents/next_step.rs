@@ -1,6 +1,7 @@
 //! Chooses the next step of the person on call. No suggested command changes anything before it has shown its plan.
 
 use super::grouping::{Failure, Incident};
+use crate::health::active_sites::switchover_from_unseen_site;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::Pool;
 use gslb_state::{Degradation, Feature, State};
@@ -26,10 +27,6 @@ impl Incident {
         let undone = self.failures.iter().find(|it| it.has_undone_move());
         let first = undone.or(shedding).or(self.failures.first()).unwrap_or(&self.origin);
         let (pool, region) = (&first.pool, &first.region);
-        let mut own = stays
-            .iter()
-            .filter(|it| self.has_pool(&it.pool) && state.next_site(&it.pool).is_some());
-        let switchover = own.find_map(|it| it.switchover.as_ref());
         let is_learned = state.has(Feature::Relearning)
             && self.failures.iter().all(Failure::may_be_normal)
             && state.config.pools.get(pool).is_some_and(|it| learns(state, it));
@@ -39,12 +36,20 @@ impl Incident {
                 Some("node list".to_owned()),
                 "runbooks/lost-quorum.md",
             )
-        } else if let Some(command) = switchover {
+        } else if let Some(command) = self.switchover(state, stays) {
             let advice = "Decide whether the standby must take over";
             NextStep {
                 command: Some(format!("{command} --plan")),
                 ..step(advice, None, MANUAL_FAILBACK)
             }
+        } else if self.effect().is_healthy()
+            && state.config.pools.get(pool).is_some_and(|it| it.expects_one())
+        {
+            step(
+                "No action needed here: the clients follow the leader. Repair the lost servers",
+                None,
+                "recipes/elected-leader.md",
+            )
         } else if undone.is_some() {
             let command = format!("set-weight {region} 70% --pool {pool} --plan");
             step("Add capacity, or move only some of the clients", Some(command), SLOW_REGION)
@@ -77,6 +82,18 @@ impl Incident {
             let page = if self.is_only_degraded { SLOW_REGION } else { REGION_DOWN };
             step("No action needed here: the clients return after the repair", None, page)
         }
+    }
+
+    /// Returns the command that switches the names with `single_site` which stay at a site of this incident.
+    fn switchover(&self, state: &State, stays: &[StayingNames]) -> Option<String> {
+        let unseen =
+            self.failures.iter().find_map(|it| switchover_from_unseen_site(state, &it.pool));
+        let mut own = stays
+            .iter()
+            .filter(|it| self.has_pool(&it.pool) && state.next_site(&it.pool).is_some());
+        unseen
+            .map(|it| format!("gslbctl {it}"))
+            .or_else(|| own.find_map(|it| it.switchover.clone()))
     }
 }
 

@@ -91,8 +91,14 @@ impl Rule {
             probes.values().filter(|it| it.degraded != Some(Degradation::Unreachable)).count();
         let unreachable =
             (!self.invert && decides(reached) == Some(false)).then_some(Degradation::Unreachable);
-        let degraded =
-            causes.max_by_key(Degradation::rank).filter(|_| needs_degraded).or(unreachable);
+        let seen =
+            probes.values().filter(|it| it.degraded != Some(Degradation::NeverReached)).count();
+        let unseen = (!self.invert && seen == 0).then_some(Degradation::NeverReached);
+        let degraded = causes
+            .max_by_key(Degradation::rank)
+            .filter(|_| needs_degraded)
+            .or(unseen)
+            .or(unreachable);
         let downs: Vec<String> = probes
             .iter()
             .filter(|(_, verdict)| !verdict.up || verdict.degraded.is_some())

@@ -90,6 +90,11 @@ fn has_route(mut address: SocketAddr) -> bool {
 }
 
 impl Evidence {
+    /// Returns whether the server itself has replied.
+    pub(super) fn is_reply(self) -> bool {
+        matches!(self, Self::TooSoon | Self::Doubtful | Self::ServerError)
+    }
+
     fn from_io_error(error: &io::Error) -> Self {
         let is_exhausted = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM]
             .iter()

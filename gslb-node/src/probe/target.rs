@@ -32,6 +32,33 @@ pub struct Target {
     /// The time of the last `relearn`, in ms of cluster time. A history from before it is not loaded.
     #[serde(skip)]
     pub relearned_ms: Option<u64>,
+    #[serde(skip)]
+    pub purpose: Purpose,
+}
+
+/// The use that the endpoint's pool makes of a failed probe.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Purpose {
+    #[default]
+    Health,
+    /// The pool has a name with `single_site`, which leaves only a site that some node has reached.
+    SingleSite,
+    /// The pool has `expect = "one"`, so an endpoint that replies without passing is a standby.
+    Election,
+}
+
+impl Purpose {
+    fn of(state: &State, endpoint: &Endpoint) -> Self {
+        match state.config.endpoint(&endpoint.id) {
+            Some((pool, _)) if pool.expects_one() => Self::Election,
+            Some((pool, _))
+                if state.is_single_site(&pool.id) && state.has(gslb_state::Feature::StaleSites) =>
+            {
+                Self::SingleSite
+            }
+            _ => Self::Health,
+        }
+    }
 }
 
 /// The figures that a load balancer check reports in their old meaning, so that an upgrade moves no traffic.
@@ -104,6 +131,7 @@ impl Target {
             is_paused: false,
             legacy,
             relearned_ms: state.relearned_ms(endpoint),
+            purpose: Purpose::of(state, endpoint),
         })
     }
 

@@ -65,6 +65,7 @@ pub(crate) async fn take_over(
         survivors: plan.survivors.iter().map(line).collect(),
         lost: plan.lost.values().cloned().collect(),
         unconfirmed: plan.unconfirmed,
+        active_sites: cluster.served_state().describe_active_sites(),
     }))
 }
 
@@ -90,6 +91,7 @@ pub(crate) async fn choose_side(
         stays: plan.stays.into_values().collect(),
         gives_way: plan.gives_way.into_values().collect(),
         removed: plan.removed.into_values().collect(),
+        active_sites: plan.active_sites,
         discarded: plan.discarded.iter().map(discarded_line).collect(),
     }))
 }

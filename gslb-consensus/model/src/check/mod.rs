@@ -3,6 +3,7 @@
 //! Nodes of every version validate a committed configuration with [`check`], so that function must never become
 //! stricter. Rules that apply only to new traffic files belong in [`check_new`].
 
+mod elections;
 mod equal_regions;
 mod families;
 mod fences;

@@ -15,7 +15,7 @@ use std::sync::Arc;
 type Find = fn(&Config, &mut Faults);
 
 /// Features added after format generation 1. Each has a function that reports its uses.
-const FEATURES: [(Feature, Find); 24] = [
+const FEATURES: [(Feature, Find); 25] = [
     (Feature::HiddenRecords, |config, errors| {
         config.zones.values().for_each(|zone| zone::check::hidden_records(zone, errors));
     }),
@@ -170,6 +170,12 @@ const FEATURES: [(Feature, Find); 24] = [
         for name in config.names.values().filter(|name| name.single_site) {
             let message = "`single_site` is possible after gslbctl cluster finish-upgrade";
             errors.add(format!("names[{}].single_site", name.name), message);
+        }
+    }),
+    (Feature::Elections, |config, errors| {
+        for pool in config.pools.values().filter(|pool| pool.expects_one()) {
+            let message = "`expect` is possible after gslbctl cluster finish-upgrade";
+            errors.add(format!("pools[{}].expect", pool.id), message);
         }
     }),
     (Feature::UncappedDenials, |config, errors| {

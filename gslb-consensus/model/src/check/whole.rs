@@ -1,7 +1,7 @@
 //! Checks a whole configuration, except its steered names.
 
 use super::{
-    equal_regions, families, fences, held_fallbacks, host_names, names, pool_weights,
+    elections, equal_regions, families, fences, held_fallbacks, host_names, names, pool_weights,
     same_endpoints, single_site, unmonitored_limits,
 };
 use crate::config::Config;
@@ -29,6 +29,7 @@ pub fn check(config: &Config) -> Faults {
     check_policies(config, &mut errors);
     names::check(config, config.names.values(), &mut errors);
     errors.0.extend(single_site::check(config).0);
+    errors.0.extend(elections::check(config).0);
     let mut prefixes = BTreeSet::new();
     for patch in config.places.iter() {
         if !prefixes.insert(patch.prefix) {
@@ -46,6 +47,7 @@ pub fn check_next(previous: &Config, next: &Config) -> Faults {
         || regions != &previous.regions
         || places != &previous.places
         || !single_site::check(next).0.is_empty()
+        || !elections::check(next).0.is_empty()
     {
         return check(next);
     }

@@ -1,6 +1,7 @@
 //! Reads pools and their endpoints.
 
 use super::input::{Address, Fields};
+use crate::Expect;
 use crate::id::RegionId;
 use crate::limits;
 use crate::traffic::endpoint::{Endpoint, EndpointMonitor, Target};
@@ -13,9 +14,12 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
     let (min_healthy, min_share) = min_healthy(fields, 1);
     let weights = fields.numbers("weights", 0, i64::from(limits::WEIGHT_MAX));
     let partial_weight = fields.flag("partial_weight", false);
+    let expect =
+        fields.choice("expect", &[("any", Expect::Any), ("one", Expect::One)], Expect::Any);
     let brake = match fields.text("brake") {
         Some(text) if text.trim().eq_ignore_ascii_case("off") => Share::WHOLE,
         Some(_) => fields.parsed("brake").unwrap_or(Share::HALF),
+        None if expect == Expect::One => Share::WHOLE,
         None => Pool::brake(),
     };
     let slow_start_ms = fields.duration_ms("slow_start", 0, limits::SLOW_START_MS_MAX, 0);
@@ -39,6 +43,7 @@ pub(crate) fn pool(fields: &Fields<'_, '_>) -> Option<Pool> {
         brake,
         slow_start_ms,
         flatten,
+        expect,
         endpoints,
         disabled,
     })

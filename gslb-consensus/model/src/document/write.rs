@@ -151,7 +151,9 @@ fn pool(out: &mut String, pool: &Pool) {
     if pool.partial_weight {
         out.push_str("partial_weight = true\n");
     }
-    if pool.brake == Share::WHOLE {
+    if pool.expects_one() {
+        out.push_str("expect = \"one\"\n");
+    } else if pool.brake == Share::WHOLE {
         out.push_str("brake = \"off\"\n");
     } else if pool.brake != Pool::brake() {
         let _ = writeln!(out, "brake = \"{}\"", pool.brake);

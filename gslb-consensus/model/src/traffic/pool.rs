@@ -36,11 +36,29 @@ pub struct Pool {
     /// Whether answers contain the addresses behind the aliases even where a CNAME is possible.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub flatten: bool,
+    #[serde(default, skip_serializing_if = "Expect::is_any")]
+    pub expect: Expect,
     #[serde(deserialize_with = "compact_endpoints")]
     pub endpoints: Vec<Endpoint>,
     /// The endpoints with `enabled = false`. They are apart from `endpoints`, so that no rule can count or serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled: Vec<Endpoint>,
+}
+
+/// The number of endpoints that pass their check while all is well.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Expect {
+    #[default]
+    Any,
+    /// The servers elect a leader, and only that one passes.
+    One,
+}
+
+impl Expect {
+    fn is_any(&self) -> bool {
+        *self == Self::Any
+    }
 }
 
 /// Deserializes endpoints without spare capacity, because they are the largest part of most configurations.
@@ -92,6 +110,7 @@ impl Pool {
             brake,
             slow_start_ms: 0,
             flatten: false,
+            expect: Expect::Any,
             endpoints,
             disabled: Vec::new(),
         }
@@ -100,6 +119,10 @@ impl Pool {
     /// Returns the default threshold of the mass-failure brake.
     pub fn brake() -> Share {
         Share::HALF
+    }
+
+    pub fn expects_one(&self) -> bool {
+        self.expect == Expect::One
     }
 
     fn is_none(ms: &u64) -> bool {

@@ -6,6 +6,7 @@
 //!                 `--quorum--> RecordFailovers: reversed if another site had a quorum throughout, otherwise kept
 //! ```
 
+use super::served_alone::ServedAlone;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -257,8 +258,12 @@ pub(in crate::raft) async fn changes(core: axum::extract::State<Arc<Core>>) -> V
 
 /// Stores, exchanges and commits failovers until the node shuts down. It sends nothing while the quorum is stable.
 pub(in crate::raft) async fn run(core: Arc<Core>) {
-    let mut exchange =
-        Exchange { core: &core, reports: BTreeMap::new(), unstable_at: Instant::now() };
+    let mut exchange = Exchange {
+        core: &core,
+        reports: BTreeMap::new(),
+        unstable_at: Instant::now(),
+        alone: ServedAlone::default(),
+    };
     let mut held = core.emergency.store.watch();
     loop {
         let round = async {
@@ -279,6 +284,7 @@ struct Exchange<'c> {
     reports: BTreeMap<u64, (Instant, Report)>,
     /// The last time at which this node had no leader.
     unstable_at: Instant,
+    alone: ServedAlone,
 }
 
 impl Exchange<'_> {
@@ -289,8 +295,8 @@ impl Exchange<'_> {
             self.unstable_at = Instant::now();
         }
         let view = core.emergency_view();
+        let has_quorum = age.is_some_and(|age| age <= timers.quorum_timeout());
         core.change_failovers(|memory| {
-            let has_quorum = age.is_some_and(|age| age <= timers.quorum_timeout());
             memory.serving_since_ms = has_quorum.then(|| memory.serving_since_ms.unwrap_or(now_ms));
             if !has_quorum {
                 view.remember_failovers(&mut memory.own);
@@ -298,6 +304,8 @@ impl Exchange<'_> {
             // A node without a quorum may lack the configuration that its file refers to.
             memory.own.retain(|failover| !has_quorum || state.is_unsettled(failover));
         });
+        let splits = self.alone.update(&state, &view.served, has_quorum, now_ms);
+        self.record(Vec::new(), splits).await;
         if let Err(error) = core.save_failovers() {
             tracing::error!(%error, "cannot store a failover; retrying");
         }
@@ -328,6 +336,11 @@ impl Exchange<'_> {
         kept.retain(|failover| Duration::from_millis(now_ms.abs_diff(failover.at_ms)) > delay);
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
+        self.record(kept, overruled).await;
+    }
+
+    async fn record(&self, kept: Vec<LocalFailover>, overruled: Vec<LocalFailover>) {
+        let (core, node) = (self.core, self.core.identity.node_id);
         if !kept.is_empty() || !overruled.is_empty() {
             core.propose_internal(
                 Command::RecordFailovers(RecordFailovers { node, kept, overruled }),

@@ -14,6 +14,7 @@
 mod exchange;
 pub(super) mod failovers;
 mod routes;
+mod served_alone;
 mod submit;
 mod tasks;
 mod unconfirmed;

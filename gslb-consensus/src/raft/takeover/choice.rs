@@ -97,7 +97,9 @@ impl Core {
         let others = opponents.into_iter().flat_map(|(_, standing)| standing.side.members);
         let is_other = |id: &u64| !stays.contains_key(id) && !removed.contains_key(id);
         let gives_way = others.filter(|(id, _)| is_other(id)).collect_map();
-        Ok(ChoicePlan { stays, gives_way, removed, discarded, revision: start.state.revision() })
+        let (revision, active_sites) =
+            (start.state.revision(), start.state.describe_active_sites());
+        Ok(ChoicePlan { stays, gives_way, removed, discarded, revision, active_sites })
     }
 
     /// Returns the reachable node with the newest log from each branch that has a conflict with this node.

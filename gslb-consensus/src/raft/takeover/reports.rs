@@ -44,6 +44,13 @@ pub struct ChoicePlan {
     pub discarded: Vec<DiscardedChanges>,
     /// The first revision of the new history.
     pub revision: Revision,
+    #[serde(deserialize_with = "empty_if_absent")]
+    pub active_sites: Vec<String>,
+}
+
+/// Reads a last field that the messages of versions before 0.8 lack.
+fn empty_if_absent<'de, D: serde::Deserializer<'de>>(input: D) -> Result<Vec<String>, D::Error> {
+    Ok(Vec::deserialize(input).unwrap_or_default())
 }
 
 /// Another side of the cluster that cannot be merged with this node's side until an admin chooses one.

@@ -195,6 +195,7 @@ impl State {
         self.serials = Arc::new(serials);
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
+        self.keep_stale_sites(before);
         self.keep_chosen_sites(before);
         self.reconcile_secondary_zones(&old);
         self.reconcile_shifts(before, is_rollback, by);
@@ -206,6 +207,7 @@ impl State {
         self.reconcile_brakes();
         self.forget_load_shedding();
         self.prune_moves();
+        self.reconcile_elections(&old);
         self.prune_awaiting_failback();
         self.update_disputes();
         self.remove_orphaned_overrides();

@@ -36,6 +36,10 @@ pub enum Degradation {
     /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause, and the
     /// endpoints for which [`State::is_guarded`] holds.
     Unreachable,
+    /// The node has had no reply since it started. Only down votes in pools with `single_site` have this cause.
+    NeverReached,
+    /// The endpoint replies, but does not pass its check. Only votes in pools with `expect = "one"` have this cause.
+    Standby,
 }
 
 /// The harm that a degradation does to clients, from least to most.
@@ -54,8 +58,8 @@ impl Degradation {
             Self::SlowProbes | Self::SlowerThanUsual { .. } => Severity::Slow,
             Self::RareErrors => Severity::RareErrors,
             Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
-            Self::NoVerdict => Severity::Unknown,
-            Self::Unreachable => Severity::Unreachable,
+            Self::NoVerdict | Self::Standby => Severity::Unknown,
+            Self::Unreachable | Self::NeverReached => Severity::Unreachable,
         }
     }
 
@@ -71,13 +75,15 @@ impl Degradation {
 
     /// Returns whether a vote with the verdict `up` can carry this cause.
     pub fn fits(self, up: bool) -> bool {
-        up != (self == Self::Unreachable)
+        up != matches!(self, Self::Unreachable | Self::NeverReached)
     }
 
     /// Returns the feature that a vote needs to carry this cause.
     pub fn feature(self) -> Feature {
         match self {
             Self::NoVerdict => Feature::Abstentions,
+            Self::NeverReached => Feature::StaleSites,
+            Self::Standby => Feature::Elections,
             Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable => {
                 Feature::AutoDegrade
             }
@@ -99,7 +105,8 @@ impl fmt::Display for Degradation {
             Self::SlowProbes => "slow probes",
             Self::FailedProbes => "failed probes",
             Self::NoVerdict => "no verdict",
-            Self::Unreachable => "unreachable",
+            Self::Unreachable | Self::NeverReached => "unreachable",
+            Self::Standby => "standby",
             Self::RareErrors => "occasional errors",
             Self::SlowerThanUsual { usual, took, .. } => {
                 return write!(f, "slower than usual: {took} instead of {usual}");
@@ -195,7 +202,9 @@ impl State {
         was_down: bool,
     ) -> Option<Degraded> {
         let current = self.health.agreed.get(id).and_then(|health| health.degraded);
-        if self.is_unprobed(id, monitor) {
+        if self.config.endpoint(id).is_some_and(|(pool, _)| pool.expects_one()) {
+            return None;
+        } else if self.is_unprobed(id, monitor) {
             let since_ms = current.map_or(self.time_ms, |it| it.since_ms);
             return Some(Degraded { cause: Degradation::NoVerdict, since_ms });
         } else if !monitor.sites.is_empty()
@@ -261,7 +270,7 @@ impl State {
         let hosts = Arc::make_mut(&mut self.address_health).values_mut();
         let addresses = hosts.flat_map(|host| host.addresses.values_mut()).map(|it| &mut it.votes);
         let votes = table.votes.values_mut().map(|it| &mut **it).chain(addresses).flatten();
-        votes.for_each(|(_, vote)| vote.degraded = None);
+        votes.for_each(|(_, vote)| _ = vote.degraded.take_if(|it| *it != Degradation::Standby));
         Arc::make_mut(&mut self.health_transitions).forget_degradations();
     }
 

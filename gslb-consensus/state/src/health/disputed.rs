@@ -22,6 +22,8 @@ pub enum Unsettled {
     RecentFailure(EndpointId),
     /// A region's traffic is ramping down or up because of a drill, a slow start or failed requests.
     Ramping(RegionId),
+    /// No endpoint of a pool with `expect = "one"` passes its check.
+    NoLeader(PoolId),
 }
 
 impl fmt::Display for Unsettled {
@@ -32,6 +34,7 @@ impl fmt::Display for Unsettled {
             Self::RecentFailure(endpoint) => {
                 write!(f, "{endpoint} had a failure in the last minute")
             }
+            Self::NoLeader(pool) => write!(f, "pool {pool} has no leader"),
             Self::Ramping(region) => write!(f, "{region} gets more or fewer answers step by step"),
         }
     }
@@ -40,6 +43,12 @@ impl fmt::Display for Unsettled {
 impl State {
     /// Returns why a pool's answers may change soon, or `None` if they are stable.
     pub fn unsettled(&self, pool: &Pool) -> Option<Unsettled> {
+        if pool.expects_one() {
+            return self
+                .passing_as_leader(pool)
+                .is_empty()
+                .then(|| Unsettled::NoLeader(pool.id.clone()));
+        }
         let is_partial = |keep: u16| (1..FULL_SHARE).contains(&keep);
         if !(self.slow_starts.is_empty()
             && self.drills.running.is_empty()

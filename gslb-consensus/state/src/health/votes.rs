@@ -1,6 +1,7 @@
 //! The votes of probing nodes and the committed health derived from them.
 
 use super::degraded::{Degradation, Degraded};
+use super::elections::Election;
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
 use crate::sites::Paths;
@@ -98,11 +99,20 @@ pub struct Health {
     /// The paths that do not work although the endpoint is up.
     #[serde(with = "optional")]
     pub paths: Paths,
+    #[serde(with = "optional")]
+    pub election: Election,
 }
 
 impl Health {
     pub fn new(up: bool, since_ms: u64) -> Self {
-        Self { up, since_ms, degraded: None, unconfirmed_until_ms: None, paths: Paths::new() }
+        Self {
+            up,
+            since_ms,
+            degraded: None,
+            unconfirmed_until_ms: None,
+            paths: Paths::new(),
+            election: Election::default(),
+        }
     }
 
     pub fn has_verdict(&self) -> bool {
@@ -258,6 +268,7 @@ impl State {
             self.update_degradations(pool);
         }
         self.update_held(pool);
+        self.update_election(pool);
         self.release_needed(pool);
         self.update_failback(pool);
         self.update_slow_starts(pool);
@@ -343,10 +354,13 @@ impl State {
         let since_ms = self.time_ms;
         let degraded = self.voted_degradation(endpoint, monitor, before.is_some()).filter(|_| up);
         let agreed = &mut Arc::make_mut(&mut self.health).agreed;
-        agreed.insert(endpoint.clone(), Health { degraded, ..Health::new(up, since_ms) });
+        let election = agreed.get(endpoint).map(|it| it.election).unwrap_or_default();
+        agreed.insert(endpoint.clone(), Health { degraded, election, ..Health::new(up, since_ms) });
         if self.has(Feature::HealthTransitions) {
             self.record_transition(endpoint, up, monitor);
-            if before == Some(true) {
+            let is_elected =
+                || self.config.endpoint(endpoint).is_some_and(|(pool, _)| pool.expects_one());
+            if before == Some(true) && !is_elected() {
                 let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
                 fallen.insert(endpoint.clone(), since_ms);
                 self.start_settling(endpoint);

@@ -155,7 +155,7 @@ impl State {
         self.steered_name_of(self.alias_of(endpoint)?)
     }
 
-    fn steered_name_of(&self, host: &DnsName) -> Option<&DnsName> {
+    pub(super) fn steered_name_of(&self, host: &DnsName) -> Option<&DnsName> {
         match self.own_hosts.get(host)? {
             HostName::Steered(name) => Some(name),
             HostName::Own(_) | HostName::Foreign(_) => None,
@@ -201,7 +201,10 @@ impl State {
     }
 
     /// Returns the pools that an alias to a name can lead to, including the fallback pool.
-    fn reachable_pools<'s>(&'s self, name: &'s SteeredName) -> impl Iterator<Item = &'s PoolId> {
+    pub(super) fn reachable_pools<'s>(
+        &'s self,
+        name: &'s SteeredName,
+    ) -> impl Iterator<Item = &'s PoolId> {
         name.public_pools().chain(self.all_down(name).pool())
     }
 

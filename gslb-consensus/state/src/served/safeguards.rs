@@ -21,7 +21,9 @@ impl Facts {
     /// Drops everything that could add an endpoint to the committed answers.
     pub(super) fn keep_only_removals(&mut self, base: &State) {
         self.results.retain(|subject, result| {
-            result.degraded = base.degradation_of(subject).filter(|_| result.failure.is_none());
+            if !matches!(result.degraded, Some(Degradation::Standby | Degradation::NeverReached)) {
+                result.degraded = base.degradation_of(subject).filter(|_| result.failure.is_none());
+            }
             !base.is_committed_down(subject)
         });
     }
@@ -52,6 +54,7 @@ impl Facts {
             let works = |it: &Endpoint| {
                 copy.endpoint_state(pool, it).0 == EndpointState::Up
                     && !copy.held.contains_key(&it.id)
+                    && (!pool.expects_one() || copy.election(it).passes)
             };
             for fence in policy.audiences() {
                 let mut regions = pool.regions();

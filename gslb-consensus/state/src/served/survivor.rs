@@ -8,7 +8,7 @@
 
 use super::LocalChanges;
 use crate::addresses::{AddressVerdict, HostHealth};
-use crate::{Degradation, Hosts, State, Subject, UndoMoves};
+use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -151,7 +151,13 @@ impl Survivor {
                 .and_then(|it| it.degraded)
                 .is_some_and(|it| it.cause != Degradation::Cooldown)
         });
+        let has_same_leader = |(id, own): (&EndpointId, &Option<Health>)| {
+            let is_leader =
+                |health: Option<&Health>| health.is_some_and(|it| it.election.is_leader);
+            is_leader(own.as_ref()) == is_leader(base.health.agreed.get(id))
+        };
         verdicts.is_empty()
+            && changes.health.iter().all(has_same_leader)
             && changes.hosts.is_empty()
             && changes.excluded_addresses.is_empty()
             && changes.degraded_addresses.is_empty()

@@ -212,7 +212,7 @@ fn adopted_failover_outlasts_an_old_failure_until_the_node_has_probed() {
 
 #[test]
 fn only_a_5xx_switches_against_a_likely_majority_and_never_a_single_site() {
-    let single = TRAFFIC.replace("policy = ", "single_site = true\npolicy = ");
+    let single = TRAFFIC.replace("policy = ", "single_site = true, policy = ");
     for (file, failure, switches) in [
         (TRAFFIC, Failure::Timeout, false),
         (TRAFFIC, Failure::Refusal, false),

@@ -53,8 +53,11 @@ impl LocalFailover {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettledFailover {
     pub at_ms: u64,
-    /// The node whose failover was reversed, because the majority had kept serving the region.
+    /// The node that answered with another site than the majority did.
     pub overruled: Option<u64>,
+    /// The time from which both sites were served. 0 before format generation 19.
+    #[serde(with = "crate::formats::optional")]
+    pub split_since_ms: u64,
 }
 
 pub type SettledFailovers = BTreeMap<(PoolId, RegionId), SettledFailover>;
@@ -64,7 +67,8 @@ pub type SettledFailovers = BTreeMap<(PoolId, RegionId), SettledFailover>;
 pub struct RecordFailovers {
     pub node: u64,
     pub kept: Vec<LocalFailover>,
-    /// The failovers that the majority has outlasted without making them too.
+    /// The failovers that the majority has outlasted without making them too. A return among them can also mean that
+    /// the node has kept serving a single site which the majority had left.
     pub overruled: Vec<LocalFailover>,
 }
 
@@ -100,8 +104,16 @@ impl Change for RecordFailovers {
             if overruled.is_none() {
                 failover.write(state, failover.at_ms.min(state.time_ms));
             }
-            let overruled = overruled.filter(|_| !failover.is_return);
+            let is_single = state.has(Feature::StaleSites) && state.is_single_site(&failover.key.0);
+            let overruled = overruled.filter(|_| is_single || !failover.is_return);
+            let since_ms =
+                state.awaiting_failback.get(&failover.key).copied().unwrap_or(failover.at_ms);
             state.settle_failovers(&failover.key, failover.at_ms.max(state.time_ms), overruled);
+            if is_single && overruled.is_some() {
+                Arc::make_mut(&mut state.settled_failovers)
+                    .entry(failover.key.clone())
+                    .and_modify(|it| it.split_since_ms = since_ms);
+            }
         }
         state.update_active_sites(self.kept.iter().map(|it| &it.key.0), SwitchCause::Failure);
         state.reconcile_pools(&Scope::Cluster);
@@ -125,7 +137,7 @@ impl State {
     ) {
         if self.has(Feature::RememberedFailovers) {
             Arc::make_mut(&mut self.settled_failovers)
-                .insert(key.clone(), SettledFailover { at_ms, overruled });
+                .insert(key.clone(), SettledFailover { at_ms, overruled, split_since_ms: 0 });
         }
     }
 }

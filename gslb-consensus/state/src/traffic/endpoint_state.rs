@@ -38,6 +38,8 @@ pub enum StateSource {
     AliasLoop,
     /// The addresses behind the host name were deleted.
     Deleted,
+    /// The pool has `expect = "one"`, and the endpoint is not its leader.
+    NotLeader,
 }
 
 impl StateSource {
@@ -80,6 +82,7 @@ impl fmt::Display for StateSource {
             Self::Uplink => "uplink of its region",
             Self::SteeredName => "its steered name has no healthy endpoint",
             Self::Deleted => "its addresses were deleted",
+            Self::NotLeader => "not the leader",
             Self::AliasLoop => "loop of aliases",
             Self::Drill => "drill of its region",
         })

@@ -38,6 +38,7 @@ impl State {
         for pool in pools {
             self.release_needed(pool);
             self.update_failback_by_policies(pool);
+            self.update_election(pool);
             self.update_slow_starts(pool);
         }
         self.update_active_sites(pools.iter().map(|pool| &pool.id), SwitchCause::Configuration);

@@ -26,6 +26,7 @@ mod shift_pool;
 mod single_site;
 mod site;
 mod stack;
+mod stale_sites;
 mod switchover;
 mod weight_expiry;
 

@@ -105,7 +105,7 @@ impl<'s> LinkedPools<'s> {
 
     /// Replaces a failed single site with an eligible standby, and bars the failed one.
     pub(super) fn replace_failed_site(&mut self, waiting: &mut Waiting<'s>) {
-        if let Some(failed) = self.chosen.filter(|id| self.has_failed(id))
+        if let Some(failed) = self.chosen.filter(|id| self.has_failed(id) && !self.is_unseen(id))
             && let Some(next) = self.next_site(waiting)
         {
             waiting.insert(failed, self.state.time_ms);

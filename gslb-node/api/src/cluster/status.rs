@@ -393,6 +393,7 @@ string_enum! {
         Capacity = "capacity",
         BalancerErrors = "balancer_errors",
         RegionUnreachable = "region_unreachable",
+        Leader = "leader",
         RateLimited = "rate_limited",
         ForcedUp = "forced_up",
         ClusterSplit = "cluster_split",

@@ -35,6 +35,9 @@ pub struct TakeOverReply {
     pub lost: Vec<String>,
     /// Descriptions of the changes that no survivor has seen committed, and that take effect with the takeover.
     pub unconfirmed: Vec<String>,
+    /// The active sites of the names with manual failback afterwards, such as `iad: db.example`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub active_sites: Vec<String>,
 }
 
 /// A member that takes part in a takeover.
@@ -85,6 +88,9 @@ pub struct ChooseSideReply {
     pub removed: Vec<String>,
     /// The changes that each other side loses.
     pub discarded: Vec<DiscardedLine>,
+    /// The active sites of the names with manual failback afterwards, such as `iad: db.example`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub active_sites: Vec<String>,
 }
 
 /// The changes that a node holds and the chosen side lacks.

@@ -135,13 +135,14 @@ string_enum! {
 impl From<Degradation> for DegradedCause {
     fn from(cause: Degradation) -> Self {
         match cause {
-            Degradation::FailedProbes | Degradation::RareErrors | Degradation::Unreachable => {
-                Self::FailedProbes
-            }
+            Degradation::FailedProbes
+            | Degradation::RareErrors
+            | Degradation::Unreachable
+            | Degradation::NeverReached => Self::FailedProbes,
             Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,
-            Degradation::NoVerdict => Self::NoVerdict,
+            Degradation::NoVerdict | Degradation::Standby => Self::NoVerdict,
         }
     }
 }
@@ -348,7 +349,7 @@ string_enum! {
 impl From<StateSource> for EndpointCause {
     fn from(cause: StateSource) -> Self {
         match cause {
-            StateSource::Probes | StateSource::Deleted => Self::Probes,
+            StateSource::Probes | StateSource::Deleted | StateSource::NotLeader => Self::Probes,
             StateSource::NoVerdictYet => Self::NoVerdictYet,
             StateSource::NoMonitor => Self::NoMonitor,
             StateSource::OwnOverride => Self::OwnOverride,

@@ -42,12 +42,20 @@ pub struct StayingNames {
     /// The command that would switch the names. Absent unless they stay because of `single_site`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub switchover: Option<String>,
+    /// Whether the names stay because their pool has `expect = "one"`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_leader: bool,
 }
 
 impl StayingNames {
     /// Returns whether answers for these names still point to the region that is out of service.
     pub fn are_answered(&self) -> bool {
         !matches!(self.get, StillGet::Nodata | StillGet::Servfail)
+    }
+
+    /// Returns whether the names stay because their owner has asked for that.
+    pub fn is_by_choice(&self) -> bool {
+        self.switchover.is_some() || self.follows_leader
     }
 
     /// Returns one sentence for each combination of region and resulting answer, worst first.
@@ -68,11 +76,11 @@ impl StayingNames {
                 entry.get,
                 &entry.region,
                 !entry.fenced.is_empty(),
-                entry.switchover.is_some(),
+                (entry.switchover.is_some(), entry.follows_leader),
             );
             groups.entry(key).or_default().push(entry);
         }
-        groups.into_iter().map(|((_, get, region, is_fenced, _), entries)| {
+        groups.into_iter().map(|((_, get, region, is_fenced, (_, follows_leader)), entries)| {
             let pools = abbreviated_list(
                 entries.iter().map(|entry| entry.describe_pool()),
                 entries.len(),
@@ -93,6 +101,9 @@ impl StayingNames {
             let commands =
                 Vec::from_iter(BTreeSet::from_iter(commands.take(SENTENCE_ITEMS_MAX))).join("; ");
             let text = match is_fenced {
+                _ if follows_leader => format!(
+                    "{outcome}, which has the leader; switch the database itself to move them"
+                ),
                 _ if !commands.is_empty() => {
                     format!("{outcome} because of single_site; to switch:")
                 }
@@ -141,6 +152,7 @@ mod tests {
     fn staying(pool: &str, get: StillGet, names: usize, more: usize) -> StayingNames {
         StayingNames {
             switchover: None,
+            follows_leader: false,
             region: "fra".parse().unwrap(),
             pool: pool.parse().unwrap(),
             get,

@@ -161,15 +161,17 @@ fn is_fully_healthy(state: &State, pool: &Pool, checks: &Checks) -> bool {
         weights.regions.contains_key(region)
             || weights.pools.contains_key(&(pool.id.clone(), region.clone()))
     };
-    endpoints.all(|endpoint| {
-        state.endpoint_state(pool, endpoint).0 == EndpointState::Up
-            && state.degraded(pool, endpoint).is_none()
-            && state.avoided_paths(&endpoint.id).next().is_none()
-            && is_good(checks.result(pool, endpoint))
-    }) && state
-        .regions_in(pool)
-        .iter()
-        .all(|(region, summary)| summary.has_full_traffic() && !is_set(region))
+    !pool.expects_one()
+        && endpoints.all(|endpoint| {
+            state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && state.degraded(pool, endpoint).is_none()
+                && state.avoided_paths(&endpoint.id).next().is_none()
+                && is_good(checks.result(pool, endpoint))
+        })
+        && state
+            .regions_in(pool)
+            .iter()
+            .all(|(region, summary)| summary.has_full_traffic() && !is_set(region))
 }
 
 #[cfg(test)]

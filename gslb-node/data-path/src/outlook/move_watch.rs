@@ -210,8 +210,7 @@ mod tests {
                 let known = state.health.agreed.get(id.as_str()).and_then(|it| it.degraded);
                 let new = Degraded { cause: Degradation::SlowProbes, since_ms: state.time_ms };
                 let degraded = slow.contains(region).then_some(known.unwrap_or(new));
-                let (since_ms, unconfirmed_until_ms, paths) = Default::default();
-                let health = Health { up: true, degraded, since_ms, unconfirmed_until_ms, paths };
+                let health = Health { degraded, ..Health::new(true, 0) };
                 Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), health);
             }
             state = state.dry_run(Command::UndoMoves(UndoMoves::default())).unwrap();

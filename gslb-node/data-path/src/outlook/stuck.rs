@@ -5,6 +5,7 @@ use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group, names_by_group};
 use crate::outlook::ClientClass;
 use gslb_api::{StayingNames, StillGet};
+use gslb_model::PoolId;
 use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
 use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +15,9 @@ use std::sync::Arc;
 const LISTED_NAMES_MAX: usize = 100;
 
 pub fn stuck_names(state: &State) -> Vec<StayingNames> {
-    let is_reduced = match state.config.names.index().single_site.is_empty() {
+    let is_reduced = match state.config.names.index().single_site.is_empty()
+        && !state.config.pools.values().any(|it| it.expects_one())
+    {
         true => state.weights.iter().any(|(_, set)| set.weight == 0),
         false => state.weights.iter().next().is_some() || !state.load_shedding.is_empty(),
     };
@@ -24,9 +27,10 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
     // Judge a drill by its full effect, also during its ramps.
     let mut state = state.clone();
     Arc::make_mut(&mut state.drills).running.values_mut().for_each(|drill| drill.keep = 0);
+    let is_elected = |id: &PoolId| state.config.pools.get(id).is_some_and(|it| it.expects_one());
     let mut found: BTreeMap<_, Vec<&SteeredName>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        if names.iter().any(|it| it.single_site) {
+        if names.iter().any(|it| it.single_site) || is_elected(group.pool) {
             if let Some(region) = reduced_single_site(&state, group) {
                 found
                     .entry((Vec::new(), region.clone(), group.pool.clone(), StillGet::Region, true))
@@ -64,24 +68,43 @@ pub fn stuck_names(state: &State) -> Vec<StayingNames> {
         }
     }
     let line = |((fenced, region, pool, get, is_single_site), names): (_, Vec<&SteeredName>)| {
-        let switchover = names.first().filter(|_| is_single_site).map(|it| {
-            let (name, next) =
-                (it.name.to_string(), state.next_site(&it.pool).map_or("REGION", RegionId::as_str));
-            format!(
-                "gslbctl switchover {} {next} --reason \"...\"",
-                gslb_api::shell::quoted(name.trim_end_matches('.'))
-            )
-        });
+        let is_switchable = is_single_site && !is_elected(&pool);
+        let switchover =
+            names.first().filter(|_| is_switchable).map(|it| switchover_command(&state, it));
         let more = names.len().saturating_sub(LISTED_NAMES_MAX);
         let names = names.iter().take(LISTED_NAMES_MAX).map(|it| it.name.to_string()).collect();
-        StayingNames { region, pool, get, names, more, fenced, switchover }
+        StayingNames {
+            follows_leader: is_elected(&pool),
+            region,
+            pool,
+            get,
+            names,
+            more,
+            fenced,
+            switchover,
+        }
     };
     found.into_iter().map(line).collect()
+}
+
+fn switchover_command(state: &State, name: &SteeredName) -> String {
+    let next = state.next_site(&name.pool).map_or("REGION", RegionId::as_str);
+    let name = name.name.to_string();
+    format!(
+        "gslbctl switchover {} {next} --reason \"...\"",
+        gslb_api::shell::quoted(name.trim_end_matches('.'))
+    )
 }
 
 /// Returns the working single site of a group, if other names would leave it in whole or in part.
 fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s RegionId> {
     let pool = state.config.pools.get(group.pool)?;
+    if pool.expects_one() {
+        let leader = state.leader(pool)?;
+        let is_reduced = state.region_in(pool, &leader.region).dial < Dial::WHOLE
+            || state.load_shedding.contains_key(&leader.region);
+        return taken_out(state, pool, leader).or(is_reduced.then_some(&leader.region));
+    }
     let site = state.single_site(pool).filter(|it| !state.site(pool, it).has_failed())?;
     let usual = state.region_in(pool, site);
     let out = pool

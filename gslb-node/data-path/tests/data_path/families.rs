@@ -81,7 +81,7 @@ fn state_and_answers_agree_on_the_active_region() {
         let mut zone = zone(ids, &manual, "");
         zone.fail(&failed);
         let pool = zone.state.config.pools.get("web").unwrap();
-        let is_active = |id: &&str| zone.state.can_be_active(pool, &id.parse().unwrap());
+        let is_active = |id: &&str| zone.state.site(pool, &id.parse().unwrap()).is_up();
         let host = 1 + ["fra", "ams"].iter().position(is_active).unwrap();
         let answer = zone.answer(&ask("www.z.example", A).subnet(CLIENT));
         assert_eq!(answer, format!("192.0.2.{host}"), "failed: {failed}");

@@ -258,6 +258,9 @@ impl Case {
         let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
         let resolved = if self.put().is_some() { &proposal } else { &self.proposal };
         self.before.authorize(name, grant, resolved).or_else(|refusal| self.forbid(refusal))?;
+        if let Some(refusal) = switches::forbidden_link(self) {
+            self.forbid(refusal)?;
+        }
         let proposal = &self.proposal;
         match proposal.details.accepted.iter().find(|risk| risk.role() == Role::Admin) {
             Some(risk) if proposal.reason().trim().is_empty() => {

@@ -1,11 +1,12 @@
-//! Finds a failback or switchover to a region that fails its probes, and is up only by an override or the brake.
+//! Checks the changes that switch a name with manual failback, or that let other pools switch it.
 
 use super::Case;
 use crate::context::ApiError;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
+use gslb_state::command::Switchover;
 use gslb_state::safety::Risk;
-use gslb_state::{Command, Feature, State};
+use gslb_state::{Command, Feature, RefusalCode, Reply, State};
 use std::sync::Arc;
 
 const LISTED_POOLS_MAX: usize = 3;
@@ -44,6 +45,27 @@ pub(super) fn check(case: &mut Case) {
         true => case.report.notes.push(problem),
         false => case.flag(Risk::FailingEndpoints, problem),
     }
+}
+
+/// Refuses an apply that links a further pool to a name with `single_site`, unless the caller may switch that name. A
+/// failure in that pool would switch the name.
+pub(super) fn forbidden_link(case: &Case) -> Option<Reply> {
+    let (before, after) = (&case.before, case.after.as_ref().filter(|_| case.put().is_some())?);
+    let (actor, grant) = (&case.operator.principal.name, &case.operator.principal.grant);
+    before.config.names.values().filter(|it| it.single_site).find_map(|name| {
+        let known = before.linked_pools(&name.pool).pools;
+        let pool = &after.config.names.get(&name.name).filter(|it| it.single_site)?.pool;
+        let new = after.linked_pools(pool).pools.into_iter().find(|it| it.id != *pool && known.iter().all(|old| old.id != it.id))?;
+        let region = before.single_site(known.first()?)?.clone();
+        let switch = Command::Switchover(Switchover { name: name.name.clone(), region, reason: String::new() });
+        before.authorize(actor, grant, &switch.into()).err()?;
+        let message = format!(
+            "this links pool {} to {}, which has single_site. A failure in that pool would switch the name, so \
+             {actor} needs the rights for its switchover",
+            new.id, name.name
+        );
+        Some(Reply::Refused { code: RefusalCode::Forbidden, message, faults: Default::default() })
+    })
 }
 
 /// Returns whether only the formats of 0.7 refuse a switch.

@@ -95,7 +95,7 @@ impl Changes {
         if matches!(command, Command::StartDrill(_)) {
             return Summary { stays, ..Summary::default() };
         }
-        let keeps_clients = stays.iter().any(|it| it.are_answered() && it.switchover.is_none());
+        let keeps_clients = stays.iter().any(|it| it.are_answered() && !it.is_by_choice());
         let uniform = Arc::clone(&self.features.capacity.uniform_demand);
         let work = move || {
             let cells = measured.clone().unwrap_or_else(|| uniform.cells(&now));

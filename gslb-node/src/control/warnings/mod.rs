@@ -39,8 +39,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use suspects::Suspects;
 
 /// The findings that the status of one app has. They follow from the names and pools in the state.
-const ABOUT_AN_APP: [WarningCode; 16] = [
+const ABOUT_AN_APP: [WarningCode; 17] = [
     WarningCode::Diverted,
+    WarningCode::Leader,
     WarningCode::SecondaryAnswers,
     WarningCode::SuspectChange,
     WarningCode::AllDown,
@@ -106,25 +107,18 @@ impl ClusterView<'_> {
             members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
         let hidden = features.zones.hidden(state);
         let takeovers = Overview::new(&features.context, state);
-        let file_error = features.context.cluster.emergency_file_error();
         let degraded = DegradedGroups::new(state);
         let outvoted = lost_paths::warnings(state, self.remarks, now_ms);
-        let caveats = emergency::caveats::warnings(&features.context, self.emergency);
         let parents = dnssec::warnings::parent_warnings(state, &features.dnssec.parents());
         let signatures = dnssec::warnings::signature_warnings(&features.context, nodes);
-        let uncommitted = emergency::warnings::uncommitted(self.emergency, file_error);
+        let urgent = self.quorum_warnings(features, &takeovers, first);
         let groups = [
-            group(WarningCode::Emergency, uncommitted),
-            group(WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
-            group(WarningCode::ClusterSplit, takeovers.split_warnings()),
-            group(WarningCode::Node, first),
-            group(WarningCode::Emergency, caveats),
-            group(WarningCode::NamesStay, health::guarded::warnings(state, self.failing)),
             group(WarningCode::InvalidSignatures, signatures),
             group(WarningCode::UnconfirmedLoss, alarm::warnings(state, now_ms)),
             group(WarningCode::SuspectChange, self.suspects.warnings(state)),
             group(WarningCode::UplinkDown, site_warnings::uplink_warnings(state, nodes)),
             group(WarningCode::AllDown, pools::all_down_warnings(state)),
+            group(WarningCode::Leader, health::leaders::warnings(state, now_ms)),
             group(WarningCode::FenceDown, fences::warnings(state)),
             group(WarningCode::Servfail, self.servfail.warnings(state)),
             group(WarningCode::BuildFailed, serving::warnings::failed_build_warnings(nodes)),
@@ -164,15 +158,39 @@ impl ClusterView<'_> {
             group(WarningCode::Node, later),
             group(WarningCode::NameServer, name_servers),
         ];
-        let groups =
-            groups.into_iter().chain(self.minor_warnings(features, hidden.record_warnings()));
+        let groups = urgent
+            .into_iter()
+            .chain(groups)
+            .chain(self.minor_warnings(features, hidden.record_warnings()));
         let groups = groups.filter(|(code, _)| self.includes(code));
         (is_stale, flatten(groups, is_stale && !features.context.was_removed()))
     }
 
+    /// Returns the warnings that come first, because they follow from a lost quorum.
+    fn quorum_warnings(
+        &self,
+        features: &Features,
+        takeovers: &Overview,
+        alarms: Vec<Finding>,
+    ) -> [Group; 6] {
+        let (context, file_error) =
+            (&features.context, features.context.cluster.emergency_file_error());
+        [
+            group(
+                WarningCode::Emergency,
+                emergency::warnings::uncommitted(self.emergency, file_error),
+            ),
+            group(WarningCode::EmergencyDropped, emergency::warnings::dropped(self.emergency)),
+            group(WarningCode::ClusterSplit, takeovers.split_warnings()),
+            group(WarningCode::Node, alarms),
+            group(WarningCode::Emergency, emergency::caveats::warnings(context, self.emergency)),
+            group(WarningCode::NamesStay, health::guarded::warnings(self.state, self.failing)),
+        ]
+    }
+
     /// Describes either the names that stay because their owner has set `single_site`, or all others that stay.
     fn staying(&self, by_choice: bool) -> Vec<Finding> {
-        let stays = self.stays.iter().filter(|it| it.switchover.is_some() == by_choice);
+        let stays = self.stays.iter().filter(|it| it.is_by_choice() == by_choice);
         let finding = |(text, command): (String, Option<String>)| match command
             .as_ref()
             .and_then(|it| it.strip_prefix("gslbctl "))

@@ -140,7 +140,12 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             state.awaits_failback(id, region)
                 && state.config.pools.get(*id).is_some_and(|it| !state.site(it, region).is_eligible())
         };
+        let settled = state.settled_failovers.get(&(pool.clone(), region.clone()));
+        let was_split = settled.is_some_and(|it| it.overruled.is_some() && it.at_ms >= *since_ms);
         let advice = match state.site(declared, region).is_eligible() {
+            _ if state.is_single_site(pool) && was_split => {
+                "was served at the same time, so it is no standby; once both sites have the same data, readmit it with"
+            }
             _ if state.is_single_site(pool) => {
                 "may have stale data, so it is no standby; once it has caught up, readmit it with"
             }

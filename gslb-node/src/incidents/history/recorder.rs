@@ -15,9 +15,10 @@ use gslb_model::moment::format_timestamps;
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, differing};
 use gslb_state::traffic::Cause as Reduction;
 use gslb_state::webhooks::OpenIncident;
-use gslb_state::{AuditEntry, Checks, State};
+use gslb_state::{AuditEntry, Checks, State, SwitchCause};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::sync::Arc;
 
 /// Minimum time between the records of an open incident, in ms.
@@ -104,6 +105,7 @@ impl Recorder {
             return;
         }
         let changes = last.map(|last| self.note_changes(last, state, &pools)).unwrap_or_default();
+        last.into_iter().for_each(|last| self.note_leaders(last, state, &pools));
         let checks = Checks::from_state(state);
         let turns = self.note_endpoints(state, &checks, &pools);
         let users = config
@@ -131,25 +133,13 @@ impl Recorder {
                 .iter()
                 .map(|&(name, now)| causes_of_move(state, name, self.conditions.get(name), now));
             let causes = BTreeSet::from_iter(moves.flatten());
-            let is_unplanned = |it: &&Cause<'_>| {
-                it.reason.is_path()
-                    || matches!(
-                        it.reason,
-                        Reason::Failed | Reason::Uplink | Reason::Degraded | Reason::FailedRequests
-                    )
-            };
-            let failed = Vec::from_iter(causes.iter().filter(is_unplanned));
             let returns = last.into_iter().flat_map(|last| describe_returns(last, state, &pools));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));
             let why = why.chain(describe_causes(&causes, is_planned));
             let why = Vec::from_iter(why.chain(returns.filter(|_| !is_planned))).join("; ");
+            let may_fail_over = !is_planned && either.state.is_healthy();
             let failover =
-                (!failed.is_empty() && !is_planned && either.state.is_healthy()).then(|| {
-                    // Failed requests show in passing probes.
-                    let probed = failed.iter().filter(|it| it.reason != Reason::FailedRequests);
-                    let first_ms = probed.filter_map(|it| first_failures.get(it.endpoint)).min();
-                    Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) }
-                });
+                may_fail_over.then(|| failover(&causes, &first_failures, now_ms)).flatten();
             let fact =
                 Fact::Name { name: name.clone(), condition: condition.cloned(), why, failover };
             let subject = Subject::Name(name.clone()).drained_if(is_drained);
@@ -214,6 +204,21 @@ impl Recorder {
             }
         }
         turns
+    }
+
+    /// Notes the new leaders of the pools with `expect = "one"`.
+    fn note_leaders(&mut self, last: &State, state: &State, pools: &BTreeSet<PoolId>) {
+        for pool in
+            pools.iter().filter_map(|id| state.config.pools.get(id)).filter(|it| it.expects_one())
+        {
+            let [old, new] = [last, state].map(|it| it.leader(pool).map(|it| &it.id));
+            if let Some(new) = new.filter(|_| old != new) {
+                let instead = old.map(|old| format!(" instead of {old}")).unwrap_or_default();
+                let text = format!("{new} is the leader of pool {}{instead}", pool.id);
+                let scope = Scope { pools: [pool.id.clone()].into(), ..Scope::default() };
+                self.facts.push((None, Fact::Change { text, reason: String::new(), scope }));
+            }
+        }
     }
 
     /// Notes the new drills and audit records that touch a name, and returns the texts and scopes of the audit records.
@@ -316,6 +321,21 @@ fn causes_of_move<'s>(
     found
 }
 
+/// Returns the failover that some causes make up, or `None` if they are all planned.
+fn failover(
+    causes: &BTreeSet<Cause<'_>>,
+    first_failures: &impl Deref<Target = BTreeMap<EndpointId, u64>>,
+    now_ms: u64,
+) -> Option<Failover> {
+    let shows_in_probes = |it: Reason| {
+        it.is_path() || matches!(it, Reason::Failed | Reason::Uplink | Reason::Degraded)
+    };
+    causes.iter().find(|it| shows_in_probes(it.reason) || it.reason == Reason::FailedRequests)?;
+    let probed = causes.iter().filter(|it| shows_in_probes(it.reason));
+    let first_ms = probed.filter_map(|it| first_failures.get(it.endpoint)).min();
+    Some(Failover { took_ms: first_ms.map(|ms| now_ms.saturating_sub(*ms)) })
+}
+
 fn known_ids<'o>(open: impl IntoIterator<Item = &'o OpenIncident>) -> KnownIds {
     let mut seen = BTreeSet::new();
     let distinct = open.into_iter().filter(|it| seen.insert(it.id.clone()));
@@ -336,13 +356,27 @@ fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String
     texts.collect()
 }
 
-/// Describes why clients have returned to regions that were up all along.
+/// Describes a switch that the failure of a linked pool has caused.
+fn describe_linked_failure(last: &State, state: &State, pool: &Pool) -> Option<String> {
+    let (old, new) = (last.active_sites.get(&pool.id)?, state.active_sites.get(&pool.id)?);
+    let left =
+        old.regions.difference(&new.regions).find(|id| !state.site(pool, id).has_failed())?;
+    let failed = state
+        .linked_pools(&pool.id)
+        .pools
+        .into_iter()
+        .find(|it| state.site(it, left).has_failed())?;
+    Some(format!("{left} failed in the linked pool {}", failed.id))
+}
+
+/// Describes why clients have left or returned to regions that were up all along.
 fn describe_returns(last: &State, state: &State, pools: &BTreeSet<&PoolId>) -> BTreeSet<String> {
     let mut texts = BTreeSet::new();
     for pool in pools.iter().filter_map(|id| state.config.pools.get(*id)) {
         let undone =
             |state: &State| state.undone_moves.get(&pool.id).filter(|it| !it.is_over).cloned();
         texts.extend(undone(state).filter(|_| undone(last).is_none()).map(|it| it.to_string()));
+        texts.extend(describe_linked_failure(last, state, pool));
         let has_ended = |id: &&RegionId| {
             last.error_share(&pool.id, id).is_some() && state.error_share(&pool.id, id).is_none()
         };
@@ -404,7 +438,8 @@ fn touched(last: &State, state: &State, pools: &BTreeSet<PoolId>) -> Scope {
             };
             (state.override_for(pool, endpoint), Vec::from_iter(endpoint.regions().map(of_region)))
         };
-        (pool, Vec::from_iter(pool.endpoints.iter().map(of_endpoint)))
+        let switch = state.active_sites.get(&pool.id).filter(|it| it.cause != SwitchCause::Failure);
+        (pool, switch.map(|it| &it.regions), Vec::from_iter(pool.endpoints.iter().map(of_endpoint)))
     }
     let (old, new) = (&*last.config, &*state.config);
     let monitors = differing(&old.monitors, &new.monitors);

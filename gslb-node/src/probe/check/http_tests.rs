@@ -26,6 +26,7 @@ pub(super) fn target(address: SocketAddr, check: Check) -> Target {
         monitor: Arc::new(monitor),
         is_paused: false,
         relearned_ms: None,
+        purpose: Default::default(),
         legacy: LegacyFigures::default(),
     }
 }

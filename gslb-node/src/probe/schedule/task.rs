@@ -8,7 +8,7 @@ use crate::probe::failure::Evidence;
 use crate::probe::observation::Observation;
 use crate::probe::path_watch::PathWatch;
 use crate::probe::symptoms::is_measured_by;
-use crate::probe::target::Target;
+use crate::probe::target::{Purpose, Target};
 use crate::probe::verdict::{Learned, Phase, Surroundings, Verdict};
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
@@ -26,6 +26,10 @@ pub(super) struct Task {
     pub(super) verdict: Verdict,
     /// Whether a probe has passed from this node, or a heartbeat has reached any node.
     pub(super) has_passed: bool,
+    /// Whether the verdict has been up, or a probe has failed with more than silence.
+    has_reached: bool,
+    /// The cause that the last down verdict had.
+    down_cause: Option<Degradation>,
     /// Whether the first results continue a committed degradation. It does not after a change of the check.
     pub(super) may_restore: bool,
     /// The inconclusive results in a row that count towards an abstention.
@@ -74,6 +78,8 @@ impl Task {
             stored: verdict.milestone(),
             verdict,
             has_passed,
+            has_reached: false,
+            down_cause: None,
             may_restore,
             rejections: 0,
             path: None,
@@ -125,14 +131,18 @@ impl Task {
         if self.may_restore && around.can_degrade {
             self.restore(reading);
         }
-        let (was_unreachable, unreachable) = (self.unreachable(), self.watch_path(reading));
-        let Self { id, target: Target { endpoint, monitor, .. }, verdict, .. } = self;
+        let cause = self.cause_if_down(reading);
+        let has_new_cause = std::mem::replace(&mut self.down_cause, cause) != cause;
+        let Self { id, target: Target { endpoint, monitor, purpose, .. }, verdict, .. } = self;
         let (before, was_healthy) = (verdict.phase(), verdict.is_healthy());
-        let new_cause =
-            (was_unreachable != unreachable && before.up() == Some(false)).then_some(false);
+        let new_cause = (has_new_cause && before.up() == Some(false)).then_some(false);
         if let Some(up) = verdict.observe(result, monitor, around, now).or(new_cause) {
-            let (reason, degraded) =
-                (verdict.reason(result), if up { verdict.degradation() } else { unreachable });
+            let (reason, degraded) = match up {
+                true if *purpose == Purpose::Election => (result.reason.clone(), None),
+                true => (verdict.reason(result), verdict.degradation()),
+                false => (verdict.reason(result), cause),
+            };
+            let up = up || degraded == Some(Degradation::Standby);
             outbox.add(id, OwnVerdict { up, reason, evidence: result.evidence, degraded });
         } else if !result.ok && is_whole && before.up() == Some(false) {
             outlets.board.confirm_failure(endpoint, &monitor.id, result.evidence);
@@ -170,11 +180,23 @@ impl Task {
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
     }
 
-    fn unreachable(&self) -> Option<Degradation> {
-        self.path.as_ref()?.cause()
+    /// Records a result, and returns the cause that a down verdict has afterwards.
+    fn cause_if_down(&mut self, reading: &Reading<'_>) -> Option<Degradation> {
+        let Observation { ok, evidence, .. } = *reading.result;
+        // The first good probes after a broken link must not turn the silence before them into a known failure.
+        self.has_reached |= self.verdict.phase().up() == Some(true)
+            || (!ok && (evidence == Evidence::Refusal || evidence.is_reply()));
+        let unreachable = self.watch_path(reading);
+        match self.target.purpose {
+            Purpose::Election => (ok || evidence.is_reply()).then_some(Degradation::Standby),
+            Purpose::SingleSite if !self.has_reached && self.id.0.address.is_none() => {
+                Some(Degradation::NeverReached)
+            }
+            _ => unreachable,
+        }
     }
 
-    /// Records a result, and returns the cause that a down verdict has afterwards.
+    /// Records a result, and returns the cause if the path to the endpoint is broken.
     fn watch_path(
         &mut self,
         &Reading { state, node, result, started, last_pass, .. }: &Reading<'_>,
@@ -197,7 +219,7 @@ impl Task {
                 path.get_or_insert_with(|| Box::new(PathWatch::new(verdict, monitor, is_avoided)));
             watch.record(result, started.map(Instant::into_std), last_pass.map(Instant::into_std));
         }
-        self.unreachable()
+        self.path.as_ref()?.cause()
     }
 
     /// Continues the degradation from before this node started. Until the node has learned a response time, it also
@@ -226,6 +248,7 @@ impl Task {
         self.has_passed |= result.ok;
         match result.evidence {
             _ if result.ok => true,
+            Evidence::TooSoon if self.target.purpose == Purpose::Election => true,
             // Even a healthy site rejects a quick recheck if it limits the rate per address.
             Evidence::TooSoon if is_early => {
                 self.verdict.respect_rate_limit();

@@ -25,7 +25,7 @@ const TYPES: [(&str, &str); 11] = [
 ];
 
 /// The fields, variants and commands that no plan draws, with the reason.
-const EXEMPT: [(&str, &str); 12] = [
+const EXEMPT: [(&str, &str); 13] = [
     ("ttl ttl_min records", "They change no address."),
     ("probe", "It only changes the verdicts, which the plans draw."),
     (
@@ -36,6 +36,7 @@ const EXEMPT: [(&str, &str); 12] = [
         "Asn SubnetOrder PutMeasured UseMeasured HoldLatency RollOutPlaces UsePlaces",
         "They only rank regions.",
     ),
+    ("expect", "The model of elections draws it."),
     ("PutServerShares", "The model of one pool draws it."),
     (
         "OverrideAddresses OverrideApp RestoreOverrides",

@@ -8,6 +8,7 @@
 //! `survival` compares a node without a quorum with a cluster that has one.
 //! `previews` compares the previewed share of each address with the answers after a change.
 //! `single_site` turns the names into databases, and follows their active sites.
+//! `elections` has pools whose servers elect a leader.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
 //! A failing plan is shrunk and printed as an example (`notation`).
@@ -16,6 +17,8 @@
 mod active_site;
 mod causes;
 pub mod coverage;
+#[cfg(test)]
+mod elections;
 #[cfg(test)]
 mod examples;
 pub mod judge;

@@ -263,7 +263,7 @@ impl Nodes {
     /// the `hidden` endpoints fail.
     pub fn report(&mut self, [probes, in_europe]: &[Probes; 2], hidden: &BTreeSet<EndpointId>) {
         let can_degrade_addresses = self.fixture.state.has(gslb_state::Feature::DegradedAddresses);
-        let is_outvoted = self.can_outvote();
+        let (is_outvoted, config) = (self.can_outvote(), Arc::clone(&self.fixture.state.config));
         for node in self.probing.clone() {
             let results =
                 if node == 2 { in_europe } else { probes }.iter().map(|(subject, mode)| {
@@ -274,6 +274,10 @@ impl Nodes {
                     result
                         .degraded
                         .take_if(|_| subject.address.is_some() && !can_degrade_addresses);
+                    let pool = config.endpoint(&subject.endpoint).map(|(pool, _)| pool);
+                    if *mode == Mode::Missing && pool.is_some_and(|it| it.expects_one()) {
+                        (result.failure, result.degraded) = (None, Some(Degradation::Standby));
+                    }
                     (subject.clone(), result)
                 });
             if node == 1 {

@@ -25,7 +25,7 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     Uplink,
-    /// A failure that only a node has seen which is probably cut off from a majority.
+    /// A failure that must not select `all_down`. Either only a cut-off node has seen it, or it is that of a last leader.
     Guarded,
     Brake(HeldFailure),
 }
@@ -101,6 +101,18 @@ impl Candidate<'_> {
         }
     }
 
+    /// Offers the candidate only if it is the `leader` of its pool, whatever the drains, drills and weights are.
+    pub(super) fn follow_election(&mut self, state: &State, leader: Option<&Endpoint>) {
+        let is_leader = leader.is_some_and(|it| it.id == self.entry.id);
+        let has_failed = !state.election(self.entry).passes || state.is_guarded(&self.entry.id);
+        self.entry_state = if is_leader { EndpointState::Up } else { EndpointState::Sick };
+        let cause = (!is_leader).then_some(StateSource::NotLeader);
+        self.grade = Grade { state: self.entry_state, cause, ..Grade::UP };
+        (self.role, self.is_turned_off, self.withdrawal, self.setting) =
+            (Role::Regular, false, None, None);
+        self.doubt = (is_leader && has_failed).then_some(Doubt::Guarded);
+    }
+
     /// Returns whether the candidate can take the clients of another one.
     pub(super) fn can_take_over(&self) -> bool {
         self.works() && self.is_offered && self.role == Role::Regular
@@ -109,16 +121,17 @@ impl Candidate<'_> {
 
 /// Returns whether any endpoint of a pool could be treated differently from its state.
 pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
-    pool.endpoints.iter().any(|it| {
-        state.steered_target(it).is_some()
-            || state.health.agreed.get(&it.id).is_some_and(|health| {
-                health.degraded.is_some() || health.avoided_paths().next().is_some()
-            })
-            || state.degraded_addresses.contains_key(&it.id)
-            || doubt(state, it).is_some()
-            || state.is_held_back(&pool.id, &it.region)
-            || withdrawal(state, pool, it).is_some()
-    })
+    pool.expects_one()
+        || pool.endpoints.iter().any(|it| {
+            state.steered_target(it).is_some()
+                || state.health.agreed.get(&it.id).is_some_and(|health| {
+                    health.degraded.is_some() || health.avoided_paths().next().is_some()
+                })
+                || state.degraded_addresses.contains_key(&it.id)
+                || doubt(state, it).is_some()
+                || state.is_held_back(&pool.id, &it.region)
+                || withdrawal(state, pool, it).is_some()
+        })
 }
 
 pub(super) fn avoidance_for(state: &State, pool: &Pool, cause: Option<Degradation>) -> Avoidance {

@@ -25,7 +25,7 @@ use super::pool_view::PoolView;
 use super::{AnswerSource, Group};
 use facts::Candidate;
 use geo::Continent;
-use gslb_model::{DnsName, Failover, Policy, Pool, PoolId, RegionId};
+use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeSet;
 use std::collections::HashMap;
@@ -98,6 +98,24 @@ impl<'s> Group<'s> {
     }
 }
 
+/// Returns the leader that a name answers with. A declared `all_down` replaces the last leader after a minute.
+fn offered_leader<'p>(
+    state: &State,
+    pool: &'p Pool,
+    policy: Option<&Policy>,
+) -> Option<&'p Endpoint> {
+    let declares_all_down = policy.is_some_and(|it| it.all_down.is_declared());
+    state.leader(pool).filter(|it| !(declares_all_down && state.has_leader_lapsed(it)))
+}
+
+/// Returns the regions that precede all others, because of a switchover or an election.
+fn chosen_regions(state: &State, pool: &Pool, order: Option<&Failover>) -> Vec<RegionId> {
+    match pool.expects_one() {
+        true => Vec::from_iter(state.leader(pool).map(|it| it.region.clone())),
+        false => order.map(|it| state.chosen_tier(pool, it)).unwrap_or_default(),
+    }
+}
+
 /// Returns the rulings of a name that has only this pool, and no policy.
 pub(super) fn rulings_of_pool(state: &State, pool: &Pool, is_resolved: bool) -> Rulings {
     let pools = [(pool, facts::Role::Regular, false)];
@@ -140,10 +158,7 @@ impl<'s, 'v> Decision<'s, 'v> {
                 pool.id.clone(),
                 group.is_resolved,
                 judge::rulings(&candidates, pool, group.is_resolved),
-                [
-                    order.map(|it| state.chosen_tier(pool, it)).unwrap_or_default(),
-                    long_failed(pool),
-                ],
+                [chosen_regions(state, pool, order), long_failed(pool)],
             );
             let new =
                 |(_, is_resolved, rulings, [chosen, long_failed]): &(_, _, _, [Vec<_>; 2])| {
@@ -195,6 +210,9 @@ impl<'s, 'v> Decision<'s, 'v> {
                 for mut own in facts::endpoints(self.state, pool, role, is_canary) {
                     if self.needs_causes {
                         own.setting = cause::own_cause(self.state, &own, is_manual);
+                    }
+                    if pool.expects_one() {
+                        own.follow_election(self.state, offered_leader(self.state, pool, policy));
                     }
                     let site = site.filter(|_| role == facts::Role::Regular);
                     if site == Some(&own.entry.region) {

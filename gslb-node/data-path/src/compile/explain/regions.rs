@@ -149,7 +149,9 @@ fn reduction_reason(
 ) -> Option<String> {
     let (pool, status) = (&view.pool, view.status.get(position)?);
     let region = &view.regions.get(position)?.id;
-    if view.is_standby(position) {
+    if pool.expects_one() {
+        return (!status.up).then(|| "does not have the leader".to_owned());
+    } else if view.is_standby(position) {
         return Some("is not the active site (single_site)".to_owned());
     }
     let nested =

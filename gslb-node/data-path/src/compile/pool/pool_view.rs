@@ -127,7 +127,8 @@ impl PoolView {
 
     /// Puts the `chosen` regions first. A single site keeps all its traffic, and the other regions count as down.
     pub(in crate::compile) fn preferring(mut self, state: &State, chosen: &[RegionId]) -> Self {
-        self.is_single_site = !chosen.is_empty() && state.is_single_site(&self.pool.id);
+        self.is_single_site =
+            !chosen.is_empty() && (self.pool.expects_one() || state.is_single_site(&self.pool.id));
         for (region, it) in self.regions.iter().zip(&mut self.status) {
             it.is_chosen = chosen.contains(&region.id);
             if self.is_single_site {
@@ -187,10 +188,12 @@ impl PoolView {
         self.status.iter().any(|region| region.up) && !self.lacks_addresses()
     }
 
-    /// Returns whether the pool's aliases must be resolved but no address is known yet.
+    /// Returns whether the pool has nothing to fail open to. Either its aliases must be resolved but no address is known
+    /// yet, or it has no leader to offer.
     pub fn lacks_addresses(&self) -> bool {
         let is_alias = |endpoint: &Endpoint| matches!(endpoint.target, Target::Alias(_));
-        self.is_resolved && self.pool.endpoints.iter().all(is_alias)
+        (self.is_resolved && self.pool.endpoints.iter().all(is_alias))
+            || (self.pool.expects_one() && !self.states.contains(&EndpointState::Up))
     }
 
     /// Returns the kinds of endpoints that answers can contain.

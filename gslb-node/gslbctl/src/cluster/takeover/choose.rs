@@ -54,6 +54,7 @@ fn print(output: Output, reply: &ChooseSideReply) {
         output.styled_line(Tone::Warn, &format!("removed by the other side: {removed}"));
     }
     print_changes(output, &reply.discarded);
+    reply.active_sites.iter().for_each(|site| output.line(&format!("active site {site}")));
     if reply.done {
         output.line(&format!("chosen: cluster {cluster} continues at revision {revision}"));
         let next = "The other nodes now save their state, and rejoin unless they were removed. \

@@ -93,6 +93,7 @@ fn print(output: Output, reply: &TakeOverReply) {
         table.row(&[name, &"lost", &"-"]);
     }
     output.table(&table);
+    reply.active_sites.iter().for_each(|site| output.line(&format!("active site {site}")));
     for change in &reply.unconfirmed {
         output.styled_line(
             Tone::Warn,

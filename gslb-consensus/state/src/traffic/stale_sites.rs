@@ -1,0 +1,170 @@
+//! Keeps the clients of names with `single_site` from sites that may have stale data.
+
+use super::linked_pools::LinkedPools;
+use crate::{Degradation, Feature, State};
+use gslb_model::{DnsName, PoolId, RegionId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Maximum number of sites that are remembered while the file lacks them. The oldest are forgotten first.
+const ABSENT_SITES_MAX: usize = 10_000;
+
+impl State {
+    /// Lets the sites that awaited failback under an earlier configuration wait again. They are remembered by name,
+    /// because a file can disable their endpoints, rename their pool, or lack the name for a while.
+    pub(crate) fn keep_stale_sites(&mut self, before: &Self) {
+        if !self.has(Feature::StaleSites)
+            || (before.awaiting_failback.is_empty() && self.absent_stale_sites.is_empty())
+        {
+            return;
+        }
+        let mut all = BTreeMap::clone(&self.absent_stale_sites);
+        for name in before.config.names.values().filter(|it| it.single_site) {
+            for region in before.config.pools_of(name).flat_map(|it| it.regions()) {
+                let at_ms = before.awaiting_failback.get(&(name.pool.clone(), region.clone()));
+                all.extend(at_ms.map(|at_ms| ((name.name.clone(), region.clone()), *at_ms)));
+            }
+        }
+        all.retain(|(name, region), at_ms| !self.bar_again(name, region, *at_ms));
+        let mut times = Vec::from_iter(all.values().copied());
+        times.sort_unstable();
+        let oldest_kept_ms = times.iter().rev().nth(ABSENT_SITES_MAX - 1).copied().unwrap_or(0);
+        all.retain(|_, at_ms| *at_ms >= oldest_kept_ms);
+        self.absent_stale_sites = Arc::new(all);
+    }
+
+    /// Returns false if the file lacks the name or its site, so that the site must be remembered.
+    fn bar_again(&mut self, name: &DnsName, region: &RegionId, at_ms: u64) -> bool {
+        let Some(name) = self.config.names.get(name).cloned() else { return false };
+        if name.single_site && !self.can_await_failback(&name.pool, region) {
+            return false;
+        }
+        if name.single_site && self.chosen_site(&name.pool) != Some(region) {
+            for pool in name.pool_ids() {
+                Arc::make_mut(&mut self.awaiting_failback)
+                    .entry((pool.clone(), region.clone()))
+                    .or_insert(at_ms);
+            }
+        }
+        true
+    }
+
+    /// Returns whether a pool with `single_site` stays at a failed site, because no node has reached it since its start.
+    pub fn is_active_site_unseen(&self, pool: &PoolId) -> bool {
+        let linked = self.linked_pools(pool);
+        linked.is_single_site()
+            && linked.chosen.is_some_and(|id| linked.has_failed(id) && linked.is_unseen(id))
+    }
+
+    /// Describes the active sites of the names with manual failback, as in `iad: db.example, wiki.example`.
+    pub fn describe_active_sites(&self) -> Vec<String> {
+        let mut sites = BTreeMap::<_, Vec<_>>::new();
+        for name in self.config.names.values() {
+            if let Some(regions) = self.active_regions_of(name) {
+                sites
+                    .entry(regions)
+                    .or_default()
+                    .push(name.name.to_string().trim_end_matches('.').to_owned());
+            }
+        }
+        let line = |(regions, names): (Vec<&RegionId>, Vec<String>)| {
+            format!(
+                "{}: {}",
+                Vec::from_iter(regions.iter().map(|it| it.as_str())).join(" and "),
+                names.join(", ")
+            )
+        };
+        sites.into_iter().map(line).collect()
+    }
+}
+
+impl LinkedPools<'_> {
+    /// Returns whether a failed site has been silent for all live nodes since they started. These nodes may have been
+    /// switched off with the standby, while the site kept serving.
+    pub(super) fn is_unseen(&self, region: &RegionId) -> bool {
+        let state = self.state;
+        let failed =
+            self.pools.iter().map(|pool| state.site(pool, region)).filter(|it| it.has_failed());
+        let causes = failed.flat_map(|site| {
+            site.endpoints()
+                .filter(move |it| site.is_forced_down(it) || !state.health.is_up(&it.id))
+                .map(move |it| {
+                    let votes = state.live_votes(&it.id).filter(|(_, vote)| !vote.up);
+                    let are_unseen =
+                        votes.map(|(_, vote)| vote.degraded == Some(Degradation::NeverReached));
+                    !site.is_forced_down(it) && is_nonempty_and_all(are_unseen)
+                })
+        });
+        is_nonempty_and_all(causes)
+    }
+}
+
+fn is_nonempty_and_all(flags: impl Iterator<Item = bool>) -> bool {
+    flags.min() == Some(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::bench::{Bench, region, set_override};
+    use crate::command::ReportProbes;
+    use crate::sites::tests::{TRAFFIC, two_and_one};
+    use crate::{Command, Degradation, Generation, OverrideKind, Report};
+
+    fn file() -> String {
+        TRAFFIC.replace("policy = ", "single_site = true, policy = ")
+    }
+
+    fn active(bench: &Bench) -> String {
+        bench.state.describe_active_sites().concat()
+    }
+
+    #[test]
+    fn no_edit_of_the_file_readmits_a_site() {
+        let edits = [
+            file().replace("192.0.2.80\"", "192.0.2.80\", enabled = false"),
+            file().replace("\"db\"", "\"renamed\""),
+            file().replace("names = ", "# names = "),
+        ];
+        for edited in edits {
+            let mut bench = two_and_one(Generation::NEWEST, &file());
+            (1..=3).for_each(|node| bench.vote(node, false, &["f"]));
+            bench.put(&edited);
+            bench.put(&file());
+            bench.pass(600_000);
+            (1..=3).for_each(|node| bench.vote(node, true, &["f", "i"]));
+            bench.pass(600_000);
+            (1..=3).for_each(|node| bench.vote(node, false, &["i"]));
+            assert_eq!(active(&bench), "iad: db.shop.example", "{edited}");
+            assert!(bench.state.absent_stale_sites.is_empty());
+        }
+    }
+
+    #[test]
+    fn name_leaves_an_unseen_site_only_for_a_witness_of_its_failure_or_an_operator() {
+        let endings: [fn(&mut Bench); 2] = [
+            |bench| bench.vote(3, false, &["f"]),
+            |bench| _ = bench.done(set_override(region("fra"), OverrideKind::ForceDown, None)),
+        ];
+        for ending in endings {
+            let mut bench = two_and_one(Generation::NEWEST, &file());
+            for node in [1, 2] {
+                let (changes, seq) =
+                    (vec![("f".parse().unwrap(), false, String::new())], bench.state.index + 1);
+                let report = Report { node, incarnation: 1, seq, changes };
+                let report = ReportProbes::new(&bench.state, report, [].into(), Vec::new());
+                let degraded = [("f".parse().unwrap(), Degradation::NeverReached)].into();
+                bench.done(Command::ReportProbes(ReportProbes { degraded, ..report }));
+            }
+            bench.done(Command::ExpireProbingNode(crate::command::ExpireProbingNode {
+                node: 3,
+                incarnation: 1,
+                seq: bench.state.health.probing_nodes[&3].seq,
+            }));
+            bench.pass(600_000);
+            assert!(bench.state.is_active_site_unseen(&"db".parse().unwrap()));
+            assert_eq!(active(&bench), "fra: db.shop.example");
+            ending(&mut bench);
+            assert_eq!(active(&bench), "iad: db.shop.example");
+        }
+    }
+}

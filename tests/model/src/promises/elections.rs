@@ -1,0 +1,110 @@
+//! Plays random events on a pool with `expect = "one"`. A server in the mode `missing` replies as a standby.
+
+use super::notation::read;
+use super::plan::Mode;
+use super::run::Run;
+use super::servers::Client;
+use gslb_state::State;
+use gslb_state::feed::Serving;
+use gslb_tools::random::{Random, pick, seeds};
+use std::net::IpAddr;
+
+const FILE: &str = r#"
+names = [
+    { name = "db.z.example", pool = "a" },
+    { name = "guarded.z.example", pool = "a", policy = "p" },
+    { name = "outer.z.example", pool = "top" },
+]
+policies = [{ id = "p", all_down = "fallback", fallback = ["192.0.2.9"] }]
+[[pools]]
+id = "a"
+monitor = "http"
+expect = "one"
+endpoints = [
+    { id = "e1", region = "fra", address = "192.0.2.1" },
+    { id = "e2", region = "fra", address = "192.0.2.2" },
+    { id = "e3", region = "iad", address = "192.0.2.3" },
+]
+[[pools]]
+id = "top"
+endpoints = [{ id = "to-db", region = "sin", alias = "db.z.example" }]
+"#;
+
+/// Events that must never move the clients.
+const OTHER_EVENTS: [&str; 11] = [
+    "drain site=fra",
+    "drain site=iad",
+    "drain endpoint=e1",
+    "clear site=fra",
+    "force-down site=iad",
+    "force-up endpoint=e2",
+    "weight site=fra 0",
+    "drill site=fra",
+    "lose-quorum",
+    "regain-quorum",
+    "restart",
+];
+
+fn address(server: usize) -> IpAddr {
+    [192, 0, 2, server as u8].into()
+}
+
+#[test]
+fn clients_follow_the_one_server_that_passes() {
+    for seed in seeds(0..60) {
+        let (mut random, (_, plan)) =
+            (Random::new(seed), read(&format!("== elections{FILE}--\n")).unwrap().remove(0));
+        let (mut run, mut story) = (Run::new(&plan).unwrap(), Vec::new());
+        let mut play = |run: &mut Run, event: String| {
+            run.world.play(&event.parse().unwrap());
+            story.push(event);
+            story.join("\n")
+        };
+        play(&mut run, "missing endpoint=e2".to_owned());
+        play(&mut run, "missing endpoint=e3".to_owned());
+        let (mut leader, mut leaderless) = (Some(1), 0);
+        for _ in 0..16 {
+            let mode =
+                pick(&mut random, &["healthy", "missing", "missing", "silent", "refusing", "", ""]);
+            let event = match mode {
+                "" => pick(&mut random, &OTHER_EVENTS).to_owned(),
+                mode => format!("{mode} endpoint=e{}", 1 + random.below(3)),
+            };
+            let story = play(&mut run, event);
+            let passing =
+                Vec::from_iter((1..=3).filter(|it| run.world.mode(address(*it)) == Mode::Healthy));
+            leaderless = if passing.is_empty() { leaderless + 1 } else { 0 };
+            let state = run.world.served();
+            let gets = |state: &State, name: &str| {
+                let question = (name.parse().unwrap(), Client::European, true);
+                Vec::from_iter(run.answers_in(state)[&question].keys().copied())
+            };
+            // If the leader stops while two others pass, either of them may follow.
+            let db = gets(&state, "db.z.example");
+            if !passing.is_empty() && leader.is_none_or(|it| !passing.contains(&it)) {
+                leader = passing.iter().copied().find(|it| db == [Some(address(*it))]);
+            }
+            let expected =
+                [Some(address(leader.unwrap_or_else(|| panic!("{db:?} after\n{story}"))))];
+            assert_eq!(
+                (&*db, &*gets(&state, "outer.z.example")),
+                (&expected[..], &expected[..]),
+                "{story}"
+            );
+            // Each event takes 45 s.
+            let guarded = if leaderless > 1 { [Some(address(9))] } else { expected };
+            assert_eq!(gets(&state, "guarded.z.example"), guarded, "{story}");
+            let fed = Serving::from_state(run.world.committed()).state().clone();
+            assert_eq!(
+                gets(&run.world.nodes.on_observer(fed), "guarded.z.example"),
+                guarded,
+                "{story}"
+            );
+            assert_eq!(
+                state.unsettled(&state.config.pools["a"]).is_some(),
+                passing.is_empty(),
+                "{story}"
+            );
+        }
+    }
+}
