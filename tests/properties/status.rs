@@ -113,16 +113,23 @@ fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
     let Some(name) = run.names().find(is_uniform).filter(|_| run.world.cut.is_empty()) else {
         return Ok(());
     };
+    // Each response has all addresses of one region.
     let regions = |state: &State| {
-        let (mut shares, counts) = (BTreeMap::new(), run.sample(state, &name.name, DRAWS));
-        for (address, count) in &counts {
-            let mut endpoints = name.pool_ids().flat_map(|id| &config.pools[id].endpoints);
-            let own =
-                endpoints.find(|it| Some(&it.target) == address.map(Target::Address).as_ref());
-            *shares.entry(own.map(|it| &it.region)).or_default() +=
-                100.0 * *count as f64 / counts.values().sum::<usize>() as f64;
+        let mut shares = BTreeMap::new();
+        for (address, count) in run.sample(state, &name.name, DRAWS) {
+            let own = config
+                .endpoints()
+                .find(|(_, it)| Some(&it.target) == address.map(Target::Address).as_ref());
+            shares.insert(
+                own.map(|(pool, it)| (&it.region, &pool.id)),
+                100.0 * count as f64 / DRAWS as f64,
+            );
         }
+        let mut sums = BTreeMap::new();
         shares
+            .into_iter()
+            .for_each(|(key, share)| *sums.entry(key.map(|it| it.0)).or_default() += share);
+        sums
     };
     let (active_sites, shifts) = (Arc::new(state.chosen_sites()), Arc::clone(&state.shifts));
     let all_well =

@@ -59,6 +59,7 @@ impl Finding {
         };
         let problem =
             self.text.strip_suffix(command).unwrap_or_default().trim_end_matches([' ', ':']);
+        let problem = problem.strip_suffix(" with").unwrap_or(problem);
         Self { text: format!("{problem}, once there is a quorum: {command}"), ..self }
     }
 }

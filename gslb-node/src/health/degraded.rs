@@ -143,6 +143,8 @@ impl Effect {
         let (own, others): (Vec<_>, Vec<_>) =
             lineup.pools.iter().partition(|it| it.source.view.pool.id == pool.id);
         let view = &own.first()?.source.view;
+        let policy = own.first()?.source.policy.as_ref();
+        let is_manual = policy.and_then(|it| it.failover()).is_some_and(|it| it.is_manual());
         let regions = view.regions.iter().zip(&view.status);
         let healthy =
             regions.filter(|(_, it)| it.up && it.is_refuge && it.avoidance == Avoidance::None);
@@ -165,7 +167,7 @@ impl Effect {
             () if healthy.clone().any(|(it, _)| it.id == endpoint.region) => Self::EndpointAvoided,
             () if !has_region && others.iter().any(|it| it.is_refuge()) => Self::PoolAvoided,
             () if !has_region && !view.is_single_site => Self::NoHealthyRegion,
-            () if state.has_manual_failback(&pool.id) => Self::ManualFailback,
+            () if is_manual => Self::ManualFailback,
             () => Self::RegionAvoided,
         })
     }
@@ -235,12 +237,14 @@ fn avoided_behind_aliases(state: &State) -> BTreeSet<&EndpointId> {
 pub(crate) struct DegradedGroups<'s> {
     state: &'s State,
     groups: BTreeMap<(Effect, &'s RegionId, Degradation), Vec<&'s EndpointId>>,
+    /// The endpoints that only the names with manual failback keep.
+    partly_left: Vec<&'s EndpointId>,
 }
 
 impl<'s> DegradedGroups<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        let lineups = Lineups::new(state);
+        let (lineups, mut partly_left) = (Lineups::new(state), Vec::new());
         let usual = LazyCell::new(|| UsualAnswers::new(state));
         let behind_aliases = LazyCell::new(|| avoided_behind_aliases(state));
         for pool in state.config.pools.values() {
@@ -255,8 +259,17 @@ impl<'s> DegradedGroups<'s> {
             for (endpoint, degraded) in found {
                 let effects =
                     lineups.of(pool).filter_map(|it| Effect::in_name(state, it, pool, endpoint));
+                let effects = BTreeSet::from_iter(effects);
+                if effects.contains(&Effect::ManualFailback)
+                    && effects.contains(&Effect::RegionAvoided)
+                    && used.contains(&endpoint.region)
+                    && degraded.cause != Degradation::Cooldown
+                {
+                    partly_left.push(&endpoint.id);
+                }
                 let effect = effects
-                    .min()
+                    .first()
+                    .copied()
                     .filter(|it| used.contains(&endpoint.region) || *it == Effect::OthersAreWorse)
                     .unwrap_or(Effect::IdleRegion);
                 let effect = match effect {
@@ -275,7 +288,7 @@ impl<'s> DegradedGroups<'s> {
                 group.push(&endpoint.id);
             }
         }
-        Self { state, groups }
+        Self { state, groups, partly_left }
     }
 
     /// Returns the warnings with one code. `DegradedServed` is for endpoints that fail requests and keep their clients.
@@ -301,7 +314,12 @@ impl<'s> DegradedGroups<'s> {
             .flat_map(|it| it.endpoints);
         let cut_off = cut_off
             .filter(|id| self.state.avoided_paths(id).any(|(_, it)| it.state == PathState::Broken));
-        groups.flat_map(|(_, ids)| ids).chain(shed.map(|it| &it.id)).chain(cut_off).collect()
+        groups
+            .flat_map(|(_, ids)| ids)
+            .chain(self.partly_left)
+            .chain(shed.map(|it| &it.id))
+            .chain(cut_off)
+            .collect()
     }
 
     /// Returns notes on the endpoints that no client needs.

@@ -2,6 +2,7 @@
 
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
+use crate::context::text::node_name;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, Uplink};
 use gslb_model::Config;
@@ -135,22 +136,23 @@ pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     }
     let warnings = splits.into_iter().filter_map(|((until_ms, since_ms, node, region, is_single), pools)| {
         let (pool, pools) = (state.config.pools.get(*pools.first()?)?, first_and_more(&pools));
-        let (node, age) = (state.describe_site(Site::Node(node)), format_span(now_ms.saturating_sub(until_ms) / 1_000));
+        let name = node_name(state, node);
+let (node, age) = (state.describe_site(Site::Node(node)), format_span(now_ms.saturating_sub(until_ms) / 1_000));
         if !is_single {
-            return Some(Finding::from(format!(
+            return Some(Finding::of_node(name, format!(
                 "the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while \
                  the majority kept serving region {region}. Check the standby for writes"
             )));
         }
         let other = state.single_site(pool).filter(|it| *it != region).or_else(|| state.next_site(&pool.id));
         let other = other.map_or("its standby", RegionId::as_str);
-        let since = if since_ms > 0 { format!(" from {}", utc(since_ms)) } else { String::new() };
+        let since = if since_ms > 0 { format!("between {} and", utc(since_ms)) } else { "until".to_owned() };
         let text = format!(
             "the answers from pool {pools} were split while {node} was cut off: clients got both {region} and \
-             {other}{since} until {}. Each site may have writes that the other lacks, so compare them",
+             {other} {since} {}. Each site may have writes that the other lacks, so compare them",
             utc(until_ms)
         );
-        Some(Finding::from(text).critical_if(true))
+        Some(Finding::of_node(name, text).critical_if(true))
     });
     warnings.collect()
 }

@@ -4,11 +4,45 @@ use super::grouping::{Failure, Incident};
 use crate::health::active_sites::switchover_from_unseen_site;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::Pool;
-use gslb_state::{Degradation, Feature, State};
+use gslb_state::command::SetOverride;
+use gslb_state::{Command, Degradation, Feature, OverrideKind, OverrideTarget, State};
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
 const SLOW_REGION: &str = "runbooks/slow-region.md";
 const MANUAL_FAILBACK: &str = "manual-failback.md";
+
+fn step(advice: &str, arguments: Option<String>, page: &str) -> NextStep {
+    let command = arguments.map(|it| format!("gslbctl {it}"));
+    NextStep { advice: advice.to_owned(), command, runbook: format!("docs/{page}") }
+}
+
+/// Returns the step for a region that fails requests. A drain is suggested only if the safety rules permit it.
+fn for_failing_requests(state: &State, Failure { pool, region, .. }: &Failure) -> NextStep {
+    let (target, reason) =
+        (OverrideTarget::Pool(pool.clone(), region.clone()), "next step".to_owned());
+    let drain = SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: Some(3_600_000) };
+    let advice = "Roll back the release or add capacity";
+    if state.dry_run(Command::SetOverride(drain)).is_err() {
+        return step(advice, None, SLOW_REGION);
+    }
+    let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
+    step(&format!("{advice}. To move the remaining clients too"), Some(command), SLOW_REGION)
+}
+
+/// Returns the step for a node without a quorum.
+fn without_quorum(state: &State, Failure { pool, region, names, .. }: &Failure) -> NextStep {
+    let mut endpoints = state.config.pools.get(pool).into_iter().flat_map(|it| &it.endpoints);
+    let is_held = endpoints.any(|it| it.region == *region && state.is_guarded(&it.id));
+    if is_held && names.iter().any(|(_, answer)| !answer.is_healthy()) {
+        let advice = "If the site has really failed, run the `force` command above";
+        return step(advice, None, "no-quorum.md#against-a-likely-majority");
+    }
+    step(
+        "Restore the quorum first",
+        Some("doctor --no-delegation".to_owned()),
+        "runbooks/lost-quorum.md",
+    )
+}
 
 impl Incident {
     pub(crate) fn next_step(
@@ -17,25 +51,20 @@ impl Incident {
         stays: &[StayingNames],
         has_quorum: bool,
     ) -> NextStep {
-        let step = |advice: &str, command: Option<String>, page: &str| NextStep {
-            advice: advice.to_owned(),
-            command: command.map(|it| format!("gslbctl {it}")),
-            runbook: format!("docs/{page}"),
-        };
         let shedding = self.failures.iter().find(|it| fails_requests(state, it));
         // The command must name a pool that has the problem which the advice is about.
         let undone = self.failures.iter().find(|it| it.has_undone_move());
-        let first = undone.or(shedding).or(self.failures.first()).unwrap_or(&self.origin);
+        let worst = self
+            .failures
+            .iter()
+            .min_by_key(|it| it.names.iter().map(|(_, answer)| answer.rank()).min().ok_or(()));
+        let first = undone.or(shedding).or(worst).unwrap_or(&self.origin);
         let (pool, region) = (&first.pool, &first.region);
         let is_learned = state.has(Feature::Relearning)
             && self.failures.iter().all(Failure::may_be_normal)
             && state.config.pools.get(pool).is_some_and(|it| learns(state, it));
         if !has_quorum {
-            step(
-                "Restore the quorum first",
-                Some("node list".to_owned()),
-                "runbooks/lost-quorum.md",
-            )
+            without_quorum(state, first)
         } else if let Some(command) = self.switchover(state, stays) {
             let advice = "Decide whether the standby must take over";
             NextStep {
@@ -60,12 +89,7 @@ impl Incident {
             let advice = "No action needed here: the clients return once the network is repaired";
             step(advice, None, "degradation-rules.md#broken-paths")
         } else if self.is_only_degraded && shedding.is_some() {
-            let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
-            step(
-                "Roll back the release or add capacity. To move the remaining clients too",
-                Some(command),
-                SLOW_REGION,
-            )
+            for_failing_requests(state, first)
         } else if is_learned {
             let advice =
                 "No action needed here: the clients return after the repair. If this is normal now";
@@ -131,7 +155,7 @@ mod tests {
         let mut scene = Scene::new(1);
         scene.fail([0], "fra");
         assert_eq!(step(&scene, true), (None, "docs/runbooks/region-down.md".to_owned()));
-        assert_eq!(step(&scene, false).0.unwrap(), "gslbctl node list");
+        assert_eq!(step(&scene, false).0.unwrap(), "gslbctl doctor --no-delegation");
         SITES.into_iter().for_each(|site| scene.fail([0], site));
         assert_eq!(step(&scene, true).0.unwrap(), "gslbctl health --pool a0");
         scene.degrade(0, "fra", gslb_state::Degradation::SlowProbes);

@@ -37,7 +37,7 @@ impl Members<'_> {
             "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
         };
         let (lost, voters) = self.lost_voters();
-        match self.raft.quorum_age_ms {
+        let finding = match self.raft.quorum_age_ms {
             _ if self.raft.leader.is_none() => {
                 Some(self.recovery_advice(&lost, voters).after(format!("no leader: {meanwhile}.")))
             }
@@ -53,7 +53,9 @@ impl Members<'_> {
             }
             _ if lost.is_empty() => None,
             _ => Some(self.margin(&lost, voters)),
-        }
+        };
+        let nodes = lost.iter().map(|id| self.name(*id).to_string()).collect();
+        Some(Finding { nodes, ..finding? })
     }
 
     fn supports_emergency(&self) -> bool {
@@ -146,17 +148,14 @@ impl Members<'_> {
         let (count, names) = (lost.len(), self.names(lost));
         let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
         let needs_no_restart = lost.iter().all(is_stranger);
-        let nodes = lost.iter().map(|id| self.name(*id).to_string()).collect();
         let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
-        let mut finding = Finding::from(match spare {
+        Finding::from(match spare {
             0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
             0 => format!(
                 "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \
                  node replace"
             ),
             more => format!("{lost}. {more} more can fail before changes are refused"),
-        });
-        finding.nodes = nodes;
-        finding
+        })
     }
 }

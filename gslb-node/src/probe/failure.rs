@@ -159,8 +159,8 @@ mod tests {
             (403, Evidence::Doubtful),
             (429, Evidence::TooSoon),
             (499, Evidence::Doubtful),
-            (500, Evidence::Refusal),
-            (599, Evidence::Refusal),
+            (500, Evidence::ServerError),
+            (599, Evidence::ServerError),
             (600, Evidence::Doubtful),
         ] {
             assert_eq!(Failure::status(status, String::new()).evidence, evidence, "{status}");

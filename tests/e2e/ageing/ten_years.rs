@@ -182,7 +182,7 @@ fn failover_time_excludes_a_corrected_clock_error() {
     servers[0].answer_with(500);
     let seconds: f64 = wait::until("the failover", || {
         let events = cluster.operator.run("events --since 1h", &[]).out;
-        let before = events.split_once(" s after the first failed probe");
+        let before = events.split_once(" s after the first bad probe");
         let seconds = before.and_then(|(it, _)| it.rsplit(' ').next()?.parse().ok());
         seconds.ok_or(events)
     });

@@ -2,8 +2,8 @@
 
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
-use gslb_tests::operator::{Operator, list};
-use gslb_tests::tree;
+use gslb_tests::operator::list;
+use gslb_tests::{tree, wait};
 
 /// Returns the recipe's traffic file, with the addresses of `servers` and short timers.
 fn recipe(servers: &[gslb_tests::endpoint::Endpoint]) -> String {
@@ -48,9 +48,8 @@ fn name_follows_the_leader_and_status_warns_only_about_lost_servers() {
     servers[0].answer_with(503);
     servers[2].answer_with(200);
     expect("203.0.113.10");
-    cluster.operator.until("the event", "events --since 1h", |it| {
-        it.to_string().contains("db-sin is the leader")
-    });
+    let events = || cluster.operator.run("events --since 1h", &[]).out;
+    wait::until_matches("the event", events, |it| it.contains("db-sin is the leader"));
 
     servers[1].answer_with(200);
     cluster.operator.until("two leaders", "status", has_code);

@@ -60,6 +60,9 @@ impl Stored {
     }
 }
 
+/// The time within which a node finds a new quorum over a working link, in ms.
+const REJOIN_MS_MAX: u64 = 8_000;
+
 #[derive(Default)]
 pub(super) struct Memory {
     own: Vec<LocalFailover>,
@@ -336,7 +339,36 @@ impl Exchange<'_> {
         kept.retain(|failover| Duration::from_millis(now_ms.abs_diff(failover.at_ms)) > delay);
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
+        let served = kept.iter().filter(|it| self.was_served_by_others(&state, it));
+        overruled.extend(served.map(|it| LocalFailover {
+            at_ms: now_ms,
+            is_return: true,
+            ..it.clone()
+        }));
         self.record(kept, overruled).await;
+    }
+
+    /// Returns whether other nodes have served a single site that this node had left, because they returned and formed
+    /// a quorum well before their link to this node did.
+    fn was_served_by_others(
+        &self,
+        state: &State,
+        LocalFailover { key, is_return, .. }: &LocalFailover,
+    ) -> bool {
+        let own_ms = self.core.failovers().serving_since_ms;
+        let earliest_ms = self.reports.values().filter_map(|(_, it)| it.serving_since_ms).min();
+        let works = state
+            .config
+            .pools
+            .get(&key.0)
+            .is_some_and(|pool| !state.site(pool, &key.1).has_failed());
+        state.has(Feature::StaleSites)
+            && state.is_single_site(&key.0)
+            && !is_return
+            && works
+            && earliest_ms
+                .zip(own_ms)
+                .is_some_and(|(earliest_ms, own_ms)| earliest_ms + REJOIN_MS_MAX < own_ms)
     }
 
     async fn record(&self, kept: Vec<LocalFailover>, overruled: Vec<LocalFailover>) {

@@ -34,7 +34,7 @@ impl ServedAlone {
                 at_ms: *at_ms,
                 is_return: true,
             });
-            return all.filter(|it| committed.is_unsettled(it)).collect();
+            return all.filter(|it| committed.is_unrecorded_split(it)).collect();
         }
         if now_ms >= *self.since_ms.get_or_insert(now_ms) + ALONE_MS_MIN
             && committed.has(Feature::StaleSites)

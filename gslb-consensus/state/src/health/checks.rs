@@ -27,13 +27,15 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Returns the committed results, including failures that the mass-failure brake suppresses.
+    /// Returns the committed results, including the failures that the mass-failure brake or a safeguard suppresses.
     pub fn from_state(state: &State) -> Self {
         let mut checks = Self {
             committed: state.health.agreed.clone(),
             replaced: state.awaiting_verdict.iter().map(|id| (id.clone(), None)).collect(),
             nested_failures: state.nested_failures(),
         };
+        let guarded = state.health.agreed.keys().take_while(|_| state.lone_voter.is_some());
+        checks.note(guarded.filter(|id| state.is_guarded(id)).map(|id| (id, false)));
         for pool in state.brakes.pools.keys() {
             checks.note(state.held_by_brake(pool).into_iter().map(|id| (id, false)));
         }

@@ -34,12 +34,14 @@ pub enum Degradation {
     },
     RareErrors,
     /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause, and the
-    /// endpoints for which [`State::is_guarded`] holds.
+    /// silent endpoints for which [`State::is_guarded`] holds.
     Unreachable,
     /// The node has had no reply since it started. Only down votes in pools with `single_site` have this cause.
     NeverReached,
     /// The endpoint replies, but does not pass its check. Only votes in pools with `expect = "one"` have this cause.
     Standby,
+    /// A failure other than silence, for which [`State::is_guarded`] holds. No vote has this cause.
+    GuardedFailure,
 }
 
 /// The harm that a degradation does to clients, from least to most.
@@ -59,7 +61,7 @@ impl Degradation {
             Self::RareErrors => Severity::RareErrors,
             Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
             Self::NoVerdict | Self::Standby => Severity::Unknown,
-            Self::Unreachable | Self::NeverReached => Severity::Unreachable,
+            Self::Unreachable | Self::NeverReached | Self::GuardedFailure => Severity::Unreachable,
         }
     }
 
@@ -82,7 +84,7 @@ impl Degradation {
     pub fn feature(self) -> Feature {
         match self {
             Self::NoVerdict => Feature::Abstentions,
-            Self::NeverReached => Feature::StaleSites,
+            Self::NeverReached | Self::GuardedFailure => Feature::StaleSites,
             Self::Standby => Feature::Elections,
             Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable => {
                 Feature::AutoDegrade
@@ -103,7 +105,7 @@ impl fmt::Display for Degradation {
             Self::Cooldown => "cooldown",
             Self::RequestErrors => "failed requests",
             Self::SlowProbes => "slow probes",
-            Self::FailedProbes => "failed probes",
+            Self::FailedProbes | Self::GuardedFailure => "failed probes",
             Self::NoVerdict => "no verdict",
             Self::Unreachable | Self::NeverReached => "unreachable",
             Self::Standby => "standby",

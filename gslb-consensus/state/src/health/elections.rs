@@ -6,9 +6,9 @@
 //!
 //! A standby counts as up, so it causes no incident. The decision for a name then offers only the leader.
 
-use super::{Degradation, Vote};
+use super::{Degradation, Health, Vote};
 use crate::{OverrideKind, OverrideTarget, State};
-use gslb_model::{Config, Endpoint, Pool, differing};
+use gslb_model::{Config, Endpoint, Pool, RegionId, differing};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -80,6 +80,23 @@ impl State {
             if self.settling.contains_key(&it.id) {
                 Arc::make_mut(&mut self.settling).remove(&it.id);
             }
+        }
+    }
+
+    /// Lets a working server lead each pool that has no leader outside the `lost` region. This is for forecasts.
+    pub fn assume_leaders(&mut self, lost: Option<&RegionId>) {
+        let config = Arc::clone(&self.config);
+        let is_left = |it: &Endpoint| lost.is_none_or(|id| !it.is_in(id));
+        for pool in config.pools.values().filter(|it| it.expects_one()) {
+            let working = pool.endpoints.iter().find(|it| is_left(it) && self.health.is_up(&it.id));
+            let Some(next) = self.leader(pool).filter(|it| is_left(it)).map_or(working, |_| None)
+            else {
+                continue;
+            };
+            pool.endpoints.iter().for_each(|it| self.set_election(it, Election::default()));
+            let election = Election { passes: true, is_leader: true, since_ms: self.time_ms };
+            let health = Health { election, ..Health::new(true, self.time_ms) };
+            Arc::make_mut(&mut self.health).agreed.insert(next.id.clone(), health);
         }
     }
 

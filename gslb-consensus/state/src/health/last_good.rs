@@ -14,8 +14,10 @@ impl State {
         let mut last_ms = None;
         for (pool, it) in pools.flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it))) {
             match self.endpoint_state(pool, it).0 {
-                EndpointState::Up => return None,
-                EndpointState::Sick => last_ms = last_ms.max(self.down_since_ms(it)),
+                EndpointState::Up if !self.is_guarded(&it.id) => return None,
+                EndpointState::Up | EndpointState::Sick => {
+                    last_ms = last_ms.max(self.down_since_ms(it))
+                }
                 _ => {}
             }
         }
@@ -34,7 +36,8 @@ impl State {
     }
 
     fn down_since_ms(&self, endpoint: &Endpoint) -> Option<u64> {
-        self.health.agreed.get(&endpoint.id).filter(|it| !it.up).map(|it| it.since_ms)
+        let down = self.health.agreed.get(&endpoint.id).filter(|it| !it.up);
+        down.map(|it| it.since_ms).or_else(|| self.guarded_since_ms(&endpoint.id))
     }
 
     /// Returns the states of a pool's endpoints, in pool order, as they were when a region was last up. Returns `None`

@@ -3,7 +3,7 @@
 use crate::State;
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The pools of a nested name that a walk enters.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -14,30 +14,49 @@ pub enum NestedPools {
 }
 
 impl State {
-    /// Returns the pools behind the aliases among `endpoints` at any depth, except those in `known`.
-    pub fn pools_behind<'s>(
+    /// Returns the endpoints in `start` and those behind their aliases at any depth. The pools in `known` are not entered.
+    /// The order is part of the results of `apply`.
+    fn walk_inwards<'s>(
         &'s self,
-        endpoints: impl Iterator<Item = &'s Endpoint>,
+        start: impl Iterator<Item = (&'s Pool, &'s Endpoint)>,
         mut known: BTreeSet<&'s PoolId>,
         entered: NestedPools,
-    ) -> Vec<&'s Pool> {
-        let nested = |it: &'s Endpoint| self.config.names.get(self.steered_target(it)?);
-        let (mut open, mut found) = (Vec::from_iter(endpoints.filter_map(nested)), Vec::new());
-        while let Some(name) = open.pop() {
+    ) -> Vec<(&'s Pool, &'s Endpoint)> {
+        let (mut open, mut found) = (Vec::from_iter(start), Vec::new());
+        while let Some((pool, endpoint)) = open.pop() {
+            found.push((pool, endpoint));
+            let Some(name) = self.steered_target(endpoint).and_then(|it| self.config.names.get(it))
+            else {
+                continue;
+            };
             let ids = match entered {
                 NestedPools::Public => Vec::from_iter(name.public_pools()),
                 NestedPools::All => Vec::from_iter(name.pool_ids()),
             };
-            for pool in ids
+            for inner in ids
                 .into_iter()
                 .filter(|id| known.insert(id))
                 .filter_map(|id| self.config.pools.get(id))
             {
-                open.extend(pool.endpoints.iter().filter_map(nested));
-                found.push(&**pool);
+                open.extend(inner.endpoints.iter().map(|it| (&**inner, it)));
             }
         }
         found
+    }
+
+    /// Returns some pools and the pools behind their aliases, sorted by ID.
+    pub fn with_inner_pools<'p>(
+        &self,
+        ids: impl Iterator<Item = &'p PoolId>,
+        entered: NestedPools,
+    ) -> Vec<&Pool> {
+        let pools = ids.filter_map(|id| self.config.pools.get(id));
+        let mut found = BTreeMap::from_iter(pools.map(|it| (&it.id, &**it)));
+        let start =
+            found.values().flat_map(|pool| pool.endpoints.iter().map(move |it| (*pool, it)));
+        let all = self.walk_inwards(start, found.keys().copied().collect(), entered);
+        found.extend(all.into_iter().map(|(pool, _)| (&pool.id, pool)));
+        found.into_values().collect()
     }
 
     /// Returns the endpoints of a region, and those of the steered names behind them.
@@ -46,27 +65,16 @@ impl State {
         pool: &'s Pool,
         region: &RegionId,
     ) -> Vec<(&'s Pool, &'s Endpoint)> {
-        let own = || pool.endpoints.iter().filter(|it| it.region == *region);
-        let inner = self.pools_behind(own(), [&pool.id].into(), NestedPools::Public);
-        let inner =
-            inner.into_iter().flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it)));
-        own().map(|it| (pool, it)).chain(inner).collect()
+        let own = pool.endpoints.iter().filter(|it| it.region == *region).map(|it| (pool, it));
+        self.walk_inwards(own, [&pool.id].into(), NestedPools::Public)
     }
 
     /// Returns `pools` and the pools that can take over their clients in some name: those of the same group, and those
-    /// behind the other aliases of an outer name. The result is sorted by ID.
+    /// behind the other aliases of an outer name.
     pub fn with_alternatives(&self, mut pools: BTreeSet<PoolId>) -> Vec<&Pool> {
         self.add_outer_pools(&mut pools);
         let groups = pools.iter().filter_map(|id| self.config.names.index().groups_of(id));
-        let ids = BTreeSet::from_iter(groups.flatten().flatten().chain(&pools));
-        let mut found =
-            Vec::from_iter(ids.into_iter().filter_map(|id| Some(&**self.config.pools.get(id)?)));
-        let (endpoints, known) =
-            (found.iter().flat_map(|it| &it.endpoints), found.iter().map(|it| &it.id).collect());
-        let inner = self.pools_behind(endpoints, known, NestedPools::Public);
-        found.extend(inner);
-        found.sort_unstable_by_key(|it| &it.id);
-        found
+        self.with_inner_pools(groups.flatten().flatten().chain(&pools), NestedPools::Public)
     }
 
     /// Adds the pools whose aliases depend on any of `pools`, directly or through other aliases.

@@ -49,6 +49,7 @@ impl State {
         next.resolve_own_hosts();
         if config.pools != self.config.pools || config.monitors != self.config.monitors {
             Arc::make_mut(&mut next.health).reconcile(&self.config, &config);
+            next.reconcile_elections(&self.config);
         }
         next
     }

@@ -3,7 +3,7 @@
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
-use crate::{ActiveSite, ProbingNode, State, Subject, Vote};
+use crate::{ActiveSite, Health, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,18 +15,25 @@ impl LocalChanges {
             facts.keep_only_removals(base);
         }
         let (served, mut kept) = (self.applied_to(base), self.clone());
-        for id in facts.results.keys().map(|it| &it.endpoint).filter(|id| served.is_guarded(id)) {
-            kept.forget(id);
+        for (subject, result) in facts.results.iter().filter(|(it, _)| it.address.is_none()) {
+            let Some(since_ms) = served.guarded_since_ms(&subject.endpoint) else { continue };
+            kept.forget(&subject.endpoint);
+            // The rules must see the true age of the failure, or the brake would count it with each later one.
+            let failed = result
+                .failure
+                .map(|_| (subject.endpoint.clone(), Some(Health::new(false, since_ms))));
+            kept.health.extend(failed);
         }
         let mut guarded = facts.guarded_pools(base, &served);
         let mut copy = kept.copy_with(base, &facts);
         let mut switching = copy.switching_endpoints(base, &guarded);
         switching.append(&mut facts.silent_last_endpoints(base, &copy));
         if !switching.is_empty() {
+            let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
             switching.iter().for_each(|id| kept.forget(id));
             facts.results.retain(|it, _| !switching.contains(&it.endpoint));
             let unguarded = std::mem::replace(&mut copy, kept.copy_with(base, &facts));
-            copy.mark_guarded(&switching, [&unguarded, &served]);
+            copy.mark_guarded(&switching, &unguarded, &silent);
         }
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
         // The time that a guarded site has for its recovery still passes.

@@ -35,7 +35,7 @@ impl Facts {
         !self.contact.voters.is_empty() && base.survives_site_loss(&self.contact.voters)
     }
 
-    fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
+    pub(super) fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
         let failed = self.results.iter().filter(|(_, it)| it.failure == Some(failure));
         failed.map(|(it, _)| &it.endpoint).collect()
     }
@@ -139,12 +139,19 @@ impl LocalChanges {
     }
 }
 
-/// No vote gives an endpoint that is up this cause.
-fn is_guarded(health: &Health) -> bool {
-    health.degraded.is_some_and(|it| it.cause == Degradation::Unreachable)
-}
-
 impl State {
+    /// Returns whether this node finds an endpoint down, but a likely majority keeps some names from leaving it.
+    pub fn is_guarded(&self, id: &EndpointId) -> bool {
+        self.guarded_since_ms(id).is_some()
+    }
+
+    pub(crate) fn guarded_since_ms(&self, id: &EndpointId) -> Option<u64> {
+        let degraded = self.lone_voter.and_then(|_| self.health.agreed.get(id)?.degraded)?;
+        // No vote gives an endpoint that is up these causes.
+        matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure)
+            .then_some(degraded.since_ms)
+    }
+
     /// Returns the endpoints whose local health would move the clients of the `guarded` pools to another site.
     pub(super) fn switching_endpoints(
         &self,
@@ -172,31 +179,24 @@ impl State {
         found
     }
 
-    /// Returns whether this node finds an endpoint down, but a likely majority keeps some names from leaving it.
-    pub fn is_guarded(&self, id: &EndpointId) -> bool {
-        self.lone_voter.is_some() && self.health.agreed.get(id).is_some_and(is_guarded)
-    }
-
     /// Records the endpoints among `guarded` that are up here, but have failed in the state `unguarded`.
     pub(super) fn mark_guarded(
         &mut self,
         guarded: &BTreeSet<EndpointId>,
-        [unguarded, earlier]: [&Self; 2],
+        unguarded: &Self,
+        silent: &BTreeSet<EndpointId>,
     ) {
-        let cause = Degradation::Unreachable;
         for id in guarded {
-            let has_failed = !unguarded.health.is_up(id) || unguarded.held.contains_key(id);
-            if has_failed
-                && self.has(cause.feature())
-                && self.health.is_up(id)
-                && !self.held.contains_key(id)
-            {
-                let known = earlier.health.agreed.get(id).filter(|it| is_guarded(it));
-                let degraded = known
-                    .and_then(|it| it.degraded)
-                    .or(Some(Degraded { cause, since_ms: self.time_ms }));
+            let is_known = !silent.contains(id) && self.has(Degradation::GuardedFailure.feature());
+            let cause =
+                if is_known { Degradation::GuardedFailure } else { Degradation::Unreachable };
+            let down_ms = unguarded.health.agreed.get(id).filter(|it| !it.up).map(|it| it.since_ms);
+            let failed_ms = down_ms.or_else(|| Some(unguarded.held.get(id)?.window_start_ms));
+            let is_up = self.health.is_up(id) && !self.held.contains_key(id);
+            if let Some(since_ms) = failed_ms.filter(|_| is_up && self.has(cause.feature())) {
                 let health =
-                    self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, self.time_ms));
+                    self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
+                let degraded = Some(Degraded { cause, since_ms });
                 Arc::make_mut(&mut self.health)
                     .agreed
                     .insert(id.clone(), Health { degraded, ..health });

@@ -98,7 +98,8 @@ impl Change for RecordFailovers {
         for (failover, overruled) in
             self.kept.iter().map(|failover| (failover, None)).chain(overruled)
         {
-            if !state.is_unsettled(failover) {
+            let is_split = overruled.is_some() && state.is_unrecorded_split(failover);
+            if !is_split && !state.is_unsettled(failover) {
                 continue;
             }
             if overruled.is_none() {
@@ -122,6 +123,21 @@ impl Change for RecordFailovers {
 }
 
 impl State {
+    /// Returns whether a single site was still served after its failover, and this state has yet to record that.
+    pub fn is_unrecorded_split(
+        &self,
+        LocalFailover { key, at_ms, is_return }: &LocalFailover,
+    ) -> bool {
+        let left_ms =
+            self.awaiting_failback.get(key).filter(|left_ms| *is_return && *left_ms <= at_ms);
+        let is_new = |left_ms: &u64| {
+            self.settled_failovers
+                .get(key)
+                .is_none_or(|it| it.overruled.is_none() || it.at_ms < *left_ms)
+        };
+        self.has(Feature::StaleSites) && self.is_single_site(&key.0) && left_ms.is_some_and(is_new)
+    }
+
     /// Returns whether this state has yet to accept or reverse a failover.
     pub fn is_unsettled(&self, LocalFailover { key, at_ms, is_return }: &LocalFailover) -> bool {
         self.awaiting_failback.get(key).map_or(!is_return, |left_ms| *is_return && left_ms <= at_ms)

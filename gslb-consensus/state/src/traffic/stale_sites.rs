@@ -2,8 +2,8 @@
 
 use super::linked_pools::LinkedPools;
 use crate::{Degradation, Feature, State};
-use gslb_model::{DnsName, PoolId, RegionId};
-use std::collections::BTreeMap;
+use gslb_model::{DnsName, PoolId, RegionId, SteeredName};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Maximum number of sites that are remembered while the file lacks them. The oldest are forgotten first.
@@ -20,9 +20,10 @@ impl State {
         }
         let mut all = BTreeMap::clone(&self.absent_stale_sites);
         for name in before.config.names.values().filter(|it| it.single_site) {
+            let current = self.renamed(before, name).unwrap_or(&name.name);
             for region in before.config.pools_of(name).flat_map(|it| it.regions()) {
                 let at_ms = before.awaiting_failback.get(&(name.pool.clone(), region.clone()));
-                all.extend(at_ms.map(|at_ms| ((name.name.clone(), region.clone()), *at_ms)));
+                all.extend(at_ms.map(|at_ms| ((current.clone(), region.clone()), *at_ms)));
             }
         }
         all.retain(|(name, region), at_ms| !self.bar_again(name, region, *at_ms));
@@ -31,6 +32,19 @@ impl State {
         let oldest_kept_ms = times.iter().rev().nth(ABSENT_SITES_MAX - 1).copied().unwrap_or(0);
         all.retain(|_, at_ms| *at_ms >= oldest_kept_ms);
         self.absent_stale_sites = Arc::new(all);
+    }
+
+    /// Returns the new name with `single_site` that has replaced a removed one, and has the same servers.
+    fn renamed<'s>(&'s self, before: &Self, old: &SteeredName) -> Option<&'s DnsName> {
+        let targets = |state: &Self, name: &SteeredName| {
+            let pool = state.config.pools.get(&name.pool)?;
+            Some(BTreeSet::from_iter(pool.declared().map(|it| it.target.clone())))
+        };
+        let names =
+            self.config.names.values().take_while(|_| !self.config.names.contains_key(&old.name));
+        let mut new =
+            names.filter(|it| it.single_site && !before.config.names.contains_key(&it.name));
+        new.find(|it| targets(self, it) == targets(before, old)).map(|it| &it.name)
     }
 
     /// Returns false if the file lacks the name or its site, so that the site must be remembered.
@@ -108,6 +122,7 @@ mod tests {
     use crate::bench::{Bench, region, set_override};
     use crate::command::ReportProbes;
     use crate::sites::tests::{TRAFFIC, two_and_one};
+    use crate::sites::{LocalFailover, RecordFailovers};
     use crate::{Command, Degradation, Generation, OverrideKind, Report};
 
     fn file() -> String {
@@ -123,6 +138,7 @@ mod tests {
         let edits = [
             file().replace("192.0.2.80\"", "192.0.2.80\", enabled = false"),
             file().replace("\"db\"", "\"renamed\""),
+            file().replace("\"db", "\"renamed"),
             file().replace("names = ", "# names = "),
         ];
         for edited in edits {
@@ -166,5 +182,21 @@ mod tests {
             ending(&mut bench);
             assert_eq!(active(&bench), "iad: db.shop.example");
         }
+    }
+
+    #[test]
+    fn site_that_was_served_after_its_failover_is_recorded_once() {
+        let mut bench = two_and_one(Generation::NEWEST, &file());
+        let left =
+            LocalFailover::new(("db".parse().unwrap(), "fra".parse().unwrap()), bench.now_ms);
+        bench.pass(60_000);
+        let served = LocalFailover { at_ms: left.at_ms + 30_000, is_return: true, ..left.clone() };
+        assert!(!bench.state.is_unrecorded_split(&served));
+        let (kept, overruled) = (vec![left.clone()], vec![served.clone()]);
+        bench.done(Command::RecordFailovers(RecordFailovers { node: 3, kept, overruled }));
+        let settled = bench.state.settled_failovers[&left.key];
+        assert_eq!((settled.overruled, settled.split_since_ms), (Some(3), left.at_ms));
+        assert_eq!(active(&bench), "iad: db.shop.example");
+        assert!(!bench.state.is_unrecorded_split(&served));
     }
 }

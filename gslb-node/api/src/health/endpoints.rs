@@ -138,7 +138,8 @@ impl From<Degradation> for DegradedCause {
             Degradation::FailedProbes
             | Degradation::RareErrors
             | Degradation::Unreachable
-            | Degradation::NeverReached => Self::FailedProbes,
+            | Degradation::NeverReached
+            | Degradation::GuardedFailure => Self::FailedProbes,
             Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,

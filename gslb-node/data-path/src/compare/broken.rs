@@ -13,7 +13,8 @@ use std::sync::Arc;
 /// Returns a warning for each CNAME, MX, NS or SRV record whose target does not work in the configuration's own zones.
 /// If `only` is set, checks the records of that zone. Targets in secondary zones are assumed to work.
 pub fn broken_targets(config: &Arc<Config>, only: Option<&DnsName>) -> Vec<Fault> {
-    let state = State::default().with_config(Arc::clone(config));
+    let mut state = State::default().with_config(Arc::clone(config));
+    state.assume_leaders(None);
     let view = View::new(&state);
     let zones = config.zones.values().filter(|zone| !zone.is_secondary());
     let zones = zones.filter(|zone| only.is_none_or(|apex| *apex == zone.name));

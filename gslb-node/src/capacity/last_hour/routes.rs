@@ -79,10 +79,8 @@ fn selection<'s>(
 
 /// Adds the pools of the steered names to which the aliases in `pools` lead.
 fn with_nested<'s>(state: &'s State, mut pools: BTreeSet<&'s PoolId>) -> BTreeSet<&'s PoolId> {
-    let endpoints =
-        pools.iter().filter_map(|id| state.config.pools.get(*id)).flat_map(|it| &it.endpoints);
-    let inner = state.pools_behind(endpoints, pools.clone(), NestedPools::All);
-    pools.extend(inner.into_iter().map(|it| &it.id));
+    let all = state.with_inner_pools(pools.iter().copied(), NestedPools::All);
+    pools.extend(all.into_iter().map(|it| &it.id));
     pools
 }
 

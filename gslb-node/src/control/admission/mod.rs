@@ -46,6 +46,8 @@ enum Check {
     PendingRollback,
     Probes,
     Rules,
+    /// The rights for the pools that an apply links to a name with `single_site`.
+    Links,
     Switches,
     Answers,
     RuntimeSettings,
@@ -56,12 +58,13 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 11] = [
+const CHECKS: [Check; 12] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
     Check::Probes,
     Check::Rules,
+    Check::Links,
     Check::Switches,
     Check::Answers,
     Check::RuntimeSettings,
@@ -143,6 +146,9 @@ impl Case {
                 Check::PendingRollback => self.check_pending_rollback()?,
                 Check::Probes => probes::check(changes, self).await?,
                 Check::Rules => self.check_rules(changes).await?,
+                Check::Links => {
+                    switches::forbidden_link(self).map_or(Ok(()), |it| self.forbid(it))?
+                }
                 Check::Switches => switches::check(self),
                 Check::Answers => answers::check(changes, self).await?,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
@@ -258,9 +264,6 @@ impl Case {
         let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
         let resolved = if self.put().is_some() { &proposal } else { &self.proposal };
         self.before.authorize(name, grant, resolved).or_else(|refusal| self.forbid(refusal))?;
-        if let Some(refusal) = switches::forbidden_link(self) {
-            self.forbid(refusal)?;
-        }
         let proposal = &self.proposal;
         match proposal.details.accepted.iter().find(|risk| risk.role() == Role::Admin) {
             Some(risk) if proposal.reason().trim().is_empty() => {

@@ -181,6 +181,10 @@ impl Inputs<'_> {
         };
         let (up, endpoints) = (pool.endpoints.iter().filter(is_up).count(), pool.endpoints.len());
         let causes = self.causes(pool) + if is_shedding { ", shedding traffic" } else { "" };
+        let causes = match pool.expects_one().then(|| self.state.passing_as_leader(pool).len()) {
+            Some(count @ (0 | 2..)) => format!("{causes}, {count} pass as the leader"),
+            _ => causes,
+        };
         let (state, problem) = match up == endpoints && causes.is_empty() {
             true => (AnswerState::Ok, None),
             false => {

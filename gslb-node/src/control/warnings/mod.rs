@@ -136,7 +136,7 @@ impl ClusterView<'_> {
             group(WarningCode::RegionUnreachable, health::detours::findings(state, false)),
             group(WarningCode::RegionUnreachable, outvoted),
             group(WarningCode::PoolOut, pools::bypassed_findings(state, false)),
-            group(WarningCode::RegionOut, regions::region_warnings(regions, self.app)),
+            group(WarningCode::RegionOut, self.region_warnings()),
             group(WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
             group(WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
             group(WarningCode::Degraded, health::degraded::shedding_warnings(state)),
@@ -186,6 +186,18 @@ impl ClusterView<'_> {
             group(WarningCode::Emergency, emergency::caveats::warnings(context, self.emergency)),
             group(WarningCode::NamesStay, health::guarded::warnings(self.state, self.failing)),
         ]
+    }
+
+    /// A region that is down is not critical if it has only servers that elect a leader.
+    fn region_warnings(&self) -> Vec<Finding> {
+        let judged = |it: Finding| {
+            let pools = self.state.config.pools.values();
+            let mut here =
+                pools.filter(|pool| it.region.as_ref().is_none_or(|id| pool.reaches(id)));
+            let is_critical = it.is_critical && here.any(|pool| !pool.expects_one());
+            it.critical_if(is_critical)
+        };
+        regions::region_warnings(self.regions, self.app).into_iter().map(judged).collect()
     }
 
     /// Describes either the names that stay because their owner has set `single_site`, or all others that stay.

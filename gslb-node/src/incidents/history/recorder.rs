@@ -318,6 +318,11 @@ fn causes_of_move<'s>(
             found.extend(causes.into_iter().filter(|it| is_left || is_abandoned(it.endpoint)));
         }
     }
+    // A server that has handed over its leadership has not failed.
+    let is_standby = |id| {
+        state.config.endpoint(id).is_some_and(|it| it.0.expects_one()) && state.health.is_up(id)
+    };
+    found.retain(|it| !is_standby(it.endpoint));
     found
 }
 

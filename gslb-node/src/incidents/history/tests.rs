@@ -89,7 +89,7 @@ fn a_failover_within_a_nested_name_is_one_of_the_outer_name() {
         node.look(&scene);
     }
     let expected = [
-        "in iad | a0-fra failed; failover 2.0 s after the first failed probe",
+        "in iad | a0-fra failed; failover 2.0 s after the first bad probe",
         "in fra | a0-fra recovered",
     ];
     let expected =
@@ -123,7 +123,7 @@ fn the_timeline_of_a_name_has_only_its_failures_and_changes() {
     let expected = [
         "a0-fra is down | HTTP 503",
         "app a0 fails in fra (HTTP 503); clients of a0.g.example get working endpoints | ",
-        "clients of a0.g.example get working endpoints in iad | a0-fra failed; failover 2.0 s after the first failed probe",
+        "clients of a0.g.example get working endpoints in iad | a0-fra failed; failover 2.0 s after the first bad probe",
         "a0-fra is up | ",
         "app a0 has recovered after 2 s | ",
         "clients of a0.g.example get working endpoints in fra | a0-fra recovered",
@@ -380,7 +380,7 @@ fn shedding_and_an_undone_move_have_a_start_and_an_end_with_their_causes() {
     }
     let events = node.events(&scene, "a0.g.example");
     let causes = Vec::from_iter(events.iter().filter(|it| it.starts_with("clients of")));
-    assert!(!causes[0].contains("first failed probe"), "{events:#?}");
+    assert!(!causes[0].contains("first bad probe"), "{events:#?}");
     assert!(causes[1].ends_with("| fra no longer sheds traffic"), "{events:#?}");
     assert!(causes[3].contains("| the move was undone"), "{events:#?}");
 }

@@ -183,9 +183,8 @@ fn describe(Record { at_ms, fact, alone, flapping }: Record) -> Option<PastEvent
         Fact::Endpoint { id, error, .. } => (PastEventKind::Up, format!("{id} is up"), error),
         Fact::Name { name, condition, why, failover } => {
             let took = failover.and_then(|failover| failover.took_ms);
-            let took = took.map(|ms| {
-                format!("; failover {:.1} s after the first failed probe", ms as f64 / 1e3)
-            });
+            let took = took
+                .map(|ms| format!("; failover {:.1} s after the first bad probe", ms as f64 / 1e3));
             (
                 PastEventKind::Answers,
                 describe_condition(&name, condition),

@@ -146,7 +146,10 @@ mod tests {
             ("100", "weight:7|weight:-1%|50% weight:|weight:300"),
             ("75", "75%|up 75% load=0.42|10%\t075%|weight:75%|WEIGHT:+75%|75% #0%"),
             ("Doubtful", "drain|maint|up drain|0%|up 00%|weight:0|weight:0%|down maint"),
-            ("Refusal", "down # disk full|FAIL|stopped|up down|drain down|0% down|x=1 down ready"),
+            (
+                "ServerError",
+                "down # disk full|FAIL|stopped|up down|drain down|0% down|x=1 down ready",
+            ),
         ] {
             for line in lines.split('|') {
                 assert_eq!(verdict(line), expected, "{line:?}");
@@ -157,7 +160,10 @@ mod tests {
     #[test]
     fn clear_reports_count_although_haproxy_ignores_them() {
         for (expected, lines) in [
-            ("Refusal", "failed|FAILED # x|down#maintenance|fail#x|failed#x up|stopped#|down\0"),
+            (
+                "ServerError",
+                "failed|FAILED # x|down#maintenance|fail#x|failed#x up|stopped#|down\0",
+            ),
             ("Doubtful", "drain#deploy|maint#x|0%#full"),
             ("40", "40%#busy|up 40%#was down|40%\0down"),
         ] {
@@ -190,7 +196,7 @@ mod tests {
 
     #[tokio::test]
     async fn line_is_cut_at_the_limit() {
-        for (length, expected) in [(LINE_MAX, "Refusal"), (LINE_MAX + 1, "100")] {
+        for (length, expected) in [(LINE_MAX, "ServerError"), (LINE_MAX + 1, "100")] {
             let sent = " ".repeat(length - "down".len()) + "down\n";
             assert_eq!(verdict(&read_line(sent.as_bytes()).await.unwrap()), expected);
         }

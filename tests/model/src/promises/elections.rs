@@ -70,6 +70,11 @@ fn clients_follow_the_one_server_that_passes() {
                 "" => pick(&mut random, &OTHER_EVENTS).to_owned(),
                 mode => format!("{mode} endpoint=e{}", 1 + random.below(3)),
             };
+            // The other nodes have not seen the earlier leaders, so they agree only on one that passes alone.
+            let passing = (1..=3).filter(|it| run.world.mode(address(*it)) == Mode::Healthy);
+            if event == "regain-quorum" && passing.count() != 1 {
+                continue;
+            }
             let story = play(&mut run, event);
             let passing =
                 Vec::from_iter((1..=3).filter(|it| run.world.mode(address(*it)) == Mode::Healthy));

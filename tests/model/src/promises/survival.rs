@@ -15,8 +15,8 @@ impl Truth<'_> {
         if !nodes.is_alone() {
             return None;
         }
-        // Before format generation 18, the safeguard holds all names of a pool.
-        let shared = if state.has(Feature::AutoDegrade) { [].into() } else { state.manual_sites() };
+        // Before format generation 19, the safeguard can hold other names of the pool too.
+        let shared = if state.has(Feature::StaleSites) { [].into() } else { state.manual_sites() };
         let is_guarded = |it: &Server<'_>| {
             let is_silent = matches!(it.mode, Mode::Silent | Mode::Unreachable);
             it.any(|step| {

@@ -25,9 +25,18 @@ pub(super) enum Role {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Doubt {
     Uplink,
-    /// A failure that must not select `all_down`. Either only a cut-off node has seen it, or it is that of a last leader.
-    Guarded,
+    Guarded(Guard),
     Brake(HeldFailure),
+}
+
+/// The reason for which some names keep a failed candidate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Guard {
+    /// Only a node that is probably cut off from a majority finds the candidate down.
+    Failure,
+    /// Like `Failure`, but without any reply, so it must not select `all_down` either.
+    Silence,
+    LastLeader,
 }
 
 /// An address or CNAME target that a name could return.
@@ -110,7 +119,7 @@ impl Candidate<'_> {
         self.grade = Grade { state: self.entry_state, cause, ..Grade::UP };
         (self.role, self.is_turned_off, self.withdrawal, self.setting) =
             (Role::Regular, false, None, None);
-        self.doubt = (is_leader && has_failed).then_some(Doubt::Guarded);
+        self.doubt = (is_leader && has_failed).then_some(Doubt::Guarded(Guard::LastLeader));
     }
 
     /// Returns whether the candidate can take the clients of another one.
@@ -143,12 +152,17 @@ pub(super) fn avoidance_for(state: &State, pool: &Pool, cause: Option<Degradatio
 }
 
 fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
+    let guard = || {
+        let cause =
+            state.is_guarded(&endpoint.id).then(|| state.degradation_of(&(&endpoint.id).into()))?;
+        Some(Doubt::Guarded(if cause == Some(Degradation::GuardedFailure) {
+            Guard::Failure
+        } else {
+            Guard::Silence
+        }))
+    };
     let held = || state.held.get(&endpoint.id).copied().map(Doubt::Brake);
-    state
-        .is_offline(endpoint)
-        .then_some(Doubt::Uplink)
-        .or_else(held)
-        .or_else(|| state.is_guarded(&endpoint.id).then_some(Doubt::Guarded))
+    state.is_offline(endpoint).then_some(Doubt::Uplink).or_else(held).or_else(guard)
 }
 
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(StateSource, u16)> {

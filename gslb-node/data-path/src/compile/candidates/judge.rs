@@ -1,6 +1,6 @@
 //! Decides which doubtful candidates a name can do without.
 
-use super::facts::{Candidate, Doubt, Role};
+use super::facts::{Candidate, Doubt, Guard, Role};
 use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
@@ -21,7 +21,12 @@ fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
 }
 
 /// Sets the grade of every candidate of a name. Each address family is judged on its own.
-pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, state: &State) {
+pub(super) fn judge(
+    candidates: &mut [Candidate<'_>],
+    policy: Option<&Policy>,
+    is_nested: bool,
+    state: &State,
+) {
     let audiences = policy.map_or_else(|| [None].into(), Policy::audiences);
     extend_brake(candidates, state);
     for is_ipv6 in [false, true] {
@@ -33,7 +38,7 @@ pub(super) fn judge(candidates: &mut [Candidate<'_>], policy: Option<&Policy>, s
         let mut family = Vec::from_iter(candidates.iter_mut().filter(|it| it.is_ipv6() == is_ipv6));
         remove_failures(&mut family, policy);
         // While IPv4 works, AAAA queries get NODATA instead of `all_down`.
-        remove_guarded(&mut family, policy, &audiences, is_ipv6 && has_ipv4);
+        remove_guarded(&mut family, policy, &audiences, is_ipv6 && has_ipv4, is_nested);
         exclude_frozen_refuges(&mut family);
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
@@ -131,7 +136,7 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
         });
     for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
         let (is_removed, cause) = match it.doubt {
-            None | Some(Doubt::Guarded) => continue,
+            None | Some(Doubt::Guarded(_)) => continue,
             Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
             Some(Doubt::Brake(_)) => (overrules_brake(it) && !would_switch, StateSource::Probes),
         };
@@ -141,35 +146,42 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     }
 }
 
-/// Removes the candidates that only a cut-off node finds down, unless that would switch the name or select `all_down`.
+/// Removes the guarded candidates, unless that would switch the name, or let silence select `all_down`.
 fn remove_guarded(
     family: &mut [&mut Candidate<'_>],
     policy: Option<&Policy>,
     audiences: &BTreeSet<Audience<'_>>,
     has_other_family: bool,
+    is_nested: bool,
 ) {
-    let is_guarded = |it: &Candidate<'_>| {
-        it.doubt == Some(Doubt::Guarded) && it.grade.state == EndpointState::Up
+    let guard = |it: &Candidate<'_>| match it.doubt {
+        Some(Doubt::Guarded(guard)) if it.grade.state == EndpointState::Up => Some(guard),
+        _ => None,
     };
-    if !family.iter().any(|it| is_guarded(it))
+    if family.iter().all(|it| guard(it).is_none())
         || policy.and_then(Policy::failover).is_some_and(Failover::is_manual)
     {
         return;
     }
-    let declares_all_down = policy.is_some_and(|it| it.all_down.is_declared());
+    let may_select_all_down =
+        policy.is_some_and(|it| it.all_down.is_declared()) && !has_other_family;
     let is_stuck = |audience: &&Audience<'_>| {
-        !family.iter().any(|it| it.can_take_over() && permits(**audience, it))
+        may_select_all_down
+            && !family.iter().any(|it| it.can_take_over() && permits(**audience, it))
     };
-    let stuck = Vec::from_iter(
-        audiences
-            .iter()
-            .filter(|_| declares_all_down && !has_other_family)
-            .filter(is_stuck)
-            .copied(),
-    );
+    let stuck = Vec::from_iter(audiences.iter().filter(is_stuck).copied());
     let has_other = has_other_family || family.iter().any(|it| it.works() && it.is_offered);
-    for it in family.iter_mut().filter(|it| is_guarded(it) && has_other) {
-        if it.role == Role::Fallback || !stuck.iter().any(|audience| permits(*audience, it)) {
+    for it in family.iter_mut() {
+        let is_last =
+            it.role != Role::Fallback && stuck.iter().any(|audience| permits(*audience, it));
+        // A nested name keeps its last candidates, because the outer name may have to stay there.
+        let is_removed = match guard(it) {
+            None => false,
+            Some(Guard::Failure) => has_other || !is_nested,
+            Some(Guard::Silence) => (has_other || !is_nested) && !is_last,
+            Some(Guard::LastLeader) => has_other && !is_last,
+        };
+        if is_removed {
             it.grade =
                 Grade { state: EndpointState::Sick, cause: Some(StateSource::Probes), ..it.grade };
         }
@@ -348,7 +360,7 @@ impl Candidate<'_> {
             && (self.degraded == Avoidance::None || self.stands_in);
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
         let service = match self.doubt {
-            Some(Doubt::Brake(_) | Doubt::Guarded) => Service::Failing,
+            Some(Doubt::Brake(_) | Doubt::Guarded(_)) => Service::Failing,
             _ if self.hides_failure && matches!(self.entry.target, Target::Alias(_)) => {
                 Service::Failing
             }

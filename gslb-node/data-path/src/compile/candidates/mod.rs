@@ -223,7 +223,7 @@ impl<'s, 'v> Decision<'s, 'v> {
                     list.extend(self.addresses(own, flattens));
                 }
             }
-            judge::judge(&mut candidates, policy, self.state);
+            judge::judge(&mut candidates, policy, !self.path.is_empty(), self.state);
             if is_manual {
                 judge::hold_back_standbys(&mut candidates, self.state);
             }

@@ -237,6 +237,7 @@ fn without_region(state: &State, region: &RegionId) -> State {
     let mut state = state.clone();
     Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), down);
     state.update_single_sites();
+    state.assume_leaders(Some(region));
     state
 }
 

@@ -182,7 +182,7 @@ mod tests {
             ("up unhealthy +up", "50 1 of 2 servers up"),
             ("unhealthy draining +up", "50 1 of 3 servers up, backup servers in use"),
             ("unavail +up +up", "100 2 of 3 servers up, backup servers in use"),
-            ("unavail unhealthy +unavail", "Refusal 0 of 3 servers up"),
+            ("unavail unhealthy +unavail", "ServerError 0 of 3 servers up"),
             ("draining draining", "Doubtful 2 of 2 servers draining or marked down, none up"),
             (
                 "down unhealthy",
@@ -198,7 +198,7 @@ mod tests {
     fn weights_are_compared_only_within_an_upstream() {
         let all = json!({ "web": upstream("up*100"), "api": upstream("unhealthy"), "none": upstream("") });
         assert_eq!(verdict(&all, None, NEW), "50 1 of 2 servers up");
-        assert_eq!(verdict(&all, Some("api"), NEW), "Refusal 0 of 1 servers up");
+        assert_eq!(verdict(&all, Some("api"), NEW), "ServerError 0 of 1 servers up");
         for name in ["none", "x"] {
             assert!(verdict(&all, Some(name), NEW).contains(&format!("no upstream {name} with")));
         }

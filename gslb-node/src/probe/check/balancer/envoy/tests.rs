@@ -109,7 +109,7 @@ fn no_server_state_confirms_a_failure() {
     for page in ["LIVE\n", r#"{"state":"LIVE"}"#, "server.live: 1\n"] {
         assert_eq!(verdict(page, None), "100 LIVE");
     }
-    assert_eq!(not_ready("no healthy upstream").evidence, Evidence::Refusal);
+    assert_eq!(not_ready("no healthy upstream").evidence, Evidence::ServerError);
     assert!(verdict("<html>", None).contains("is `path` right?"));
 }
 
@@ -182,15 +182,19 @@ fn statistics_count_degraded_hosts_but_no_internal_clusters() {
             None,
             "Doubtful 2 of 2 servers draining or not checked yet, none up",
         ),
-        (&[("web", dead), ("xds_cluster", one)], None, "Refusal 0 of 3 servers up"),
-        (&[("web", dead), ("xds-grpc", one), ("agent", one)], None, "Refusal 0 of 3 servers up"),
+        (&[("web", dead), ("xds_cluster", one)], None, "ServerError 0 of 3 servers up"),
+        (
+            &[("web", dead), ("xds-grpc", one), ("agent", one)],
+            None,
+            "ServerError 0 of 3 servers up",
+        ),
         (&[("web", dead), ("agent", one)], None, "25 1 of 4 servers up"),
         (
             &[("web", [0; 4]), ("xds_cluster", one)],
             None,
             "Doubtful Envoy has no cluster with hosts",
         ),
-        (&[("jaeger", dead)], None, "Refusal 0 of 3 servers up"),
+        (&[("jaeger", dead)], None, "ServerError 0 of 3 servers up"),
         (&[("web", dead), ("zipkin", one)], Some("zipkin"), "100 1 of 1 servers up"),
         (
             &[("web", dead), ("web.my-shop.svc", one)],
@@ -221,7 +225,7 @@ fn hosts_count_by_flags_weights_and_priorities() {
             &[flagged("/degraded_active_hc"), flagged("/degraded_eds_health")],
             "100 2 of 2 servers up, 2 degraded",
         ),
-        (&[failed, flagged("/failed_eds_health")], "Refusal 0 of 2 servers up"),
+        (&[failed, flagged("/failed_eds_health")], "ServerError 0 of 2 servers up"),
         (&[flagged("/eds_status_draining")], drained),
         (&[flagged("/failed_active_hc/excluded_via_immediate_hc_fail")], drained),
         (
@@ -239,14 +243,14 @@ fn hosts_count_by_flags_weights_and_priorities() {
     }
     let managed = "manager::added_via_api::false\nmanager::192.0.2.1:80::health_flags::healthy\n\
                    web::added_via_api::true\nweb::192.0.2.2:80::health_flags::/failed_active_hc\n";
-    assert_eq!(verdict(managed, None), "Refusal 0 of 1 servers up");
+    assert_eq!(verdict(managed, None), "ServerError 0 of 1 servers up");
 }
 
 #[test]
 fn every_field_of_host_health_status_is_understood() {
     for (field, expected) in [
-        ("failed_active_health_check", "Refusal"),
-        ("failed_outlier_check", "Refusal"),
+        ("failed_active_health_check", "ServerError"),
+        ("failed_outlier_check", "ServerError"),
         ("failed_active_degraded_check", "100 1 of 1 servers up, 1 degraded"),
         ("pending_dynamic_removal", "100 1 of 1 servers up"),
         ("pending_active_hc", "Doubtful"),
@@ -303,7 +307,7 @@ proptest! {
         let pages = statistics(&[], &[("web", counts)]).into_iter().chain(cluster_pages(&hosts));
         let verdicts: Vec<String> = pages.map(|page| verdict(&page, Some("web"))).collect();
         prop_assert!(verdicts.iter().all(|other| *other == verdicts[0]), "{:?}", verdicts);
-        prop_assert_eq!(verdicts[0].contains(" servers up") && !verdicts[0].starts_with("Refusal"), counts[0] + counts[1] > 0);
+        prop_assert_eq!(verdicts[0].contains(" servers up") && !verdicts[0].starts_with("ServerError"), counts[0] + counts[1] > 0);
     }
 
     #[test]

@@ -52,7 +52,7 @@ fn every_server_status_is_serving_stopped_or_failed() {
         assert_eq!(servers(&[&format!("web,a,{status}")]), "100 1 of 1 servers up");
     }
     for status in ["DOWN", "DOWN 1/2", "DOWN (agent)", "DOWN,weight=0"] {
-        assert_eq!(servers(&[&format!("web,a,{status}")]), "Refusal 0 of 1 servers up");
+        assert_eq!(servers(&[&format!("web,a,{status}")]), "ServerError 0 of 1 servers up");
     }
     let stops = "MAINT;MAINT (via b/a);MAINT(via);DRAIN;DRAIN 1/3;DRAIN (agent);NOLB;NOLB 1/3;UP,weight=0;\
                  no check,weight=0";
@@ -85,7 +85,7 @@ fn slots_listeners_and_idle_backups_are_not_servers() {
     ];
     assert_eq!(servers(&rows), "100 1 of 1 servers up");
     assert_eq!(servers(&rows[2..4]), "Doubtful no server has an address");
-    assert_eq!(servers(&["web,a,DOWN", rows[2]]), "Refusal 0 of 1 servers up");
+    assert_eq!(servers(&["web,a,DOWN", rows[2]]), "ServerError 0 of 1 servers up");
 }
 
 #[test]
