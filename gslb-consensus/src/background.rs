@@ -3,10 +3,13 @@
 //! On a current-thread runtime, the work runs inline. Simulations use such a runtime, because a second thread would
 //! change the order of events from run to run.
 
+use std::sync::Arc;
+use std::time::Duration;
 use std::{io, thread};
 
+use gslb_state::Command;
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::oneshot;
+use tokio::sync::{Mutex, oneshot};
 use tokio::task::{block_in_place, spawn_blocking};
 
 /// Runs blocking file I/O on the current thread, after moving the thread's other tasks to another worker.
@@ -24,11 +27,43 @@ pub(crate) async fn in_background<T: Send + 'static>(
     }
 }
 
-/// Runs CPU-heavy work at low priority, so that it does not delay failover. Fails in the same cases as [`on_thread`].
-pub(crate) async fn in_low_priority<T: Send + 'static>(
+/// Runs CPU-heavy work on a thread of its own. Fails in the same cases as [`on_thread`].
+pub(crate) async fn compute<T: Send + 'static>(
+    priority: Priority,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    if is_current_thread_runtime() { Ok(work()) } else { on_thread(Priority::Low, work).await }
+    if is_current_thread_runtime() { Ok(work()) } else { on_thread(priority, work).await }
+}
+
+/// How long failover and emergency changes wait for a file.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The stored content of a small file whose disk may hang.
+pub(crate) struct Saved<T>(Arc<Mutex<T>>);
+
+impl<T: PartialEq + Send + 'static> Saved<T> {
+    pub(crate) fn new(stored: T) -> Self {
+        Self(Arc::new(Mutex::new(stored)))
+    }
+
+    /// Writes the `current` content unless it is stored. After [`WRITE_TIMEOUT`], the write continues in the
+    /// background, and no other write starts until it has ended.
+    pub(crate) async fn update(
+        &self,
+        current: impl FnOnce() -> T,
+        write: impl FnOnce(&T) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let written = async {
+            let mut stored = Arc::clone(&self.0).lock_owned().await;
+            let current = current();
+            if *stored == current {
+                return Ok(());
+            }
+            in_background(move || write(&current).map(|()| *stored = current)).await
+        };
+        let written = tokio::time::timeout(WRITE_TIMEOUT, written).await;
+        written.unwrap_or_else(|_| Err(io::Error::other("the disk does not respond")))
+    }
 }
 
 /// The scheduling priority of a thread.
@@ -37,6 +72,13 @@ pub enum Priority {
     Normal,
     /// A lower priority than the threads that answer queries and run Raft.
     Low,
+}
+
+impl Priority {
+    /// Returns the priority at which a large change is checked. An undo may end an incident, so it is urgent.
+    pub(crate) fn of(command: &Command) -> Self {
+        if matches!(command, Command::Revert(_)) { Self::Normal } else { Self::Low }
+    }
 }
 
 /// Runs `work` on a new thread with the given priority. A pooled thread is unsuitable, because a thread cannot raise

@@ -11,15 +11,18 @@ const SLOW_MS: u32 = 700;
 /// The C library's text for the injected error.
 const EIO: &str = "Input/output error";
 
+/// Writes a file that takes all free space of its disk.
+pub(crate) fn fill(ballast: &std::path::Path) {
+    let mut file = File::create(ballast).expect("the ballast file can be created");
+    let block = vec![0_u8; 256 << 10];
+    while file.write_all(&block).is_ok() {}
+}
+
 pub(crate) fn full(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
     let ballast = scene.cluster.nodes[leader].disk().join("ballast");
-    let mut file = File::create(&ballast).expect("the ballast file can be created");
-    let block = vec![0_u8; 256 << 10];
-    while file.write_all(&block).is_ok() {}
-    // Close the file, because removing an open file does not free its space.
-    drop(file);
+    fill(&ballast);
     scene.wait_for_changes();
     let warning = format!(
         "node {name}: the disk is full: Raft is stopped on this node; it still answers DNS queries"
@@ -44,7 +47,7 @@ pub(crate) fn failing(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
     let injection = inject(scene, leader, Injection::failing_disk);
-    let warning = format!("node {name} gets no updates, but still answers DNS queries");
+    let warning = format!("node {name} has stopped Raft, but still answers DNS queries");
     scene.expect_warning(other, &[&warning, EIO, "dmesg"]);
     scene.expect_warning(leader, &[&warning]);
     scene.wait_for_changes();

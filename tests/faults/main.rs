@@ -10,6 +10,7 @@
 //! network   network faults: partition, one-way partition, slow link
 //! disk      disk faults: full, slow, failing
 //! clock     clock faults: wrong and jumping
+//! sick      a cluster of its own, whose leader, majority or all nodes lack a disk, a log or sockets
 //! report    the table of results
 //! ```
 //!
@@ -39,6 +40,7 @@ mod options;
 mod overlap;
 mod report;
 mod scene;
+mod sick;
 
 use clap::Parser as _;
 use gslb_tests::standalone;
@@ -50,7 +52,13 @@ fn main() -> ExitCode {
     let faults = options.faults();
     if options.passed.list {
         // All faults share one cluster, so they are one test.
-        return options.passed.print_list(["faults"]);
+        return options.passed.print_list(["faults", "sick"]);
+    } else if let Some(name) = options.sick_scenarios() {
+        if let Some(reason) = gslb_tests::programs::missing(&["strace", "prlimit", "sysctl"]) {
+            gslb_tests::programs::skip("sick", &reason);
+            return ExitCode::SUCCESS;
+        }
+        return standalone::run("sick", || sick::run(name, options.timers()));
     } else if faults.is_empty() {
         return options.passed.print_list(fault::ALL.iter().map(|fault| fault.name));
     }

@@ -17,6 +17,7 @@ Examples (each after `cargo test -p gslb-tests --test faults --`):
                            every fault once
   --minutes 10             all faults, repeated for ten minutes
   disk- slow-link          only faults whose name contains one of these strings
+  sick                     five scenarios with sick nodes; `sick-` runs all, `sick-fulldisk` some
   --timers region          with the timers of a cluster within one region")]
 pub(crate) struct Options {
     /// Inject only the faults whose name contains one of these strings [default: all].
@@ -42,6 +43,10 @@ impl Options {
                 || self.names.iter().any(|name| name == "faults" || fault.name.contains(name))
         };
         ALL.iter().filter(wanted).collect()
+    }
+
+    pub(crate) fn sick_scenarios(&self) -> Option<&str> {
+        self.names.iter().map(String::as_str).find(|name| name.starts_with("sick"))
     }
 
     /// Returns the time for which the list of faults is repeated.

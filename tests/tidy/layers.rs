@@ -201,7 +201,7 @@ const NODE: &[Row] = &[
     ),
     ("join", &["config"]),
     ("demo", &["config", "node"]),
-    ("cli", &["config", "demo", "join", "node"]),
+    ("cli", &["config", "demo", "join", "node", "telemetry"]),
 ];
 
 const CONSENSUS: &[Row] = &[

@@ -16,12 +16,14 @@ pub struct EmergencyPlan {
     pub after: Arc<State>,
 }
 
-/// A stored emergency change, and the nodes that serve it.
+/// An accepted emergency change, and the nodes that serve it.
 #[derive(Clone, Debug)]
 pub struct EmergencyReceipt {
     pub plan: EmergencyPlan,
     /// The members that answer queries, followed by the observers.
     pub nodes: Vec<NodeDelivery>,
+    /// Whether some node has the change on its disk.
+    pub is_stored: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +31,7 @@ pub struct NodeDelivery {
     pub id: u64,
     pub name: String,
     pub delivery: Delivery,
+    pub is_stored: bool,
 }
 
 /// The progress of one emergency change on one node. The order of the variants is part of the wire format.

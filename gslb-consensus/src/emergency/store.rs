@@ -1,4 +1,5 @@
-//! Adds and removes a node's emergency changes, and keeps the file and the published snapshot in step.
+//! Adds and removes a node's emergency changes, and publishes them at once. [`EmergencyStore::save`] then updates the
+//! file, so that a disk which is full or hangs delays no change.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 use super::file::ChangeFile;
 use super::held::{Changes, HeldChanges, SKEW_MS_MAX};
 use super::{EmergencyError, EmergencyPlan};
-use crate::background::in_place;
+use crate::background::{Saved, in_place};
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
@@ -24,7 +25,8 @@ use gslb_sync::IgnorePoison;
 const RETENTION: Duration = Duration::from_secs(60);
 
 pub(crate) struct EmergencyStore {
-    file: ChangeFile,
+    file: Arc<ChangeFile>,
+    saved: Saved<Changes>,
     held: watch::Sender<Arc<HeldChanges>>,
     /// The last instant at which each change was needed. The lock is held during every update of the changes.
     needed_at: Mutex<BTreeMap<EmergencyId, Instant>>,
@@ -35,11 +37,13 @@ pub(crate) struct EmergencyStore {
 
 impl EmergencyStore {
     pub(crate) fn open(data_dir: &Path, cluster_uuid: &str, now_ms: u64) -> Self {
-        let file = ChangeFile::new(data_dir, cluster_uuid);
-        let held = watch::Sender::new(Arc::new(HeldChanges::default().with(file.load(), now_ms)));
+        let file = Arc::new(ChangeFile::new(data_dir, cluster_uuid));
+        let changes = file.load();
+        let saved = Saved::new(changes.clone());
+        let held = watch::Sender::new(Arc::new(HeldChanges::default().with(changes, now_ms)));
         let has_damaged_file = file.damaged_path().exists();
         let (needed_at, write_error) = (Mutex::default(), Mutex::default());
-        Self { file, held, needed_at, write_error, has_damaged_file }
+        Self { file, saved, held, needed_at, write_error, has_damaged_file }
     }
 
     pub(crate) fn held(&self) -> Arc<HeldChanges> {
@@ -68,7 +72,7 @@ impl EmergencyStore {
         })
     }
 
-    /// Stores the change that `plan` returns, and publishes it once it is on disk. No other update runs in between.
+    /// Publishes the change that `plan` returns. No other update runs in between.
     pub(crate) fn add_own(
         &self,
         now_ms: u64,
@@ -79,9 +83,6 @@ impl EmergencyStore {
             let plan = plan()?;
             let mut changes = self.held().changes_at(now_ms);
             changes.insert(plan.change.id, Arc::clone(&plan.change));
-            self.file.save(&changes).map_err(|error| {
-                EmergencyError::Storage(format!("{}: {error}", self.file.path().display()))
-            })?;
             self.publish(changes, now_ms);
             Ok(plan)
         })
@@ -116,12 +117,12 @@ impl EmergencyStore {
                 unsettled += 1;
             }
             if changes.len() > held.changes.len() {
-                self.replace(changes, now_ms);
+                self.publish(changes, now_ms);
             }
         });
     }
 
-    /// Publishes expiries, retries a failed write, and removes the changes for which `is_needed` has returned false for
+    /// Publishes expiries, and removes the changes for which `is_needed` has returned false for
     /// [`RETENTION`].
     pub(crate) fn maintain(
         &self,
@@ -141,29 +142,23 @@ impl EmergencyStore {
                 now.saturating_duration_since(*at) < RETENTION
             });
             needed_at.retain(|id, _| changes.contains_key(id));
-            if changes != held.changes {
-                self.replace(changes, now_ms);
-            } else if held.is_outdated(committed, now_ms) {
+            if changes != held.changes || held.is_outdated(committed, now_ms) {
                 self.publish(changes, now_ms);
-            } else if self.write_error.lock().ignore_poison().is_some() {
-                self.save(&changes);
             }
         });
     }
 
-    /// Stores and publishes the changes. They are published even if the write fails, because other nodes serve them.
-    fn replace(&self, changes: Changes, now_ms: u64) {
-        self.save(&changes);
-        self.publish(changes, now_ms);
-    }
-
-    fn save(&self, changes: &Changes) {
-        let error = self.file.save(changes).err().map(|error| error.to_string());
+    /// Writes the held changes. Returns whether the file has them.
+    pub(crate) async fn save(&self) -> bool {
+        let file = Arc::clone(&self.file);
+        let saved = self.saved.update(|| self.held().changes.clone(), move |it| file.save(it));
+        let error = saved.await.err().map(|error| error.to_string());
         let mut known = self.write_error.lock().ignore_poison();
         if let Some(error) = error.as_ref().filter(|_| known.is_none()) {
             tracing::error!(error, "cannot store the emergency changes; retrying");
         }
         *known = error;
+        known.is_none()
     }
 
     fn publish(&self, changes: Changes, now_ms: u64) {

@@ -42,19 +42,20 @@ fn open(dir: &Path) -> EmergencyStore {
     EmergencyStore::open(dir, "cluster", NOW_MS)
 }
 
-fn receive(store: &EmergencyStore, change: Arc<EmergencyChange>) {
+async fn receive(store: &EmergencyStore, change: Arc<EmergencyChange>) {
     store.add_received(vec![change], &committed(), NOW_MS, NOW_MS);
+    store.save().await;
 }
 
 fn held(store: &EmergencyStore) -> Vec<Arc<EmergencyChange>> {
     store.held().iter().cloned().collect()
 }
 
-#[test]
-fn damaged_or_foreign_file_is_set_aside_and_reported() {
+#[tokio::test]
+async fn damaged_or_foreign_file_is_set_aside_and_reported() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("emergency/changes");
-    receive(&open(dir.path()), drain(1, NOW_MS));
+    receive(&open(dir.path()), drain(1, NOW_MS)).await;
     assert_eq!(held(&open(dir.path())), [drain(1, NOW_MS)]);
     let good = fs::read(&path).unwrap();
     let flipped = |at: usize| {
@@ -76,19 +77,20 @@ fn damaged_or_foreign_file_is_set_aside_and_reported() {
     }
 }
 
-#[test]
-fn failed_write_refuses_an_own_change_but_not_a_received_one() {
+#[tokio::test]
+async fn change_is_served_despite_a_failed_write_and_stored_later() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
     fs::write(dir.path().join("emergency"), "a file in place of the directory").unwrap();
     let plan = EmergencyPlan { change: drain(1, NOW_MS), before: committed(), after: committed() };
-    assert!(matches!(store.add_own(NOW_MS, || Ok(plan)), Err(EmergencyError::Storage(_))));
-    assert!(store.held().is_empty());
-    receive(&store, drain(2, NOW_MS));
-    assert!(!store.held().is_empty() && store.file_error().unwrap().contains("cannot write"));
+    store.add_own(NOW_MS, || Ok(plan)).unwrap();
+    receive(&store, drain(2, NOW_MS)).await;
+    assert!(!store.save().await && store.file_error().unwrap().contains("cannot write"));
+    let both = vec![drain(1, NOW_MS), drain(2, NOW_MS)];
+    assert_eq!(held(&store), both);
     fs::remove_file(dir.path().join("emergency")).unwrap();
-    store.maintain(&committed(), NOW_MS, |_| true);
-    assert_eq!((store.file_error(), held(&open(dir.path()))), (None, vec![drain(2, NOW_MS)]));
+    assert!(store.save().await);
+    assert_eq!((store.file_error(), held(&open(dir.path()))), (None, both));
 }
 
 #[test]
@@ -172,12 +174,13 @@ fn number_of_held_changes_is_limited() {
 async fn change_is_removed_a_minute_after_it_was_last_needed() {
     let dir = tempfile::tempdir().unwrap();
     let (store, state) = (open(dir.path()), committed());
-    receive(&store, drain(1, NOW_MS));
+    receive(&store, drain(1, NOW_MS)).await;
     for (seconds, is_needed, is_kept) in
         [(0, true, true), (900, true, true), (59, false, true), (1, false, false)]
     {
         tokio::time::advance(Duration::from_secs(seconds)).await;
         store.maintain(&state, NOW_MS, |_| is_needed);
+        store.save().await;
         assert_eq!(held(&open(dir.path())).len(), usize::from(is_kept), "after {seconds} s");
     }
 }

@@ -2,7 +2,6 @@
 
 use gslb_sync::IgnorePoison;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -17,11 +16,12 @@ use super::changes::distribute::Series;
 use super::cluster::Gate;
 use super::emergency::EmergencyPart;
 use super::observer::ObserverPart;
+use super::quorum::Quorum;
 use super::simulation::FaultInjector;
 use super::status::{Member, RaftStatus, Role};
 use super::takeover::TakeoverPart;
 use super::timers::Timers;
-use super::types::{Raft, TypeConfig};
+use super::types::{Membership, Raft, TypeConfig};
 use super::view::View;
 use crate::follow::FeedServer;
 use crate::raft::disk::log::LogStore;
@@ -91,8 +91,9 @@ pub(crate) struct Core {
     pub(crate) staging: Semaphore,
     /// The last chunked configuration that this node checked in a dry run.
     pub(crate) last_tried: Mutex<Option<PutStaged>>,
-    /// Time of the last confirmed quorum, in ms since `started`, plus one. 0 means that there has been no quorum yet.
-    pub(crate) last_quorum_ms: AtomicU64,
+    pub(crate) quorum: Quorum,
+    /// The leader of the quorum that this node follows from memory, because it cannot write its log.
+    pub(crate) memory_leader: Mutex<Option<u64>>,
     /// Number of log entries between two snapshots. The same number of entries stays in the log after a snapshot, for
     /// lagging nodes.
     pub(crate) log_entries: u64,
@@ -146,16 +147,6 @@ impl Core {
         }
     }
 
-    pub(crate) fn record_leader_contact(&self) {
-        self.record_quorum(Duration::ZERO);
-    }
-
-    /// Records that a quorum was confirmed `age` ago.
-    fn record_quorum(&self, age: Duration) {
-        let confirmed_ms = ms(self.started.elapsed().saturating_sub(age)).saturating_add(1);
-        self.last_quorum_ms.fetch_max(confirmed_ms, Ordering::Relaxed);
-    }
-
     /// Records that a node that is no longer a member has contacted this node.
     pub(crate) fn record_stray(&self, id: u64) {
         let mut stray = self.last_stray.lock().ignore_poison();
@@ -169,55 +160,15 @@ impl Core {
         stray.filter(|(_, at)| at.elapsed() < STRAY_REPORT_DURATION).map(|(id, _)| id)
     }
 
-    /// Returns the time since a quorum was last confirmed, or `None` if there has been no quorum since startup. A
-    /// leader uses the acknowledgements of the voters, a follower its last contact with the leader, and an observer the
-    /// heartbeats of its feed. The last confirmation is kept across Raft restarts and leader changes.
-    pub(crate) fn quorum_age(&self) -> Option<Duration> {
-        if let Some(part) = &self.observer {
-            return part.quorum_age();
-        }
-        // A founder that has lost its data is the only voter of its own, empty cluster.
-        if self.acceptance().is_refused() {
-            self.last_quorum_ms.store(0, Ordering::Relaxed);
-            return None;
-        }
-        let as_leader = |metrics: &Metrics| {
-            if metrics.state != ServerState::Leader {
-                return None;
-            }
-            let mut voters = metrics.membership_config.voter_ids();
-            let is_alone = voters.next() == Some(metrics.id) && voters.next().is_none();
-            let acked = metrics.last_quorum_acked.as_ref().map(|at| at.elapsed());
-            is_alone.then_some(Duration::ZERO).or(acked)
-        };
-        if let Some(age) = self.read_metrics(as_leader).flatten() {
-            self.record_quorum(age);
-            return Some(age);
-        }
-        match self.last_quorum_ms.load(Ordering::Relaxed) {
-            0 => None,
-            at => Some(self.started.elapsed().saturating_sub(Duration::from_millis(at - 1))),
-        }
-    }
-
-    /// Returns whether this node has been without a quorum for longer than an election takes.
-    pub(crate) fn has_lost_quorum(&self) -> bool {
-        self.lacks_quorum_for(self.timers.quorum_timeout())
-    }
-
-    /// Returns whether Raft is running and has been without a quorum for longer than `time`.
-    pub(crate) fn lacks_quorum_for(&self, time: Duration) -> bool {
-        let age = || self.quorum_age().unwrap_or_else(|| self.started.elapsed());
-        self.raft().is_some() && age() > time
-    }
-
     pub(crate) fn status_now(&self) -> RaftStatus {
         let stopped = RaftStatus::stopped(self.identity.node_id);
         let mut status = match self.read_metrics(Self::status_of) {
             _ if self.observer.is_some() => RaftStatus { role: Role::Observer, ..stopped },
             Some(status) => RaftStatus { clocks_apart_s: self.time.skew_s(), ..status },
-            None => stopped,
+            None => with_members(stopped, self.view.committed().0.last_membership.membership()),
         };
+        status.leader = self.memory_leader().or(status.leader);
+        status.is_stalled = self.stall().is_some();
         status.applied_index = self.view.applied().unwrap_or(0);
         status.quorum_age_ms = self.quorum_age().map(ms);
         status.halted = self.view.halted();
@@ -231,15 +182,6 @@ impl Core {
     }
 
     fn status_of(metrics: &Metrics) -> RaftStatus {
-        // Report a node as a voter only if it is in every voter set. During a membership change (joint consensus) there
-        // are two sets, so a new voter is reported only once the change is complete.
-        let configs = metrics.membership_config.membership().get_joint_config();
-        let votes = |id: &u64| configs.iter().all(|voters| voters.contains(id));
-        let member = |(id, dial): (&u64, &super::types::Dial)| Member {
-            id: *id,
-            voter: votes(id),
-            raft: dial.raft.clone(),
-        };
         let role = match metrics.state {
             ServerState::Learner => Role::Learner,
             ServerState::Follower => Role::Follower,
@@ -247,15 +189,22 @@ impl Core {
             ServerState::Leader => Role::Leader,
             ServerState::Shutdown => Role::Stopped,
         };
-        RaftStatus {
+        let status = RaftStatus {
             leader: metrics.current_leader,
             role,
             term: metrics.current_term,
             last_log_index: metrics.last_log_index.unwrap_or(0),
-            members: metrics.membership_config.nodes().map(member).collect(),
-            joint_voters: if configs.len() > 1 { configs.clone() } else { Vec::new() },
             ..RaftStatus::stopped(metrics.id)
-        }
+        };
+        with_members(status, metrics.membership_config.membership())
+    }
+
+    pub(crate) fn memory_leader(&self) -> Option<u64> {
+        *self.memory_leader.lock().ignore_poison()
+    }
+
+    pub(crate) fn leader(&self) -> Option<u64> {
+        self.memory_leader().or_else(|| self.read_metrics(|it| it.current_leader).flatten())
     }
 
     /// Publishes the status, unless only ages and timings have changed.
@@ -275,5 +224,21 @@ impl Core {
 
     pub(crate) async fn closed(&self) {
         let _ = self.closing.subscribe().wait_for(|closing| *closing).await;
+    }
+}
+
+fn with_members(status: RaftStatus, membership: &Membership) -> RaftStatus {
+    // Report a node as a voter only if it is in every voter set. During a membership change (joint consensus) there
+    // are two sets, so a new voter is reported only once the change is complete.
+    let configs = membership.get_joint_config();
+    let member = |(id, dial): (&u64, &super::types::Dial)| Member {
+        id: *id,
+        voter: configs.iter().all(|voters| voters.contains(id)),
+        raft: dial.raft.clone(),
+    };
+    RaftStatus {
+        members: membership.nodes().map(member).collect(),
+        joint_voters: if configs.len() > 1 { configs.clone() } else { Vec::new() },
+        ..status
     }
 }

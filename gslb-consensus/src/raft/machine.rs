@@ -13,7 +13,7 @@ use super::simulation::FaultInjector;
 use super::takeover::Branch;
 use super::types::{LogData, LogId, Outcome, Snapshot, SnapshotMeta, StoredMembership, TypeConfig};
 use super::view::View;
-use crate::background::{in_background, in_low_priority, in_place};
+use crate::background::{Priority, compute, in_background, in_place};
 use crate::raft::disk::snapshots::{SnapshotDir, SnapshotFile, check_owner};
 use gslb_state::{Command, Envelope, State};
 
@@ -244,7 +244,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         let (snapshots, meta, state) =
             (Arc::clone(&self.snapshots), self.meta.clone(), self.state.clone());
         self.view.reset_unsaved();
-        let file = in_low_priority(move || snapshots.write(&meta, &state)).await??;
+        let file = compute(Priority::Low, move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
         let mut newest = self.newest.lock().ignore_poison();
         // Keep the current snapshot if it is newer. It may have been installed while this snapshot was being built.

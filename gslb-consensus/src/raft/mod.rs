@@ -12,7 +12,8 @@
 //! ```
 //!
 //! As the disk of the data directory fills up, `space_keeper` takes the steps defined in `space`: it transfers
-//! leadership, and stops Raft before a write can fail. `write_latency` detects a slow disk. `search` lets nodes without
+//! leadership, and stops Raft before a write can fail. `write_latency` detects a slow disk, and `from_memory`
+//! keeps a node current that cannot write. `quorum` defines when a node has a quorum. `search` lets nodes without
 //! a quorum find nodes whose address has changed. [`restore()`] restarts a cluster from a [`gslb_backup`], and
 //! [`verify_data`] checks a data directory without modifying it. `takeover` lets the surviving members continue without
 //! the lost majority, in the running process. `agreement` detects members that have committed different logs.
@@ -36,6 +37,7 @@ mod errors;
 mod leader;
 mod machine;
 mod observer;
+mod quorum;
 mod start;
 mod status;
 mod supervisor;

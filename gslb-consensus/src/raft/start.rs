@@ -2,7 +2,6 @@
 
 use std::net::TcpListener;
 use std::panic::AssertUnwindSafe;
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -25,6 +24,7 @@ use super::takeover::{self, TakeoverPart};
 use super::timers::SNAPSHOT_ENTRIES;
 use crate::raft::agreement;
 use crate::raft::changes::distribute::Series;
+use crate::raft::disk::from_memory;
 use crate::raft::disk::log::DataDir;
 use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space_keeper;
@@ -110,7 +110,8 @@ pub(super) fn new_core(
         sending: Arc::new(Semaphore::new(1)),
         staging: Semaphore::new(1),
         last_tried: Mutex::default(),
-        last_quorum_ms: AtomicU64::new(0),
+        quorum: Default::default(),
+        memory_leader: Mutex::default(),
         log_entries: log_entries.unwrap_or(SNAPSHOT_ENTRIES),
         fault_injector,
     })
@@ -172,6 +173,7 @@ pub(super) async fn start_tasks(
     tasks.spawn(restart_on_panic(Arc::clone(core), links::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), search::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), space_keeper::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), from_memory::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), membership::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), clock_check::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), format_upgrade::run));

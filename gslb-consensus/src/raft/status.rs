@@ -50,6 +50,9 @@ pub struct RaftStatus {
     ///
     /// In statuses from [`super::Cluster::status_changes`], this value is updated only when another field changes.
     pub quorum_age_ms: Option<u64>,
+    /// Whether the quorum is lost because an entry has waited too long for its commit. Heartbeats may still arrive.
+    #[serde(skip)]
+    pub is_stalled: bool,
     /// The reason why the state machine or Raft as a whole has stopped.
     pub halted: Option<String>,
     /// Whether this node's data directory was emptied or swapped after the node joined the cluster. Such a node
@@ -83,6 +86,7 @@ impl RaftStatus {
             members: Vec::new(),
             joint_voters: Vec::new(),
             quorum_age_ms: None,
+            is_stalled: false,
             halted: None,
             has_wrong_data_folder: false,
             stray: None,

@@ -97,6 +97,11 @@ impl Timers {
         Duration::from_millis(self.ms().2 * 4)
     }
 
+    /// Returns how long a small entry may wait for its commit before the quorum is lost.
+    pub(crate) fn stall_timeout(self) -> Duration {
+        (self.election() * 2).max(Duration::from_secs(10))
+    }
+
     /// Returns the openraft configuration, with a snapshot every `entries` log entries. Issue numbers in the comments
     /// refer to databendlabs/openraft.
     pub(crate) fn openraft(self, cluster: &str, entries: u64) -> Config {

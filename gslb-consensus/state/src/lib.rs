@@ -89,7 +89,9 @@ pub use config::{
     Staged,
 };
 pub use drill::{Drill, Drills};
-pub use formats::{Encoding, NewerContent, UnknownFormat, decode_message, encode_message};
+pub use formats::{
+    Encoding, NewerContent, UnknownFormat, decode_message, encode_message, optional,
+};
 pub use geo::Continent;
 pub use gslb_model::{Feature, Generation};
 pub use health::{

@@ -55,5 +55,5 @@ pub use wait::*;
 pub use zones::*;
 
 // Types that the replicated state defines and the API reuses.
-pub use gslb_state::nodes::{Budget, DiskPace, Space, SpaceLevel};
+pub use gslb_state::nodes::{Budget, DiskPace, Shortage, Space, SpaceLevel};
 pub use gslb_state::trail::{Broken, TrailVerification};

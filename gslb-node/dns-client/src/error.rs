@@ -1,4 +1,7 @@
-//! The error of a query.
+//! The error of a query, and the errors of the kernel that concern only this machine.
+
+use gslb_state::nodes::Shortage;
+use std::io::{self, ErrorKind};
 
 /// The reason why a server provided no usable answer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -20,5 +23,30 @@ pub enum QueryErrorKind {
 impl From<String> for QueryError {
     fn from(message: String) -> Self {
         Self { kind: QueryErrorKind::Other, message }
+    }
+}
+
+/// Returns the resource that this machine lacked for an outgoing socket, if that is the cause of the error.
+pub fn shortage(error: &io::Error) -> Option<Shortage> {
+    #[cfg(unix)]
+    {
+        use rustix::io::Errno;
+        match Errno::from_io_error(error) {
+            Some(Errno::MFILE | Errno::NFILE) => return Some(Shortage::Descriptors),
+            Some(Errno::NOBUFS) => return Some(Shortage::Memory),
+            Some(Errno::AFNOSUPPORT | Errno::PROTONOSUPPORT) => {
+                return Some(Shortage::AddressFamily);
+            }
+            _ => {}
+        }
+    }
+    match error.kind() {
+        // Without a free port, `connect` fails with the first error for TCP and the last for UDP, and `bind` with the
+        // second.
+        ErrorKind::AddrNotAvailable | ErrorKind::AddrInUse | ErrorKind::WouldBlock => {
+            Some(Shortage::Ports)
+        }
+        ErrorKind::OutOfMemory => Some(Shortage::Memory),
+        _ => None,
     }
 }

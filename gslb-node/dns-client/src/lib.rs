@@ -10,4 +10,4 @@ pub mod parent;
 pub mod stub;
 pub mod transport;
 
-pub use error::{QueryError, QueryErrorKind};
+pub use error::{QueryError, QueryErrorKind, shortage};

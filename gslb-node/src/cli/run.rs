@@ -1,5 +1,6 @@
 //! Parses the command line and runs the selected command.
 
+use crate::telemetry::{flush_log, print_error};
 use clap::{CommandFactory, Parser};
 use std::ffi::OsString;
 use std::fmt::Display;
@@ -169,7 +170,7 @@ fn print(text: impl Display, code: u8) -> ExitCode {
 }
 
 pub(super) fn fail(error: impl Display, code: u8) -> ExitCode {
-    let _ = writeln!(io::stderr(), "gslb-node: {error}");
+    print_error(format_args!("gslb-node: {error}"));
     code.into()
 }
 
@@ -189,7 +190,8 @@ fn block_on<T, E: Display>(
     let done = runtime.block_on(task);
     // Threads that are blocked on standard input or a slow disk must not delay the exit.
     runtime.shutdown_background();
-    done.map_err(|error| fail(&error, exit_code(&error)))
+    let done = done.map_err(|error| fail(&error, exit_code(&error)));
+    done.inspect(|_| flush_log())
 }
 
 #[cfg(test)]

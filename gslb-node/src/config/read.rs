@@ -159,7 +159,8 @@ fn read_when_stale(fields: &Fields<'_, '_>, is_observer: bool) -> WhenStale {
 fn read_dns(fields: &Fields<'_, '_>, is_observer: bool, dir: &Path) -> DnsConfig {
     let everywhere = [IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V6(Ipv6Addr::UNSPECIFIED)];
     let everywhere = everywhere.map(|address| SocketAddr::new(address, DNS_PORT));
-    let listen = read_addresses(fields).unwrap_or_else(|| everywhere.into());
+    let everywhere = || everywhere.into_iter().filter(super::world::has_family).collect();
+    let listen = read_addresses(fields).unwrap_or_else(everywhere);
     let rate_limit = || fields.number("rate_limit", 0, RATE_LIMIT_MAX, 500);
     let config = DnsConfig {
         tls: fields.table("tls").map(|tls| read_tls(&tls, &listen, dir)),

@@ -152,6 +152,12 @@ pub fn is_ping_denied() -> bool {
     socket.is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied)
 }
 
+/// Returns whether the kernel supports the family of `address`.
+pub(super) fn has_family(address: &SocketAddr) -> bool {
+    let error = Socket::new(Domain::for_address(*address), Type::DGRAM, None).err();
+    error.as_ref().and_then(gslb_dns_client::shortage) != Some(gslb_api::Shortage::AddressFamily)
+}
+
 /// Returns whether `address` (`host:port`) has an IP that this machine lacks. Returns `false` for a host name.
 pub fn is_elsewhere(address: &str) -> bool {
     let address = address.parse::<SocketAddr>().map(|at| SocketAddr::new(at.ip(), 0));

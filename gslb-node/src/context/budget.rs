@@ -13,13 +13,19 @@ use gslb_state::{Command, Feature, RefusalCode, State};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Runs `work` on a low-priority thread, so that it does not delay failover. `panic_message` is the error message if
-/// `work` panics.
+tokio::task_local! {
+    /// The priority of a request's heavy work, if the request has chosen one.
+    pub(crate) static PRIORITY: Priority;
+}
+
+/// Runs `work` on a low-priority thread, so that it does not delay failover, unless the request has set [`PRIORITY`].
+/// `panic_message` is the error message if `work` panics.
 pub(crate) async fn run_low_priority<T: Send + 'static>(
     panic_message: &str,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T> {
-    on_thread(Priority::Low, work).await.map_err(|_| ApiError::internal(panic_message))
+    let priority = PRIORITY.try_with(|it| *it).unwrap_or(Priority::Low);
+    on_thread(priority, work).await.map_err(|_| ApiError::internal(panic_message))
 }
 
 /// The smallest memory budget and the smallest CPU budget among the members, each with the node that has it.

@@ -1,5 +1,6 @@
 //! The threads that answer DNS queries. They start once there is a serving set.
 
+use crate::probe::workload::sockets_max;
 use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -47,8 +48,14 @@ impl Dns {
             0 => available_parallelism().map_or(1, usize::from),
             workers => workers,
         };
+        // Probes may use half of the open files. DNS gets a quarter, which leaves the rest to Raft and the API.
+        let transports = 1 + usize::from(tls.is_some());
+        let connections = config.tcp_connections.min(sockets_max() / 2 / transports);
+        if connections < config.tcp_connections {
+            tracing::warn!(connections, "the limit of open files lowers tcp_connections");
+        }
         let tcp = TcpLimits {
-            connections: config.tcp_connections,
+            connections,
             connections_per_source: config.tcp_per_source,
             idle_timeout: config.tcp_idle,
             ..TcpLimits::default()

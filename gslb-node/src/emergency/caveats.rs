@@ -6,6 +6,9 @@ use crate::context::finding::Finding;
 use gslb_api::EmergencyLine;
 use gslb_state::State;
 
+pub(crate) const NOT_STORED: &str = "no node could write this change to its disk. The nodes serve it from memory, \
+                                     and a restart loses it unless another node still runs";
+
 /// Returns the notes for the reply to an emergency change, and for its preview.
 pub(crate) fn notes(context: &Context) -> Vec<String> {
     unconfirmed(context)

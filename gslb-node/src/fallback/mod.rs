@@ -236,7 +236,10 @@ impl Fallback {
         *last_good =
             LastGood { header: Header { revision, versions }, state: Some(Arc::clone(state)) };
         drop(last_good);
-        lock(&self.0.journal).clear_served(&versions);
+        // The holder of the lock may be waiting for the disk. The next build clears the counts too.
+        if let Ok(mut journal) = self.0.journal.try_lock() {
+            journal.clear_served(&versions);
+        }
         self.0.changed.notify_one();
         self.0.traffic_changed.notify_one();
     }

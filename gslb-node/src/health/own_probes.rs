@@ -4,8 +4,8 @@ use gslb_consensus::raft::{Cluster, Origin};
 use gslb_data_path::outlook::MoveWatch;
 use gslb_model::EndpointId;
 use gslb_state::command::AcceptBrake;
-use gslb_state::served::{Connectivity, Contact, Facts, Survivor};
-use gslb_state::{Command, State, UndoMoves};
+use gslb_state::served::{Connectivity, Contact, Facts, OwnResult, OwnResults, Survivor};
+use gslb_state::{Command, State, Subject, UndoMoves};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -110,13 +110,14 @@ impl OwnProbes {
     async fn update(&mut self, survivor: &mut Survivor, only_removes: bool) -> Option<Instant> {
         let is_lost = self.contact_if_alone(survivor, only_removes)?.is_lost;
         let served = self.cluster.served_state();
-        let results =
+        let mut results =
             if self.board.is_outdated(&served) { [].into() } else { self.board.results() };
         let connectivity = match only_removes {
             true => Connectivity::Working,
             false => self.network.check(&served, &results).await,
         };
-        // The votes may have been committed during that check.
+        self.drop_outvoted(&mut results, survivor).await;
+        // The votes may have been committed during these checks.
         let (contact, began) = (self.contact_if_alone(survivor, only_removes)?, Instant::now());
         let (view, now_ms, hears_leader) =
             (self.cluster.emergency_view(), self.cluster.time_ms(), contact.hears_leader);
@@ -137,6 +138,35 @@ impl OwnProbes {
         let is_settled = (is_lost || hears_leader) && self.moves.is_none();
         let interval = if is_settled { POLL_INTERVAL } else { ELECTION_POLL_INTERVAL };
         Some(began + step.map_or(interval, |it| it.min(interval)))
+    }
+
+    /// Drops the failures that the cluster had outvoted, as long as a node that outvoted them still serves the endpoint.
+    async fn drop_outvoted(&self, results: &mut OwnResults, survivor: &Survivor) {
+        let state = self.cluster.state();
+        let vote = |subject: &Subject, node| state.vote_on(subject, node).filter(|it| !it.is_old);
+        let failed = results.iter().filter(|(_, it)| it.failure.is_some()).map(|(it, _)| it);
+        let mut outvoted = Vec::from_iter(failed.cloned());
+        outvoted.retain(|it| {
+            vote(it, self.node).is_some_and(|own| !own.up)
+                && !state.is_committed_down(it)
+                && !state.held.contains_key(&it.endpoint)
+        });
+        if outvoted.is_empty() {
+            return;
+        }
+        let others = self.cluster.local_changes_of_others().await;
+        let others = Vec::from_iter(others.iter().map(|(id, it)| (*id, it.verdicts(&state))));
+        for subject in outvoted {
+            let is_served = others.iter().any(|(id, verdicts)| {
+                vote(&subject, *id).is_some_and(|it| it.up && !it.abstains())
+                    && verdicts.get(&subject) != Some(&false)
+            });
+            if is_served && survivor.changes.removes(&subject.endpoint) {
+                results.insert(subject, OwnResult::default());
+            } else if is_served {
+                results.remove(&subject);
+            }
+        }
     }
 
     /// Returns the node's contact with the cluster. Ends the local changes and returns `None` if the node needs none.

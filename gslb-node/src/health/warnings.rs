@@ -4,6 +4,7 @@ use super::routes::frozen;
 use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus, ProbeTiming};
+use gslb_api::{NodeReport, Shortage};
 use gslb_data_path::compile::names_by_group;
 use gslb_model::AppId;
 use gslb_model::{EndpointId, PoolId, RegionId};
@@ -94,6 +95,28 @@ pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
  Finding::of_node(&report.name, format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
              Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name)) });
     notes.collect()
+}
+
+/// Returns a note for each node that cannot open the sockets for some probes.
+pub(crate) fn shortage_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
+    let note = |NodeReport { name, shortage, .. }: &NodeReport| {
+        let remedy = match (*shortage)? {
+            Shortage::Descriptors => "Raise its limit (LimitNOFILE=, ulimit -n, fs.file-max)",
+            Shortage::Ports => {
+                "Check what uses the ports (ss -s, net.ipv4.ip_local_port_range), and its addresses"
+            }
+            Shortage::Memory => "Free memory on its machine",
+            Shortage::AddressFamily => "Enable the family, or limit the monitor to other `sites`",
+        };
+        let lack = (*shortage)?.describe();
+        Some(Finding::of_node(
+            name,
+            format!(
+                "node {name} has {lack}, so some of its probes are not sent. They count against no endpoint. {remedy}"
+            ),
+        ))
+    };
+    nodes.iter().filter_map(|it| note(it.report.as_ref()?)).collect()
 }
 
 pub(crate) fn pause_warnings(state: &State, now_ms: u64) -> Vec<String> {

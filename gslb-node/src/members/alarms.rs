@@ -397,9 +397,9 @@ pub(crate) mod tests {
         assert_alarms(
             &cluster,
             &[
-                "stopped: n2. If one more",
+                "1 of 3 voters cannot write to disk: n2. If one more",
                 "node n1: its disk is slow ... 7 of 30 log writes ... more than 50 ms ... iostat",
-                "node n2 gets no updates, but still answers DNS queries: Input/output error ... smartctl",
+                "node n2 has stopped Raft, but still answers DNS queries: Input/output error ... smartctl",
                 "node n3 gets no updates: entry 7 ... Upgrade it to the version of the others",
                 "0.9.0 on n3; 1.0.0 on n1, n2 ... one at a time",
             ],

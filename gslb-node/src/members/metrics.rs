@@ -1,7 +1,7 @@
 //! Metrics of Raft, replication to observers, and the format generation.
 
 use crate::context::Context;
-use crate::telemetry::{Exposition, by};
+use crate::telemetry::{Exposition, by, dropped_log_lines};
 use gslb_consensus::raft::{Cluster, Role};
 use gslb_state::Generation;
 use std::fmt;
@@ -20,7 +20,7 @@ pub(crate) fn write_raft(context: &Context, out: &mut Exposition<'_>) -> fmt::Re
         ("raft_voters", "Voting members of the cluster", voters as f64),
         ("raft_members", "Members of the cluster", status.members.len() as f64),
         ("raft_witness", "1 on a witness, which only votes", context.identity.witness.into()),
-        ("raft_halted", "1 if this node no longer receives updates", is_halted.into()),
+        ("raft_halted", "1 if this node no longer stores updates", is_halted.into()),
     ] {
         out.gauge(name, help, value)?;
     }
@@ -38,6 +38,8 @@ pub(crate) fn write_raft(context: &Context, out: &mut Exposition<'_>) -> fmt::Re
     out.gauge("log_commit_seconds_max", help, disk.slowest_ms as f64 / 1_000.0)?;
     let help = "1 while the log's disk is too slow for the timers of the cluster";
     out.gauge("log_slow", help, f64::from(disk.is_slow()))?;
+    let help = "Lines of the node's own log that were dropped because standard error was blocked";
+    out.counter("stderr_dropped_lines", help, dropped_log_lines())?;
     let state = cluster.state();
     let name =
         |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |record| record.name.clone());

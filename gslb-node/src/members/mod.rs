@@ -55,7 +55,9 @@ impl Members<'_> {
     /// Returns the voters that are unreachable or unable to vote, and the total number of voters. During a membership
     /// change, both refer to the set of voters that can tolerate the fewest further failures.
     pub(crate) fn lost_voters(&self) -> (Vec<u64>, usize) {
-        let stopped = |report: &NodeReport| report.is_stranger || report.role == NodeRole::Stopped;
+        let stopped = |report: &NodeReport| {
+            report.is_stranger || report.role == NodeRole::Stopped || report.disk.hangs()
+        };
         let lost = |id: &u64| {
             let status = self.status(*id);
             status.is_some_and(|n| !n.heard || n.report.as_ref().is_some_and(stopped))

@@ -23,6 +23,9 @@ pub(crate) fn critical_sites(state: &State, raft: &RaftStatus) -> Vec<CriticalSi
 const WITHOUT_QUORUM: &str = "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear. To \
                               continue with the reachable members alone:";
 
+const EMERGENCY_ONLY: &str =
+    "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear";
+
 /// The advice for a cluster that lost its quorum before it supported emergency changes and takeovers.
 const WITHOUT_QUORUM_OR_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
                                          version 0.4 has not finished. If the quorum cannot return, restore a backup";
@@ -78,6 +81,12 @@ impl Members<'_> {
         })
     }
 
+    /// Returns the nodes among `lost` that run, but cannot write their logs.
+    fn unwritable(&self, lost: &[u64]) -> Vec<u64> {
+        let reports = self.reports().filter(|it| lost.contains(&it.id) && it.cannot_write());
+        reports.map(|it| it.id).collect()
+    }
+
     fn recovery_advice(&self, lost: &[u64], voters: usize) -> Finding {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
         if voters == 0 {
@@ -89,6 +98,18 @@ impl Members<'_> {
                 "The cluster is split, and this side has too few voters:",
                 "cluster choose NODE --plan",
             );
+        }
+        let unwritable = self.unwritable(lost);
+        if reachable < needed && !unwritable.is_empty() {
+            let step = match reachable {
+                0 => EMERGENCY_ONLY.to_owned().into(),
+                _ => Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan"),
+            };
+            return step.after(format!(
+                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk. Repair the disks, and the \
+                 nodes continue by themselves.",
+                self.names(&unwritable)
+            ));
         }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
@@ -147,8 +168,11 @@ impl Members<'_> {
         let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());
         let (count, names) = (lost.len(), self.names(lost));
         let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
-        let needs_no_restart = lost.iter().all(is_stranger);
-        let lost = format!("{count} of {voters} voters unreachable or stopped: {names}");
+        let unwritable = self.unwritable(lost);
+        let needs_no_restart = lost.iter().all(|id| is_stranger(id) || unwritable.contains(id));
+        let state =
+            if unwritable == lost { "cannot write to disk" } else { "unreachable or stopped" };
+        let lost = format!("{count} of {voters} voters {state}: {names}");
         Finding::from(match spare {
             0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
             0 => format!(

@@ -70,7 +70,7 @@ fn node_alarms(report: &NodeReport, revision: Revision) -> Vec<Finding> {
         // A node that has halted on a full disk already has a disk space alarm, so add no second alarm.
         Some(_) if report.space.level == SpaceLevel::Full => {}
         Some(reason) if report.role == NodeRole::Stopped => alarms.push(format!(
-            "node {name} gets no updates, but still answers DNS queries: {reason}. It retries at least \
+            "node {name} has stopped Raft, but still answers DNS queries: {reason}. It retries at least \
              once a minute; if this persists, check the disk of its data directory (dmesg, smartctl -a, \
              gslb-node data verify)"
         )),
@@ -162,6 +162,13 @@ fn old_signatures(report: &NodeReport) -> Option<String> {
 
 fn slow_disk(name: &str, disk: &DiskPace) -> Option<String> {
     let DiskPace { last_minute, slow, slowest_ms, limit_ms, .. } = *disk;
+    if disk.hangs() {
+        return Some(format!(
+            "node {name}: its disk hangs: a log write has waited for {}. The node still answers DNS queries, but \
+             cannot vote. Check the storage of its data directory (dmesg, iostat -x 1)",
+            format_span(disk.waiting_ms / 1_000)
+        ));
+    }
     disk.is_slow().then(|| {
         format!(
             "node {name}: its disk is slow: in the last minute {slow} of {last_minute} log writes \

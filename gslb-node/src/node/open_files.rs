@@ -1,4 +1,4 @@
-//! Raises the limit on open files. A probe that cannot open a socket would report its endpoint as down.
+//! Raises the limit on open files. A probe that cannot open a socket has no result.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 

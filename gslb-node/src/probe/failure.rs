@@ -1,7 +1,8 @@
 //! The reason for a failed check, and how strongly the failure points to the endpoint rather than to this node's
 //! network.
 
-use rustix::io::Errno;
+use gslb_api::Shortage;
+use gslb_dns_client::shortage;
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
@@ -12,12 +13,13 @@ use super::tls;
 /// How strongly a failed check indicates that the endpoint is down. The variants are ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Evidence {
-    /// No evidence: this node lacks a resource for the check, such as permission to send ICMP or a free file
-    /// descriptor.
+    /// No evidence: this node cannot open a socket.
+    Shortage(Shortage),
+    /// No evidence: this node cannot run the check, for example without permission to send ICMP.
     NotTried,
     /// This node has no route to the endpoint's network. Regular probes treat this like `Unable`.
     NoRoute,
-    /// This node has no source address for the endpoint, or no compatible TLS setup. Such a failure only counts against
+    /// This node has no compatible TLS setup. Such a failure only counts against
     /// the endpoint if the check has passed from this node before.
     Unable,
     /// The endpoint is rate limiting the probes (HTTP 429).
@@ -61,7 +63,11 @@ impl Failure {
         let chain = || successors(Some(error), |error| (*error).source());
         let reason = chain().last().map(ToString::to_string).unwrap_or_default();
         let io_errors = chain().filter_map(|error| error.downcast_ref::<io::Error>());
-        let evidence = io_errors.map(Evidence::from_io_error).max().unwrap_or_default();
+        if let Some(shortage) = io_errors.clone().find_map(shortage) {
+            let reason = format!("this node has {}", shortage.describe());
+            return Self { reason, evidence: Evidence::Shortage(shortage) };
+        }
+        let evidence = io_errors.map(|it| Evidence::from_kind(it.kind())).max().unwrap_or_default();
         Self { reason, evidence }
     }
 
@@ -95,11 +101,8 @@ impl Evidence {
         matches!(self, Self::TooSoon | Self::Doubtful | Self::ServerError)
     }
 
-    fn from_io_error(error: &io::Error) -> Self {
-        let is_exhausted = [Errno::MFILE, Errno::NFILE, Errno::NOBUFS, Errno::NOMEM]
-            .iter()
-            .any(|errno| error.raw_os_error() == Some(errno.raw_os_error()));
-        if is_exhausted { Self::NotTried } else { Self::from_kind(error.kind()) }
+    pub(super) fn shortage(self) -> Option<Shortage> {
+        if let Self::Shortage(shortage) = self { Some(shortage) } else { None }
     }
 
     fn from_kind(kind: ErrorKind) -> Self {
@@ -109,7 +112,6 @@ impl Evidence {
             // These errors occur, for example, on a machine without IPv6.
             ErrorKind::NetworkUnreachable => Self::NoRoute,
             ErrorKind::HostUnreachable => Self::HostUnreachable,
-            ErrorKind::AddrNotAvailable => Self::Unable,
             _ => Self::Doubtful,
         }
     }
@@ -136,6 +138,8 @@ impl From<&str> for Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::probe::Observation;
+    use rustix::io::Errno;
 
     #[test]
     fn errors_and_statuses_map_to_evidence() {
@@ -145,7 +149,7 @@ mod tests {
             (ErrorKind::TimedOut, Evidence::Silence),
             (ErrorKind::HostUnreachable, Evidence::HostUnreachable),
             (ErrorKind::NetworkUnreachable, Evidence::NoRoute),
-            (ErrorKind::AddrNotAvailable, Evidence::Unable),
+            (ErrorKind::AddrNotAvailable, Evidence::Shortage(Shortage::Ports)),
             // `InvalidData` is the error kind of a rejected certificate.
             (ErrorKind::InvalidData, Evidence::Doubtful),
         ] {
@@ -153,8 +157,19 @@ mod tests {
             assert_eq!(Failure::from(error()).evidence, evidence, "{kind}");
             assert_eq!(Failure::from_error(&error()).evidence, evidence, "{kind}");
         }
-        let full = io::Error::from_raw_os_error(Errno::MFILE.raw_os_error());
-        assert_eq!(Failure::from(full).evidence, Evidence::NotTried);
+        for (errno, shortage) in [
+            (Errno::MFILE, Shortage::Descriptors),
+            (Errno::NFILE, Shortage::Descriptors),
+            (Errno::ADDRINUSE, Shortage::Ports),
+            (Errno::AGAIN, Shortage::Ports),
+            (Errno::NOBUFS, Shortage::Memory),
+            (Errno::NOMEM, Shortage::Memory),
+            (Errno::AFNOSUPPORT, Shortage::AddressFamily),
+        ] {
+            let failed = Observation::failed(io::Error::from(errno).into(), Default::default());
+            assert_eq!(failed.evidence, Evidence::Shortage(shortage), "{errno}");
+            assert!(!failed.inverted().ok, "{errno} passes an inverted check");
+        }
         for (status, evidence) in [
             (403, Evidence::Doubtful),
             (429, Evidence::TooSoon),

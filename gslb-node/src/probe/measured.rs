@@ -1,5 +1,6 @@
 //! Statistics about the probes of each target: response times, error rate and reported load.
 
+use gslb_api::Shortage;
 use gslb_api::{BalancerLoad, ProbeDigest};
 use gslb_clock as clock;
 use gslb_model::EndpointId;
@@ -145,6 +146,8 @@ impl Window {
 pub struct Measures {
     targets: Mutex<HashMap<TaskId, Window>>,
     timing: Mutex<Timing>,
+    /// The targets whose last probe could not open a socket.
+    shortages: Mutex<HashMap<TaskId, Shortage>>,
 }
 
 impl Measures {
@@ -197,7 +200,20 @@ impl Measures {
         });
     }
 
+    pub(super) fn set_shortage(&self, target: &TaskId, shortage: Option<Shortage>) {
+        let mut all = self.shortages.lock().ignore_poison();
+        match shortage {
+            Some(shortage) => all.insert(target.clone(), shortage),
+            None => all.remove(target),
+        };
+    }
+
+    pub(crate) fn shortage(&self) -> Option<Shortage> {
+        self.shortages.lock().ignore_poison().values().min().copied()
+    }
+
     pub(super) fn forget(&self, target: &TaskId) {
+        self.set_shortage(target, None);
         self.with(|targets| targets.remove(target));
     }
 

@@ -51,8 +51,11 @@ impl Observation {
         Self { ok: false, reason, took, warning, evidence, level, load }
     }
 
-    /// Swaps success and failure, for a monitor with `invert`.
+    /// Swaps success and failure, for a monitor with `invert`. A probe that was not sent is no success.
     pub fn inverted(self) -> Self {
+        if !self.ok && self.evidence <= Evidence::NotTried {
+            return self;
+        }
         let (reason, evidence) =
             (shorten(format!("inverted: {}", self.reason)), Evidence::Doubtful);
         Self { ok: !self.ok, reason, evidence, ..self }

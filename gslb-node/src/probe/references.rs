@@ -1,10 +1,11 @@
 //! Reference hosts, which show whether this node's own network works. If it does not, the node's failed probes are
 //! meaningless.
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either};
 use futures::stream::{FuturesUnordered, StreamExt};
+use gslb_api::Shortage;
+use gslb_dns_client::shortage;
 use gslb_sync::IgnorePoison;
-use std::future::ready;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -23,8 +24,16 @@ const RETRY_MIN: Duration = Duration::from_secs(5);
 const RETRY_MAX: Duration = Duration::from_secs(300);
 
 /// A callback that returns whether any of the node's references is reachable, or `None` if the node has no usable
-/// reference.
+/// reference, or cannot open a socket.
 pub type ReferenceCheck = Arc<dyn Fn() -> BoxFuture<'static, Option<bool>> + Send + Sync>;
+
+/// The result of trying a reference, from worst to best.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    Unreachable,
+    NotTried,
+    Reached,
+}
 
 /// A host that the node can reach whenever its own network works.
 struct Reference {
@@ -58,7 +67,7 @@ impl ReferenceHosts {
         loop {
             let mut missing = Vec::new();
             for host in self.0.iter().filter(|host| !host.was_reached()) {
-                if !host.is_reached().await {
+                if host.reach().await != Reach::Reached {
                     missing.push(host.name.as_str());
                 }
             }
@@ -85,11 +94,12 @@ impl ReferenceHosts {
         })
     }
 
-    /// Returns whether any reference is reachable now, or `None` if no reference has ever been reached.
+    /// Returns whether any reference is reachable now. Returns `None` if no reference has ever been reached, or if this
+    /// node could not try them all.
     pub(super) async fn any_reachable(&self) -> Option<bool> {
-        let known = self.0.iter().filter(|host| host.was_reached());
-        let attempts: FuturesUnordered<_> = known.map(Reference::is_reached).collect();
-        if attempts.is_empty() { None } else { Some(attempts.any(ready).await) }
+        let known = Vec::from_iter(self.0.iter().filter(|host| host.was_reached()));
+        let reach = best(known.iter().map(|host| host.reach()).collect()).await;
+        (!known.is_empty() && reach != Reach::NotTried).then_some(reach == Reach::Reached)
     }
 }
 
@@ -102,8 +112,8 @@ impl Reference {
         self.with(|state| state.was_reached)
     }
 
-    /// Returns whether the reference responds at its cached addresses or at freshly resolved ones.
-    async fn is_reached(&self) -> bool {
+    /// Tries the reference at its cached addresses, and at freshly resolved ones.
+    async fn reach(&self) -> Reach {
         let before = self.with(|state| state.addresses.clone());
         let fresh = async {
             let found = lookup_host(&self.name).await.map(Iterator::collect::<Vec<_>>);
@@ -111,33 +121,41 @@ impl Reference {
             if !found.is_empty() {
                 self.with(|state| state.addresses.clone_from(&found));
             }
-            answers(found).await
+            connect(found).await
         };
-        let either = async {
-            let (before, fresh) = (answers(before), fresh);
-            tokio::pin!(before, fresh);
-            tokio::select! {
-                is_there = &mut before => is_there || fresh.await,
-                is_there = &mut fresh => is_there || before.await,
-            }
-        };
-        let is_reached = timeout(REACH_TIMEOUT, either).await.unwrap_or(false);
-        if is_reached {
+        let either =
+            best([Either::Left(connect(before)), Either::Right(fresh)].into_iter().collect());
+        let reach = timeout(REACH_TIMEOUT, either).await.unwrap_or(Reach::Unreachable);
+        if reach == Reach::Reached {
             self.with(|state| state.was_reached = true);
         }
-        is_reached
+        reach
     }
 }
 
-/// Returns whether a host responds at any of `addresses`. A refused connection counts as a response.
-async fn answers(addresses: Vec<SocketAddr>) -> bool {
+/// Tries a host at all its `addresses`. A refused connection counts as a response.
+async fn connect(addresses: Vec<SocketAddr>) -> Reach {
     let tries = addresses.into_iter().map(|address| async move {
-        match TcpStream::connect(address).await {
-            Ok(_) => true,
-            Err(error) => error.kind() == ErrorKind::ConnectionRefused,
+        let Err(error) = TcpStream::connect(address).await else { return Reach::Reached };
+        match shortage(&error) {
+            _ if error.kind() == ErrorKind::ConnectionRefused => Reach::Reached,
+            // A family that this node never had must not hide the failure of the other family.
+            Some(Shortage::AddressFamily) | None => Reach::Unreachable,
+            Some(_) => Reach::NotTried,
         }
     });
-    tries.collect::<FuturesUnordered<_>>().any(ready).await
+    best(tries.collect()).await
+}
+
+/// Returns the best result, as soon as it is known.
+async fn best(mut tries: FuturesUnordered<impl Future<Output = Reach>>) -> Reach {
+    let mut best = Reach::Unreachable;
+    while best != Reach::Reached
+        && let Some(reach) = tries.next().await
+    {
+        best = best.max(reach);
+    }
+    best
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::compiled::Compiled;
 use super::inputs::{Inputs, Sources};
-use crate::compiling::{SharedCompiler, run_low_priority};
+use crate::compiling::SharedCompiler;
 use crate::dns::sampler::Sampler;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Attempt;
@@ -27,6 +27,8 @@ const LONG_BUILD: Duration = Duration::from_millis(50);
 /// Maximum number of times that the background thread applies new health changes after a long build. The publishing
 /// loop applies any remaining changes when it activates the new serving set.
 const CATCH_UP_ROUNDS: usize = 3;
+/// How long a build waits for the crash journal, which may first store a large state.
+const JOURNAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct BuildLane {
     builder: Builder,
@@ -58,7 +60,7 @@ pub(super) struct Candidate {
     pub(super) began: Instant,
     /// The build's entry in the crash journal. It must live until the set is served, because the node can also crash
     /// during activation.
-    pub(super) attempt: Attempt,
+    pub(super) attempt: Option<Attempt>,
 }
 
 pub(super) enum BuildError {
@@ -141,10 +143,12 @@ impl Builder {
             self.confirm_time().await;
         }
         let began = clock::now();
-        let (fallback, state) = (self.sources.fallback.clone(), Arc::clone(&inputs.state));
-        let attempt = run_low_priority(move || fallback.attempt(&state))
-            .await
-            .map_err(BuildError::Temporary)?;
+        // DNS is closed until the first build finishes, so that build need not yield CPU time to queries.
+        let is_first = active.state.index == 0;
+        let is_undo = !Arc::ptr_eq(&inputs.state.config, &active.state.config)
+            && inputs.state.applied.iter().next_back().is_some_and(|it| it.past.is_some());
+        let priority = if is_first || is_undo { Priority::Normal } else { Priority::Low };
+        let attempt = self.record_attempt(&inputs, priority).await?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
         // Sign everything before serving a new configuration, and always on an observer. For other changes, such as a
         // DNS update, sign only until no name serves its previous answers. Such a change then need not wait for the
@@ -153,9 +157,6 @@ impl Builder {
         let limit =
             if is_same_config && !is_observer { SigningLimit::Outdated } else { SigningLimit::All };
         let (compiling, keyring) = (self.compiling.clone(), self.signatures.keys.clone());
-        // DNS is closed until the first build finishes, so that build need not yield CPU time to queries.
-        let is_first = active.state.index == 0;
-        let priority = if is_first { Priority::Normal } else { Priority::Low };
         let built = on_thread(priority, move || {
             let mut compiler = compiling.for_next_build();
             compacted.into_iter().for_each(|copy| compiler.adopt_names(copy));
@@ -180,10 +181,23 @@ impl Builder {
             }
             round_began = now;
             let demand = self.demand.clone();
-            let round = run_low_priority(move || candidate.catch_up(latest, &demand));
-            candidate = round.await.flatten().map_err(BuildError::Temporary)?;
+            let round = on_thread(priority, move || candidate.catch_up(latest, &demand)).await;
+            candidate =
+                round.map_err(|it| it.to_string()).flatten().map_err(BuildError::Temporary)?;
         }
         Ok(candidate)
+    }
+
+    /// Records the build in the crash journal. Returns `None` if the disk hangs, so that the change is served anyway.
+    async fn record_attempt(
+        &self,
+        inputs: &Inputs,
+        priority: Priority,
+    ) -> Result<Option<Attempt>, BuildError> {
+        let (fallback, state) = (self.sources.fallback.clone(), Arc::clone(&inputs.state));
+        let attempt =
+            timeout(JOURNAL_TIMEOUT, on_thread(priority, move || fallback.attempt(&state)));
+        attempt.await.ok().transpose().map_err(|error| BuildError::Temporary(error.to_string()))
     }
 
     /// Waits until the clock has been compared with the other voters. Called when the signatures have expired, which

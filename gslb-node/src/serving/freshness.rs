@@ -124,10 +124,12 @@ pub async fn mark_stale(
             // A new state means contact with the cluster, so check at once whether this node still counts as cut off.
             changed = states.changed(), if is_stale || is_lost => if changed.is_err() { return },
         }
-        let age = cluster.status().quorum_age_ms.map(Duration::from_millis);
+        let status = cluster.status();
+        let age = status.quorum_age_ms.map(Duration::from_millis);
         let is_cut_off =
             |after| age.map_or_else(|| started.elapsed() > CATCH_UP_TIMEOUT, |age| age > after);
-        is_lost = own_probes_after.is_some_and(is_cut_off);
+        is_lost = own_probes_after.is_some_and(is_cut_off)
+            || (when_stale == WhenStale::Failover && status.is_stalled);
         is_stale = is_cut_off(after);
         let stale = match when_stale {
             _ if !is_stale => Staleness::Fresh,

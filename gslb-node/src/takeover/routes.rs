@@ -65,6 +65,7 @@ pub(crate) async fn take_over(
         survivors: plan.survivors.iter().map(line).collect(),
         lost: plan.lost.values().cloned().collect(),
         unconfirmed: plan.unconfirmed,
+        stalled: plan.stalled,
         active_sites: cluster.served_state().describe_active_sites(),
     }))
 }
@@ -120,7 +121,10 @@ fn api_error(error: TakeoverError) -> ApiError {
         TakeoverError::Unreachable { .. } => {
             (StatusCode::SERVICE_UNAVAILABLE, ErrorCode::NodeUnreachable)
         }
-        TakeoverError::QuorumReachable { .. } => (StatusCode::CONFLICT, ErrorCode::QuorumReachable),
+        TakeoverError::DiskHangs { .. } => (StatusCode::SERVICE_UNAVAILABLE, ErrorCode::Storage),
+        TakeoverError::QuorumReachable { .. } | TakeoverError::Stalled { .. } => {
+            (StatusCode::CONFLICT, ErrorCode::QuorumReachable)
+        }
         TakeoverError::Busy { .. } | TakeoverError::NoConflict => {
             (StatusCode::CONFLICT, ErrorCode::Conflict)
         }

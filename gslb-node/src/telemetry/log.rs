@@ -1,8 +1,12 @@
 //! Initializes logging.
 
+use super::log_queue::LogQueue;
 use gslb_model::text::sanitize;
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt;
-use std::io::{IsTerminal, stderr};
+use std::io::{IsTerminal, Write as _, stderr};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::fmt::format::{DefaultFields, FormatFields, Writer};
@@ -15,6 +19,11 @@ const FILTER_VARIABLE: &str = "GSLB_LOG";
 /// logs only once.
 const QUIET_LIBRARIES: &str = "hickory_proto=error,openraft=off";
 
+/// How long an exit waits for the last lines.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+
+static QUEUE: OnceLock<Arc<LogQueue>> = OnceLock::new();
+
 /// Sends events to standard error: coloured lines on a terminal, plain lines elsewhere, or JSON.
 ///
 /// `filter` selects the events, for example `info,gslb_node::probe=debug`. `GSLB_LOG` overrides it.
@@ -24,13 +33,39 @@ const QUIET_LIBRARIES: &str = "hickory_proto=error,openraft=off";
 pub fn start_log(filter: &str, json: bool) -> Result<(), String> {
     let from_env = std::env::var(FILTER_VARIABLE).ok();
     let filter = parse_filter(from_env.as_deref().unwrap_or(filter))?;
-    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stderr);
+    let queue = LogQueue::start(stderr()).map_err(|it| format!("cannot start logging: {it}"))?;
+    let queue = Arc::clone(QUEUE.get_or_init(|| queue));
+    std::panic::set_hook(Box::new(|panic| {
+        let (thread, trace) = (std::thread::current(), Backtrace::capture());
+        let trace = (trace.status() == BacktraceStatus::Captured).then(|| format!("\n{trace}"));
+        let name = thread.name().unwrap_or_default();
+        print_error(format_args!("thread '{name}' {panic}{}", trace.unwrap_or_default()));
+    }));
+    let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(queue);
     let started = if json {
         builder.json().flatten_event(true).try_init()
     } else {
         builder.with_ansi(stderr().is_terminal()).with_target(false).fmt_fields(OneLine).try_init()
     };
     started.map_err(|error| format!("cannot start logging: {error}"))
+}
+
+/// Writes a line to standard error after the lines of the log, and waits briefly for them, because the process may exit.
+pub(crate) fn print_error(text: impl fmt::Display) {
+    let line = format!("{text}\n");
+    match QUEUE.get() {
+        Some(queue) => queue.push(line.as_bytes()),
+        None => _ = stderr().write_all(line.as_bytes()),
+    }
+    flush_log();
+}
+
+pub(crate) fn flush_log() {
+    QUEUE.get().inspect(|queue| queue.flush(FLUSH_TIMEOUT));
+}
+
+pub(crate) fn dropped_log_lines() -> u64 {
+    QUEUE.get().map_or(0, |queue| queue.dropped())
 }
 
 /// Formats the fields of an event on one line, so that a reason or a peer's message cannot forge another event.

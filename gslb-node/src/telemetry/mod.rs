@@ -11,8 +11,10 @@
 
 mod exposition;
 mod log;
+mod log_queue;
 mod metrics;
 
 pub use exposition::{Exposition, Labels, Source, by};
 pub use log::start_log;
+pub(crate) use log::{dropped_log_lines, flush_log, print_error};
 pub use metrics::Metrics;

@@ -21,11 +21,21 @@ impl Injection {
         Self::start(process, &format!("delay_enter={}", ms * 1_000), log)
     }
 
-    /// Attaches strace to all threads of a process, and returns once the fault is active.
-    fn start(process: u32, action: &str, log: &Path) -> Self {
+    /// Makes every write of a process to `file` hang.
+    pub fn blocked_file(process: u32, file: &Path, log: &Path) -> Self {
         let mut command = Command::new("strace");
-        command.args(["-f", "-o", "/dev/null", "-e", &format!("trace={SYNCS}")]);
-        command.args(["-e", &format!("inject={SYNCS}:{action}"), "-p", &process.to_string()]);
+        command.arg("-P").arg(file);
+        Self::attach(command, process, "write", "delay_enter=600000000", log)
+    }
+
+    fn start(process: u32, action: &str, log: &Path) -> Self {
+        Self::attach(Command::new("strace"), process, SYNCS, action, log)
+    }
+
+    /// Attaches strace to all threads of a process, and returns once the fault is active.
+    fn attach(mut command: Command, process: u32, calls: &str, action: &str, log: &Path) -> Self {
+        command.args(["-f", "-o", "/dev/null", "-e", &format!("trace={calls}")]);
+        command.args(["-e", &format!("inject={calls}:{action}"), "-p", &process.to_string()]);
         let mut strace = Process::start("strace", &mut command, log);
         strace.wait_for("attached");
         Self(strace)

@@ -19,7 +19,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 
 use super::propose::Origin;
-use crate::background::in_low_priority;
+use crate::background::{Priority, compute};
 use crate::raft::core::Core;
 use crate::raft::errors::{ProposeError, ReadError};
 use gslb_model::Config;
@@ -103,7 +103,7 @@ impl Core {
             }
             Ok(state.chunk_config(&put))
         };
-        let done = in_low_priority(work).await;
+        let done = compute(Priority::Low, work).await;
         let done = done.map_err(|error| ProposeError::Stopped { reason: error.to_string() })?;
         if let Ok(cut) = &done {
             *self.last_tried.lock().ignore_poison() = Some(cut.put.clone());

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use reqwest::Method;
 use tokio::time::{Instant, timeout};
 
-use crate::background::in_low_priority;
+use crate::background::{Priority, compute};
 use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::{Command, Envelope, Proposal};
@@ -76,7 +76,7 @@ impl Core {
     }
 
     async fn prepare(&self, proposal: Proposal) {
-        let view = Arc::clone(&self.view);
+        let (view, priority) = (Arc::clone(&self.view), Priority::of(&proposal.command));
         let work = move || {
             let state = view.state();
             let prepared = state.prepare(&proposal);
@@ -86,7 +86,7 @@ impl Core {
                 view.set_prepared(prepared);
             }
         };
-        if let Err(error) = in_low_priority(work).await {
+        if let Err(error) = compute(priority, work).await {
             tracing::warn!(%error, "cannot prepare a configuration in the background");
         }
     }

@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::distribute::is_bulk;
-use crate::background::{in_background, in_low_priority};
+use crate::background::{Priority, compute, in_background};
 use crate::raft::core::Core;
 use crate::raft::disk::space::refusal;
 use crate::raft::errors::ProposeError;
@@ -197,6 +197,7 @@ impl Core {
         hint: Option<u64>,
         deadline: Instant,
     ) -> Attempt {
+        let hint = hint.or_else(|| self.memory_leader());
         let Some(metrics) = self.metrics() else {
             let reason =
                 self.view.halted().unwrap_or_else(|| "it is starting or stopping".to_owned());
@@ -335,6 +336,7 @@ impl Core {
         let state = self.view.state();
         let command = &envelope.proposal.command;
         let is_large = needs_trial(command) || matches!(command, Command::PutTransfer(_));
+        let priority = Priority::of(command);
         let (is_direct, view) = (matches!(command, Command::PutConfig(_)), Arc::clone(&self.view));
         let check = move || {
             // Merge an owner's objects once. `apply` then gets the very configuration that the gate has compiled.
@@ -347,7 +349,7 @@ impl Core {
             Ok(envelope)
         };
         let checked = match is_large {
-            true => in_low_priority(check).await,
+            true => compute(priority, check).await,
             false => in_background(move || Ok(check())).await,
         };
         match checked {
@@ -406,8 +408,11 @@ impl Core {
         let mut status = self.status.subscribe();
         let term = status.borrow().term;
         let is_other = |id: u64| id != leader;
-        let next =
-            status.wait_for(|current| current.term > term && current.leader.is_some_and(is_other));
+        // A node that follows from memory has no term of its own.
+        let next = status.wait_for(|current| {
+            (current.term > term || self.memory_leader().is_some())
+                && current.leader.is_some_and(is_other)
+        });
         if next.await.is_err() {
             std::future::pending::<()>().await;
         }

@@ -48,10 +48,11 @@ impl Core {
 
     /// Returns the leader's commit index at the time of the call, as confirmed by a quorum (ReadIndex).
     async fn read_index(&self) -> Result<u64, String> {
-        let raft = self.raft().ok_or("Raft is not running")?;
-        let leader = self.metrics().and_then(|metrics| metrics.current_leader);
-        let leader = leader.ok_or("no leader is known")?;
-        if leader == self.identity.node_id {
+        let leader = self.leader().ok_or("no leader is known")?;
+        if self.stall().is_some() {
+            return Err("the quorum commits nothing".to_owned());
+        } else if leader == self.identity.node_id {
+            let raft = self.raft().ok_or("Raft is not running")?;
             return confirmed_index(&raft).await.map_err(str::to_owned);
         }
         let path = "/cluster/v1/read-index";

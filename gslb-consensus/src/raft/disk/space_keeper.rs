@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::log::LogStore;
+use crate::background::in_place;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::leader::transfer_target::TransferReason;
 use crate::raft::types::Raft;
@@ -51,7 +52,8 @@ pub(crate) async fn run(core: Arc<Core>) {
 
 impl Core {
     fn measure_space(&self) -> Space {
-        self.space_limits.measure(&self.data_dir, *self.space.borrow())
+        let before = *self.space.borrow();
+        in_place(|| self.space_limits.measure(&self.data_dir, before))
     }
 
     fn set_space(&self, seen: Space) {

@@ -86,6 +86,7 @@ impl Stopwatch {
                     + u64::from(waits.is_some()),
                 slowest_ms: ms(done.max(waits).unwrap_or_default()),
                 limit_ms: ms(limit),
+                waiting_ms: ms(waits.unwrap_or_default()),
             }
         })
     }

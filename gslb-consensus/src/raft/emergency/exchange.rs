@@ -42,6 +42,9 @@ pub(super) struct Offer {
 pub(super) struct OfferReply {
     pub(super) node: u64,
     pub(super) delivery: Option<Delivery>,
+    /// Whether the node has the changes only in memory.
+    #[serde(with = "gslb_state::optional")]
+    pub(super) is_unsaved: bool,
 }
 
 impl Core {
@@ -63,7 +66,7 @@ impl Core {
         Offer { now_ms: self.estimated_time_ms().max(held.now_ms), changes, report_on }
     }
 
-    /// Stores the changes of an offer. On an observer, `source` is the sender's address if the sender serves them.
+    /// Adds the changes of an offer. On an observer, `source` is the sender's address if the sender serves them.
     pub(super) fn take_offer(&self, offer: Offer, source: Option<String>) {
         if source.is_some()
             && (!offer.changes.is_empty() || self.emergency_view().changes.is_empty())
@@ -79,7 +82,7 @@ impl Core {
         &self,
         to: u64,
         report_on: Option<EmergencyId>,
-    ) -> Result<Option<Delivery>, String> {
+    ) -> Result<OfferReply, String> {
         let observer = self.view.state().observers.get(&to).cloned();
         let body = encode_message(&self.build_offer(observer.is_some(), report_on));
         let reply = match observer.zip(self.emergency.observer_dialer.as_ref()) {
@@ -104,11 +107,11 @@ impl Core {
                 }
             }
         };
-        let OfferReply { node, delivery } = decode(&reply)?;
-        if node != to {
-            return Err(format!("node {node} listens at its address"));
+        let reply: OfferReply = decode(&reply)?;
+        if reply.node != to {
+            return Err(format!("node {} listens at its address", reply.node));
         }
-        Ok(delivery)
+        Ok(reply)
     }
 
     /// Fetches the unsettled changes of an upstream node, and reports which changes this observer serves.
@@ -122,6 +125,7 @@ impl Core {
             held.iter().filter_map(|it| Some((it.id, reporter.delivery(it.id)?))).collect_map();
         let reply = post(dialer, upstream, POLL_PATH, encode_message(&deliveries)).await?;
         self.take_offer(decode(&reply)?, Some(upstream.to_owned()));
+        self.emergency.store.save().await;
         Ok(())
     }
 }

@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use tokio::time::Instant;
 
-use crate::background::in_place;
+use crate::background::Saved;
 use crate::raft::Cluster;
 use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
@@ -69,6 +69,7 @@ pub(super) struct Memory {
     pub(super) local: Arc<LocalChanges>,
     /// Whether `local` still comes from the file, which must stay until the daemon has read it with the state.
     is_loaded: bool,
+    /// The content of the file at startup.
     saved: Stored,
     /// The failovers in `own` that the majority has outlasted. Each ends together with the verdicts that caused it.
     overruled: Vec<LocalFailover>,
@@ -171,7 +172,7 @@ impl Cluster {
         if !stored.verdicts(&state).is_empty() {
             return stored;
         }
-        let mut responses = core.poll_members(&state, CHANGES_PATH);
+        let mut responses = core.poll_members(&state, CHANGES_PATH, |_| true);
         while let Some(response) = responses.next().await {
             let changes = response.and_then(|(_, body)| decode_message::<LocalChanges>(&body).ok());
             if let Some(changes) = changes.and_then(|it| it.adoptable(&state)) {
@@ -179,6 +180,14 @@ impl Cluster {
             }
         }
         stored
+    }
+
+    /// Returns the local changes of the other members that this node reaches.
+    pub async fn local_changes_of_others(&self) -> Vec<(u64, LocalChanges)> {
+        let state = self.state();
+        let responses = self.core.poll_members(&state, CHANGES_PATH, |id| self.is_alive(id));
+        let decode = |(id, body): (u64, Bytes)| Some((id, decode_message(&body).ok()?));
+        responses.collect::<Vec<_>>().await.into_iter().flatten().filter_map(decode).collect()
     }
 
     /// Returns whether other members have reported failovers that this node's committed state lacks.
@@ -211,6 +220,7 @@ impl Core {
         &self,
         state: &State,
         path: &'static str,
+        is_wanted: impl Fn(u64) -> bool,
     ) -> FuturesUnordered<impl Future<Output = Option<(u64, Bytes)>>> {
         self.learn_addresses(state);
         let poll = |id: u64| async move {
@@ -224,17 +234,8 @@ impl Core {
             );
             call.await.ok().filter(|(status, _)| *status == 200).map(|(_, body)| (id, body))
         };
-        state.nodes.keys().copied().filter(|id| *id != self.identity.node_id).map(poll).collect()
-    }
-
-    fn save_failovers(&self) -> io::Result<()> {
-        let stored = self.failovers().stored(&self.view.state());
-        if stored != self.failovers().saved {
-            let bytes = serde_json::to_vec(&stored)?;
-            in_place(|| write_atomic(&self.data_dir.join(FILE), &bytes, 0o600))?;
-            self.failovers().saved = stored;
-        }
-        Ok(())
+        let others = state.nodes.keys().copied().filter(|id| *id != self.identity.node_id);
+        others.filter(|id| is_wanted(*id)).map(poll).collect()
     }
 }
 
@@ -266,6 +267,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         reports: BTreeMap::new(),
         unstable_at: Instant::now(),
         alone: ServedAlone::default(),
+        file: Saved::new(core.failovers().saved.clone()),
     };
     let mut held = core.emergency.store.watch();
     loop {
@@ -288,6 +290,7 @@ struct Exchange<'c> {
     /// The last time at which this node had no leader.
     unstable_at: Instant,
     alone: ServedAlone,
+    file: Saved<Stored>,
 }
 
 impl Exchange<'_> {
@@ -298,7 +301,7 @@ impl Exchange<'_> {
             self.unstable_at = Instant::now();
         }
         let view = core.emergency_view();
-        let has_quorum = age.is_some_and(|age| age <= timers.quorum_timeout());
+        let has_quorum = core.has_recent_quorum(timers.quorum_timeout());
         core.change_failovers(|memory| {
             memory.serving_since_ms = has_quorum.then(|| memory.serving_since_ms.unwrap_or(now_ms));
             if !has_quorum {
@@ -309,7 +312,7 @@ impl Exchange<'_> {
         });
         let splits = self.alone.update(&state, &view.served, has_quorum, now_ms);
         self.record(Vec::new(), splits).await;
-        if let Err(error) = core.save_failovers() {
+        if let Err(error) = self.save().await {
             tracing::error!(%error, "cannot store a failover; retrying");
         }
         let is_settled = self.unstable_at.elapsed() > timers.quorum_timeout()
@@ -346,6 +349,12 @@ impl Exchange<'_> {
             ..it.clone()
         }));
         self.record(kept, overruled).await;
+    }
+
+    async fn save(&self) -> io::Result<()> {
+        let (core, path) = (self.core, self.core.data_dir.join(FILE));
+        let write = move |it: &Stored| write_atomic(&path, &serde_json::to_vec(it)?, 0o600);
+        self.file.update(|| core.failovers().stored(&core.view.state()), write).await
     }
 
     /// Returns whether other nodes have served a single site that this node had left, because they returned and formed
@@ -386,7 +395,7 @@ impl Exchange<'_> {
     async fn poll(&mut self, state: &State) {
         let core = self.core;
         self.reports.retain(|_, (at, _)| at.elapsed() < core.timers.quorum_timeout());
-        let mut responses = core.poll_members(state, PATH);
+        let mut responses = core.poll_members(state, PATH, |_| true);
         while let Some(response) = responses.next().await {
             self.reports.extend(response.and_then(|(id, body)| {
                 Some((id, (Instant::now(), serde_json::from_slice(&body).ok()?)))

@@ -40,11 +40,10 @@ async fn offer(
     let offer: Offer = decode(&body).map_err(|reason| (StatusCode::BAD_REQUEST, reason))?;
     let report_on = offer.report_on;
     core.take_offer(offer, source);
-    let delivery = match report_on {
-        Some(id) => Some(core.emergency.reporter.wait_for(id, SERVING_TIMEOUT).await),
-        None => None,
-    };
-    Ok(encode_message(&OfferReply { node: core.identity.node_id, delivery }))
+    let served =
+        async { Some(core.emergency.reporter.wait_for(report_on?, SERVING_TIMEOUT).await) };
+    let (is_saved, delivery) = futures::future::join(core.emergency.store.save(), served).await;
+    Ok(encode_message(&OfferReply { node: core.identity.node_id, delivery, is_unsaved: !is_saved }))
 }
 
 async fn poll(

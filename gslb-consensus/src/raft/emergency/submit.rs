@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use futures::future::{join, join_all};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Deliveries;
-use super::exchange::{CALL_TIMEOUT, SERVING_TIMEOUT};
+use super::exchange::{CALL_TIMEOUT, OfferReply, SERVING_TIMEOUT};
 use super::unconfirmed::with_settings_of;
 use crate::emergency::{
     Delivery, EmergencyError, EmergencyPlan, EmergencyReceipt, HeldChanges, NodeDelivery,
@@ -87,7 +87,9 @@ impl Cluster {
             let plan = store.add_own(core.estimated_time_ms(), || core.plan_emergency(&request))?;
             let (id, author) = (plan.change.id, &plan.change.author);
             tracing::warn!(%id, author, change = plan.change.summary(), "accepted an emergency change");
-            Ok(EmergencyReceipt { plan, nodes: core.deliver(id).await })
+            let (is_saved, nodes) = join(store.save(), core.deliver(id)).await;
+            let is_stored = is_saved || nodes.iter().any(|it| it.is_stored);
+            Ok(EmergencyReceipt { plan, nodes, is_stored })
         });
         submitted.await.unwrap_or_else(|error| Err(EmergencyError::Storage(error.to_string())))
     }
@@ -171,30 +173,33 @@ impl Core {
         let observers = state.observers.iter().map(|(id, record)| (*id, record.name.clone()));
         let nodes: Vec<(u64, String)> = members.chain(observers).collect();
         let deliver = |(id, name): (u64, String)| async move {
-            NodeDelivery { id, name, delivery: self.deliver_to(id, change).await }
+            let (delivery, is_stored) = self.deliver_to(id, change).await;
+            NodeDelivery { id, name, delivery, is_stored }
         };
         join_all(nodes.into_iter().map(deliver)).await
     }
 
-    async fn deliver_to(&self, node: u64, change: EmergencyId) -> Delivery {
+    /// Returns the progress of a change on a node, and whether that node has reported storing it.
+    async fn deliver_to(&self, node: u64, change: EmergencyId) -> (Delivery, bool) {
         if node == self.identity.node_id {
-            return self.emergency.reporter.wait_for(change, SERVING_TIMEOUT).await;
+            return (self.emergency.reporter.wait_for(change, SERVING_TIMEOUT).await, false);
         }
         let deadline = Instant::now() + CALL_TIMEOUT;
         let mut polls = self.emergency.polled.subscribe();
         // Count only a report that arrives from now on, because the observer may have died since its last poll.
         self.emergency.polled.send_modify(|polled| drop(polled.remove(&node)));
         let reason = match self.send_offer(node, Some(change)).await {
-            Ok(Some(delivery)) => return delivery,
-            Ok(None) => "its reply has no report".to_owned(),
+            Ok(OfferReply { delivery: Some(it), is_unsaved, .. }) => return (it, !is_unsaved),
+            Ok(_) => "its reply has no report".to_owned(),
             Err(reason) => reason,
         };
         if !self.view.state().observers.contains_key(&node) {
-            return Delivery::Unreachable(reason);
+            return (Delivery::Unreachable(reason), false);
         }
         // An observer that accepts no connections fetches the change by itself.
         let report = |polled: &BTreeMap<u64, Deliveries>| polled.get(&node)?.get(&change).cloned();
         let reported = async { report(&*polls.wait_for(|it| report(it).is_some()).await.ok()?) };
-        timeout_at(deadline, reported).await.ok().flatten().unwrap_or(Delivery::Unreachable(reason))
+        let reported = timeout_at(deadline, reported).await.ok().flatten();
+        (reported.unwrap_or(Delivery::Unreachable(reason)), false)
     }
 }

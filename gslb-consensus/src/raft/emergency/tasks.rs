@@ -69,10 +69,6 @@ impl Core {
         }
     }
 
-    pub(super) fn has_recent_quorum(&self, within: Duration) -> bool {
-        self.quorum_age().is_some_and(|age| age <= within)
-    }
-
     async fn maintain_store(&self) {
         let mut states = self.view.watch_state();
         loop {
@@ -93,6 +89,7 @@ impl Core {
             let state = self.view.state();
             let is_needed = |id| keeps_unsettled && state.emergencies.outcome(id).is_none();
             self.emergency.store.maintain(&state, self.estimated_time_ms(), is_needed);
+            self.emergency.store.save().await;
         }
     }
 

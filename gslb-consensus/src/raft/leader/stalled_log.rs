@@ -52,7 +52,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         let metrics = core.metrics().filter(|_| core.messenger.sends_pieces());
         let pending = metrics.as_ref().and_then(first_pending);
         // While the heartbeats fail too, nothing suggests that another leader would do better.
-        if pending != watched || core.lacks_quorum_for(core.timers.election()) {
+        if pending != watched || core.lacks_contact_for(core.timers.election()) {
             (watched, since) = (pending, Instant::now());
         }
         if let Some(metrics) = metrics.filter(|_| pending.is_some() && since.elapsed() >= timeout)

@@ -30,6 +30,9 @@ use gslb_state::{Revision, State};
 /// How long the reply waits for the survivors to join the new branch.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long the disk of a voter must hang before the others may continue without it, in ms.
+const HANGING_MS_MIN: u64 = 60_000;
+
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,14 +60,32 @@ pub(super) struct Survey {
 
 impl Survey {
     /// Returns whether the reachable voters are a majority, by the membership in the newest log.
-    fn has_majority(&self) -> bool {
+    fn has_majority(&self, counts: impl Fn(&Standing) -> bool) -> bool {
         // A voter with an empty log has lost its data directory, and may never vote again.
-        let intact = self.logs.iter().filter(|(_, log)| log.end != LogEnd::default());
+        let intact = self.logs.iter().filter(|(id, log)| {
+            log.end != LogEnd::default() && self.standings.get(id).is_some_and(&counts)
+        });
         let reachable: BTreeSet<u64> = intact.map(|(id, _)| *id).collect();
         let newest = self.logs.values().max_by_key(|log| log.end);
         newest.is_some_and(|log| {
             !log.voters.is_empty() && log.voters.iter().all(|set| has_majority(set, &reachable))
         })
+    }
+
+    /// Leaves out the nodes whose disks hang, because they cannot join a new branch. Fails if they may still complete a
+    /// majority.
+    fn leave_out_stalled(&mut self, own: u64) -> Result<(), TakeoverError> {
+        let hanging_ms = |id: &u64| self.standings.get(id).map_or(0, |it| it.hanging_ms);
+        if hanging_ms(&own) > 0 {
+            return Err(TakeoverError::DiskHangs { node: self.names(|id, _| id == own).concat() });
+        } else if self.has_majority(|it| it.hanging_ms < HANGING_MS_MIN) {
+            let shortest_ms = self.logs.keys().map(hanging_ms).filter(|ms| *ms > 0).min();
+            let wait_s = HANGING_MS_MIN.saturating_sub(shortest_ms.unwrap_or(0)).div_ceil(1_000);
+            let nodes = self.names(|_, it| it.hanging_ms > 0);
+            return Err(TakeoverError::Stalled { nodes, wait_s });
+        }
+        self.logs.retain(|id, _| hanging_ms(id) == 0);
+        Ok(())
     }
 
     fn names(&self, select: impl Fn(u64, &Standing) -> bool) -> Vec<String> {
@@ -93,6 +114,7 @@ impl Core {
         mode: Mode,
     ) -> Result<TakeoverPlan, TakeoverError> {
         let survey = self.survey_without_quorum().await?;
+        let stalled = survey.names(|_, standing| standing.hanging_ms > 0);
         let start = self.start_branch(survey, &by, mode, Arc::new(|_: &mut Start| Ok(()))).await?;
         let pending = match mode {
             Mode::Plan => BTreeSet::new(),
@@ -108,6 +130,7 @@ impl Core {
             revision: state.revision(),
             pending,
             unconfirmed,
+            stalled,
         })
     }
 
@@ -159,11 +182,12 @@ impl Core {
     async fn survey_without_quorum(&self) -> Result<Survey, TakeoverError> {
         let deadline = Instant::now() + self.timers.quorum_timeout();
         loop {
-            let survey = self.survey().await?;
-            if survey.has_majority() {
+            let mut survey = self.survey().await?;
+            if survey.has_majority(|it| it.hanging_ms == 0) {
                 let nodes = survey.names(|_, standing| standing.branch == survey.branch);
                 return Err(TakeoverError::QuorumReachable { nodes });
             }
+            survey.leave_out_stalled(self.identity.node_id)?;
             // The quorum of an older branch is no obstacle if its nodes are only waiting to rejoin this branch.
             let sightings = self.sightings();
             let is_opponent =

@@ -35,6 +35,7 @@ pub(crate) use branch::{BRANCH_HEADER, Branch};
 pub use reports::{
     ChoicePlan, SideConflict, Survivor, TakeoverError, TakeoverPlan, TakeoverStatus,
 };
+pub(in crate::raft) use tail::{advance, apply_all};
 
 /// The takeover state of one member. None of it is stored.
 #[derive(Default)]

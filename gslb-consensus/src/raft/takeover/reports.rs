@@ -29,6 +29,8 @@ pub struct TakeoverPlan {
     pub pending: BTreeSet<u64>,
     /// Descriptions of the changes that no survivor has seen committed, and that take effect with the takeover.
     pub unconfirmed: Vec<String>,
+    /// The names of the lost members that still run, but whose disks hang.
+    pub stalled: Vec<String>,
 }
 
 /// The effect of an admin's choice between the sides of a conflict, planned or carried out.
@@ -44,13 +46,17 @@ pub struct ChoicePlan {
     pub discarded: Vec<DiscardedChanges>,
     /// The first revision of the new history.
     pub revision: Revision,
-    #[serde(deserialize_with = "empty_if_absent")]
+    #[serde(deserialize_with = "or_default")]
     pub active_sites: Vec<String>,
 }
 
-/// Reads a last field that the messages of versions before 0.8 lack.
-fn empty_if_absent<'de, D: serde::Deserializer<'de>>(input: D) -> Result<Vec<String>, D::Error> {
-    Ok(Vec::deserialize(input).unwrap_or_default())
+/// Reads a last field that the messages of earlier versions lack.
+pub(super) fn or_default<'de, D, T>(input: D) -> Result<T, D::Error>
+where
+    D: serde::Deserializer<'de>,
+    T: Deserialize<'de> + Default,
+{
+    Ok(T::deserialize(input).unwrap_or_default())
 }
 
 /// Another side of the cluster that cannot be merged with this node's side until an admin chooses one.
@@ -108,6 +114,15 @@ pub enum TakeoverError {
     /// The outcome is unknown, or a node could not stop Raft or write its data directory.
     #[error("{reason}; check the status before you try again")]
     Failed { reason: String },
+    #[error("the disk of {node} hangs: send the request to another member")]
+    DiskHangs { node: String },
+    /// The reachable nodes would be a majority, if the disks of `nodes` returned.
+    #[error(
+        "the disks of {} hang, and may still return. A takeover is possible in {wait_s} s, or once those nodes are \
+         stopped. To move traffic meanwhile, add --emergency to drain, force, set-weight or clear",
+        .nodes.join(", ")
+    )]
+    Stalled { nodes: Vec<String>, wait_s: u64 },
 }
 
 impl TakeoverError {

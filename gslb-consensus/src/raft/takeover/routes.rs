@@ -32,7 +32,7 @@ use gslb_state::takeover::Rejoin;
 pub(super) const STANDING: &str = "/takeover/v1/standing";
 pub(super) const FREEZE: &str = "/takeover/v1/freeze";
 pub(super) const NEWEST: &str = "/takeover/v1/newest";
-pub(super) const COMMITTED: &str = "/takeover/v1/committed";
+pub(in crate::raft) const COMMITTED: &str = "/takeover/v1/committed";
 pub(super) const REJOIN: &str = "/takeover/v1/rejoin";
 pub(super) const REVIEW: &str = "/takeover/v1/review";
 pub(super) const CHOOSE: &str = "/takeover/v1/choose";
@@ -156,7 +156,7 @@ impl Core {
     }
 
     /// Downloads another member's state from `path`. Fails unless the state belongs to `branch`.
-    pub(super) async fn download(
+    pub(in crate::raft) async fn download(
         &self,
         node: u64,
         path: &'static str,

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::branch::Branch;
-use super::reports::{SideConflict, TakeoverError, TakeoverStatus};
+use super::reports::{SideConflict, TakeoverError, TakeoverStatus, or_default};
 use super::tail::LogSummary;
 use crate::raft::core::Core;
 use gslb_state::State;
@@ -38,12 +38,11 @@ pub(super) struct Standing {
     objection: Option<Objection>,
     /// The members on the node's own branch that have committed a different log. Release 0.4 neither sends nor reads
     /// this field.
-    #[serde(deserialize_with = "or_empty")]
+    #[serde(deserialize_with = "or_default")]
     pub(super) diverged: BTreeSet<u64>,
-}
-
-fn or_empty<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeSet<u64>, D::Error> {
-    Ok(BTreeSet::deserialize(deserializer).unwrap_or_default())
+    /// How long the node has waited for its disk, in ms, if the disk hangs. Otherwise 0, as from nodes before 0.8.
+    #[serde(deserialize_with = "or_default")]
+    pub(super) hanging_ms: u64,
 }
 
 /// The reason why a node does not move to another branch.
@@ -108,6 +107,7 @@ impl Core {
             _ => None,
         });
         let tail = self.tail().ok().filter(|_| !self.is_removed_by_takeover());
+        let disk = self.disk.read(Instant::now());
         Standing {
             name: self.identity.name.clone(),
             raft: self.advertise.clone(),
@@ -118,6 +118,7 @@ impl Core {
             has_removed_receiver: state.has_removed(receiver),
             objection,
             diverged: self.diverged_members(),
+            hanging_ms: if disk.hangs() { disk.waiting_ms } else { 0 },
         }
     }
 

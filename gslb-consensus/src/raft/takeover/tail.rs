@@ -88,13 +88,7 @@ impl Core {
             let reason = format!("{} is installing a snapshot", self.identity.name);
             return Err(TakeoverError::failed(reason));
         }
-        for entry in &entries {
-            meta.last_log_id = Some(entry.log_id);
-            if let EntryPayload::Membership(membership) = &entry.payload {
-                meta.last_membership =
-                    StoredMembership::new(Some(entry.log_id), membership.clone());
-            }
-        }
+        advance(&mut meta, &entries);
         Ok(Tail { applied, applied_index, entries, meta })
     }
 
@@ -132,7 +126,17 @@ impl Core {
     }
 }
 
-fn apply_all(applied: &State, entries: &[Entry]) -> io::Result<State> {
+/// Moves `meta` to the end of `entries`.
+pub(in crate::raft) fn advance(meta: &mut SnapshotMeta, entries: &[Entry]) {
+    for entry in entries {
+        meta.last_log_id = Some(entry.log_id);
+        if let EntryPayload::Membership(membership) = &entry.payload {
+            meta.last_membership = StoredMembership::new(Some(entry.log_id), membership.clone());
+        }
+    }
+}
+
+pub(in crate::raft) fn apply_all(applied: &State, entries: &[Entry]) -> io::Result<State> {
     let mut state = applied.clone();
     for entry in entries {
         if let EntryPayload::Normal(command) = &entry.payload {
@@ -140,6 +144,7 @@ fn apply_all(applied: &State, entries: &[Entry]) -> io::Result<State> {
             let envelope = Envelope::decode(&command.0)
                 .map_err(|unknown| io::Error::other(format!("log entry {index}: {unknown}")))?;
             let _ = state.apply(index, &envelope);
+            state.chain_entry(&command.0);
         }
     }
     Ok(state)

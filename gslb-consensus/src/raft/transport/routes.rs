@@ -1,5 +1,6 @@
 //! The HTTP routes that a node serves to other nodes.
 
+use crate::raft::disk::from_memory;
 use std::io::{BufWriter, Write as _};
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,6 +92,7 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route(PIECE_PATH, post(piece))
         .route(agreement::PATH, post(agreement::respond))
         .route(stalled_log::PATH, get(silence))
+        .route(from_memory::PATH, post(applied))
         .route(
             hello::PATH,
             get(async |call: Call<String>| call.core.respond_to_hello(call.from, &call.body)),
@@ -288,7 +290,7 @@ async fn append(call: Call) -> Answer {
     let response = call.raft.append_entries(request).await.map_err(Refusal::unavailable)?;
     let response = Appended::new(&response);
     if !matches!(response, Appended::HigherVote(_)) {
-        call.core.record_leader_contact();
+        call.core.record_quorum(Duration::ZERO);
     }
     write(&response)
 }
@@ -300,6 +302,11 @@ async fn piece(call: Call) -> Result<(), StatusCode> {
 /// Returns the time since this node last received any bytes of log entries, for a leader that commits nothing.
 async fn silence(call: Call) -> Answer {
     postcard::to_stdvec(&call.core.inbox.silence()).map_err(Refusal::unavailable)
+}
+
+async fn applied(call: Call) -> Answer {
+    let update = call.core.applied_after(read(&call.body)?).await;
+    update.ok_or_else(|| Refusal::unavailable("this node cannot continue that log"))
 }
 
 async fn vote(call: Call) -> Answer {
@@ -359,7 +366,7 @@ async fn receive(file: &SnapshotFile, body: Body) -> std::io::Result<()> {
 async fn install(core: &Core, raft: &Raft, vote: Vote, file: SnapshotFile) -> Answer {
     let read = file.clone();
     let meta = in_background(move || read.read_meta()).await.map_err(Refusal::unavailable)?;
-    core.record_leader_contact();
+    core.record_quorum(Duration::ZERO);
     let snapshot = Snapshot { meta, snapshot: file };
     let (from, since) = (vote.leader_id.node_id, Instant::now());
     let index = snapshot.meta.last_log_id.map(|id| id.index);

@@ -11,7 +11,7 @@
 //! Outside the state and the log, write any type that may contain such a field with [`encode_message`].
 
 pub(crate) mod extensible;
-pub(crate) mod optional;
+pub mod optional;
 pub(crate) mod released;
 
 mod lower;

@@ -15,7 +15,7 @@ use std::marker::PhantomData;
 /// The type name by which the extensible encoding recognizes an optional field.
 pub(super) const MARKER: &str = "$optional";
 
-pub(crate) fn serialize<T, S>(value: &T, serializer: S) -> Result<S::Ok, S::Error>
+pub fn serialize<T, S>(value: &T, serializer: S) -> Result<S::Ok, S::Error>
 where
     T: Serialize + Default + PartialEq,
     S: Serializer,
@@ -26,7 +26,7 @@ where
     }
 }
 
-pub(crate) fn deserialize<'de, T, D>(deserializer: D) -> Result<T, D::Error>
+pub fn deserialize<'de, T, D>(deserializer: D) -> Result<T, D::Error>
 where
     T: Deserialize<'de> + Default,
     D: Deserializer<'de>,

@@ -13,6 +13,9 @@ const SLOW_COMMITS_MIN: u64 = 3;
 /// close to triggering an election.
 const STALL_FACTOR: u64 = 8;
 
+/// Half of the time after which an uncommitted entry costs the quorum, so that the cause is known by then.
+const HANG_MS: u64 = 5_000;
+
 /// How low a node is on disk space. The variants are ordered by severity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -53,6 +56,9 @@ pub struct DiskPace {
     pub slowest_ms: u64,
     /// Threshold for a slow commit, in ms: half of the Raft heartbeat interval.
     pub limit_ms: u64,
+    /// How long the commit in progress has taken, in ms, if that is more than `limit_ms`. Otherwise 0.
+    #[serde(default)]
+    pub waiting_ms: u64,
 }
 
 impl DiskPace {
@@ -61,6 +67,11 @@ impl DiskPace {
         let often = self.slow >= SLOW_COMMITS_MIN && self.slow * 100 >= self.last_minute;
         let stalls = self.limit_ms > 0 && self.slowest_ms >= self.limit_ms * STALL_FACTOR;
         often || stalls
+    }
+
+    /// Returns whether a commit has been in progress for so long that the node no longer counts as a voter.
+    pub fn hangs(&self) -> bool {
+        self.waiting_ms >= HANG_MS
     }
 }
 

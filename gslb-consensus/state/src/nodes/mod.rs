@@ -13,6 +13,7 @@ mod remove_node;
 mod set_autopilot;
 mod set_desired_role;
 mod set_site;
+mod shortage;
 mod witness;
 
 #[cfg(test)]
@@ -29,4 +30,5 @@ pub use remove_node::RemoveNode;
 pub use set_autopilot::SetAutopilot;
 pub use set_desired_role::SetDesiredRole;
 pub use set_site::SetSite;
+pub use shortage::Shortage;
 pub use witness::{AddWitness, InviteWitness};

@@ -67,6 +67,9 @@ pub struct NodeReport {
     /// Whether the node keeps the intervals of its probes.
     #[serde(default)]
     pub probe_timing: ProbeTiming,
+    /// The resource that the node lacks for some of its probes. Absent if it lacks none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shortage: Option<crate::Shortage>,
     /// A description of the audit records that the node lacks, and why it has not fetched them yet; null if none are
     /// missing.
     pub audit_missing: Option<String>,
@@ -172,6 +175,13 @@ pub struct PendingBuilds {
     /// How long the node has been fetching, loading and building GeoIP data, in ms. Absent if it has none to build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub geoip_ms: Option<u64>,
+}
+
+impl NodeReport {
+    /// Returns whether the node cannot write its log, because its disk is full, has failed or hangs.
+    pub fn cannot_write(&self) -> bool {
+        self.disk.hangs() || (self.halted.is_some() && self.role == NodeRole::Stopped)
+    }
 }
 
 /// The state of a node's connection to a peer.

@@ -35,6 +35,9 @@ pub struct TakeOverReply {
     pub lost: Vec<String>,
     /// Descriptions of the changes that no survivor has seen committed, and that take effect with the takeover.
     pub unconfirmed: Vec<String>,
+    /// The names of the lost members that still run, but whose disks hang. Stop them before the takeover.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stalled: Vec<String>,
     /// The active sites of the names with manual failback afterwards, such as `iad: db.example`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub active_sites: Vec<String>,

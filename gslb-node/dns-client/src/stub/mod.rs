@@ -47,6 +47,8 @@ pub enum LookupError {
     Timeout,
     #[error("the resolver is unreachable: {0}")]
     Io(io::ErrorKind),
+    #[error("this node has {}", .0.describe())]
+    Shortage(gslb_state::nodes::Shortage),
     #[error("over TCP, {0}")]
     OverTcp(Box<Self>),
     #[error("the resolver returned {}", rcode::name(*.0))]

@@ -153,6 +153,11 @@ impl Servers {
     ) -> Result<Vec<u8>, LookupError> {
         let sent = Instant::now();
         let result = timeout(limit, exchange).await;
+        if let Some(shortage) =
+            result.as_ref().ok().and_then(|it| crate::shortage(it.as_ref().err()?))
+        {
+            return Err(LookupError::Shortage(shortage));
+        }
         let mut contacts = self.contacts.lock().ignore_poison();
         let Ok(result) = result else {
             if !matches!(contacts.get(&server), Some(Contact::Responded(at)) if *at > sent) {
@@ -176,7 +181,7 @@ fn without_waiting(outcomes: Vec<Outcome>) -> Outcome {
     let rank = |outcome: &Outcome| match outcome {
         Ok(Response { end: ChainEnd::Answer(Answer::Addresses(_)), .. }) => Some(0),
         Ok(_) => None,
-        Err(LookupError::Timeout | LookupError::Io(_)) => Some(2),
+        Err(LookupError::Timeout | LookupError::Io(_) | LookupError::Shortage(_)) => Some(2),
         Err(_) => Some(1),
     };
     let usable = outcomes.into_iter().filter(|outcome| rank(outcome).is_some());

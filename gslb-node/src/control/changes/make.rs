@@ -95,6 +95,7 @@ pub(crate) async fn emergency_change(
     case.report.notes.extend(static_note);
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
     applied.harm = lead_with(harm.flatten(), &mut applied.notes);
+    applied.notes.extend((!receipt.is_stored).then(|| caveats::NOT_STORED.to_owned()));
     applied.notes.extend(caveats::notes(&changes.context));
     Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
 }

@@ -3,6 +3,7 @@
 use super::diff::diff;
 use super::replace::{Source, replace};
 use super::revision::parse_revision;
+use crate::context::budget::PRIORITY;
 use crate::context::budget::run_low_priority;
 use crate::context::text::format_span;
 use crate::context::{ApiError, Context, Operator, Params, Principal, Result, now_ms};
@@ -15,6 +16,7 @@ use gslb_api::{
     AppliedLine, ChangeLine, ConfigApplied, ConfigParams, HistoryDiff, HistoryDiffParams,
     HistoryParams, HistoryReply,
 };
+use gslb_consensus::background::Priority;
 use gslb_model::AppId;
 use gslb_state::history::{AppliedConfig, AppliedConfigs, Inverse, RevertTarget};
 use gslb_state::{RefusalCode, Revision, State};
@@ -130,7 +132,7 @@ pub(crate) async fn undo(
         )));
     }
     params.app = state.applied.at(to).and_then(|applied| applied.app.clone());
-    replace(&changes, operator, Source::Revert(RevertTarget::Undo(to)), &params).await
+    revert(&changes, operator, RevertTarget::Undo(to), &params).await
 }
 
 /// `POST /v1/history/{revision}/restore`: rolls the main file or an app back to a revision. Parameters and reply are
@@ -144,7 +146,7 @@ pub(crate) async fn restore(
     let state = latest_state(&changes.context).await?;
     history_of(&state, params.app.as_ref())?;
     let to = RevertTarget::At(revision(&target, &state)?);
-    replace(&changes, operator, Source::Revert(to), &params).await
+    revert(&changes, operator, to, &params).await
 }
 
 /// Returns the notes on an undo or a restore.
@@ -188,4 +190,14 @@ fn check_history_supported(state: &State) -> Result<()> {
     let message = "history is available once every node runs the new version: the upgrade is not \
                 finished, gslbctl status names the nodes that are behind";
     Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message))
+}
+
+/// Returns to an earlier configuration. That may end an incident, so it does not yield to other processes.
+async fn revert(
+    changes: &Changes,
+    operator: Operator,
+    to: RevertTarget,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    PRIORITY.scope(Priority::Normal, replace(changes, operator, Source::Revert(to), params)).await
 }

@@ -40,6 +40,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         uplink: features.probes.uplink.borrow().clone(),
         backup_failed: features.backups.failure(),
         probe_timing: features.probes.measures.timing().current(),
+        shortage: features.probes.measures.shortage(),
         audit_missing: audit
             .repair
             .unrepaired_gap()

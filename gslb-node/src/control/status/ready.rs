@@ -39,7 +39,11 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
         (features.context.cluster.state().revision(), features.context.served());
     let mut lines = ReadinessReport { text: "[+]node ok\n".to_owned(), ready: true };
     match &raft.halted {
+        None if raft.disk.hangs() => lines.add("[!]", "state", "the disk hangs"),
         None => lines.add("[+]", "state", "ok"),
+        Some(reason) if raft.role == Role::Stopped && raft.leader.is_some() => {
+            lines.add("[!]", "state", &format!("is updated only in memory: {reason}"));
+        }
         Some(reason) => lines.add("[!]", "state", &format!("gets no updates: {reason}")),
     }
     // A drained node reports that it is not ready, but still answers the queries that reach it.

@@ -276,6 +276,7 @@ impl ClusterView<'_> {
             group(WarningCode::Probe, self.remarks.no_verdict_notes(self.state, self.now_ms)),
             group(WarningCode::Degraded, health::addresses::degraded_notes(self.state)),
             group(WarningCode::Probe, self.remarks.lapse_notes(self.state)),
+            group(WarningCode::Probe, health::warnings::shortage_notes(self.nodes)),
             group(WarningCode::Probe, health::warnings::late_probe_notes(self.nodes)),
             group(WarningCode::Expiry, certificates::warnings::expiry_notes(self.expiries)),
             group(

@@ -10,6 +10,7 @@ use crate::probe::path_watch::PathWatch;
 use crate::probe::symptoms::is_measured_by;
 use crate::probe::target::{Purpose, Target};
 use crate::probe::verdict::{Learned, Phase, Surroundings, Verdict};
+use gslb_api::Shortage;
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
 use gslb_state::sites::PathState;
@@ -38,6 +39,10 @@ pub(super) struct Task {
     pub(super) path: Option<Box<PathWatch>>,
     /// The milestone at which the verdict's history was last stored.
     pub(super) stored: Option<[u8; 3]>,
+    /// The reason why the last probe could not open a socket.
+    shortage: Option<Shortage>,
+    /// The time of the state at the last result that counted, in ms since 1970.
+    counted_ms: u64,
 }
 
 /// A probe result with its circumstances.
@@ -76,6 +81,8 @@ impl Task {
             id,
             target,
             stored: verdict.milestone(),
+            shortage: None,
+            counted_ms: 0,
             verdict,
             has_passed,
             has_reached: false,
@@ -117,6 +124,7 @@ impl Task {
         proven: &mut ProvenChecks,
     ) -> Effect {
         let rejections = std::mem::take(&mut self.rejections);
+        self.record_shortage(reading, outbox);
         if !self.counts(reading) {
             if reading.result.evidence <= Evidence::Unable {
                 self.record_inconclusive(reading, rejections, outbox, proven);
@@ -126,6 +134,7 @@ impl Task {
             proven.insert(self.check_and_family());
         }
         let &Reading { result, state, outlets, .. } = reading;
+        self.counted_ms = state.time_ms;
         let (is_whole, now) = (self.id.0.address.is_none(), clock::now());
         let around = Surroundings::new(state, &self.id.0, &self.verdict, result.ok, alternatives);
         if self.may_restore && around.can_degrade {
@@ -254,10 +263,39 @@ impl Task {
                 self.verdict.respect_rate_limit();
                 false
             }
-            Evidence::NotTried => false,
+            Evidence::Shortage(_) | Evidence::NotTried => false,
             Evidence::NoRoute | Evidence::Unable => self.has_passed,
             _ => true,
         }
+    }
+
+    /// Keeps the vote of a node that cannot open sockets, until another node contradicts it with a newer result. If all
+    /// nodes abstained at once, endpoints would lose their verdicts one after another, and clients would move.
+    fn record_shortage(
+        &mut self,
+        &Reading { result, state, outlets, node, .. }: &Reading<'_>,
+        outbox: &mut Outbox,
+    ) {
+        let shortage = result.evidence.shortage().filter(|_| !result.ok);
+        if std::mem::replace(&mut self.shortage, shortage) != shortage {
+            outlets.measures.set_shortage(&self.id, shortage);
+        }
+        let Some(up) = shortage.and_then(|_| self.verdict.phase().up()) else { return };
+        let others = state.nodes.keys().filter(|id| **id != node);
+        let is_contradicted = others
+            .filter_map(|id| state.vote_on(&self.id.0, *id))
+            .any(|it| it.up != up && it.since_ms > self.counted_ms && !it.is_old && !it.abstains());
+        if is_contradicted && state.has(Feature::Abstentions) {
+            // The next result that counts must replace the abstention.
+            self.verdict = self.verdict.restarted(clock::now());
+            self.abstain(result, outbox);
+        }
+    }
+
+    fn abstain(&self, result: &Observation, outbox: &mut Outbox) {
+        let (reason, degraded) =
+            (format!("no verdict: {}", result.reason), Some(Degradation::NoVerdict));
+        outbox.add(&self.id, OwnVerdict { up: true, reason, evidence: result.evidence, degraded });
     }
 
     /// Abstains after `fall` inconclusive results, if the check works on this node. An earlier failure stays in force.
@@ -269,7 +307,7 @@ impl Task {
         proven: &ProvenChecks,
     ) {
         let passes_elsewhere =
-            result.evidence != Evidence::NotTried && proven.contains(&self.check_and_family());
+            result.evidence > Evidence::NotTried && proven.contains(&self.check_and_family());
         outlets.measures.record_inconclusive(self.id.clone(), &result.reason, passes_elsewhere);
         let has_failed = self.verdict.phase().up().is_some()
             || state.vote_on(&self.id.0, node).is_some_and(|it| !it.up)
@@ -277,12 +315,7 @@ impl Task {
         if passes_elsewhere && !has_failed && state.has(Feature::Abstentions) {
             self.rejections = earlier.saturating_add(1);
             if self.rejections == self.target.monitor.fall {
-                let (reason, degraded) =
-                    (format!("no verdict: {}", result.reason), Some(Degradation::NoVerdict));
-                outbox.add(
-                    &self.id,
-                    OwnVerdict { up: true, reason, evidence: result.evidence, degraded },
-                );
+                self.abstain(result, outbox);
             }
         }
     }

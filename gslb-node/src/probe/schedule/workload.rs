@@ -29,7 +29,7 @@ fn threads() -> usize {
 }
 
 /// Returns the maximum number of concurrent probes, which leaves half of the file descriptors to other work.
-pub(super) fn sockets_max() -> usize {
+pub(crate) fn sockets_max() -> usize {
     getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 2) as usize)
 }
 

@@ -49,6 +49,11 @@ impl LogStore {
         entries.fold(0, |sum, length| sum + length as u64)
     }
 
+    /// Returns whether an entry from index `from` onwards has a command of at most `bytes`.
+    pub(crate) fn has_entry_within(&self, from: u64, bytes: usize) -> bool {
+        self.read().entries.range(from..).any(|(_, entry)| command_len(entry) <= bytes)
+    }
+
     /// Returns the last purged log ID, the last index, and the entries from index `from` onwards.
     pub(crate) fn entries_from(&self, from: u64) -> (Option<LogId>, Option<u64>, Vec<Entry>) {
         let contents = self.read();

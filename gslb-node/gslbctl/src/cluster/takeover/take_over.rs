@@ -103,6 +103,14 @@ fn print(output: Output, reply: &TakeOverReply) {
     if !reply.unconfirmed.is_empty() {
         output.line("A later emergency change to the same target takes precedence.");
     }
+    if !reply.stalled.is_empty() {
+        let (nodes, when) = (reply.stalled.join(", "), if reply.done { "now" } else { "first" });
+        let advice = format!(
+            "Stop {nodes} {when}, or power them off. Their disks hang, but they still answer queries, and would \
+             form a quorum of their own when the disks return."
+        );
+        output.paragraph(Tone::Warn, &advice);
+    }
     if reply.done {
         output.line(&format!("took over: cluster {cluster} continues at revision {revision}"));
         let next = "Lost nodes rejoin by themselves when they return. Remove a node that will not \

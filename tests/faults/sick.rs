@@ -1,0 +1,240 @@
+//! Nodes that run but are sick: the leader, a majority or all of them have the same local problem.
+//!
+//! In each scenario, healthy endpoints keep their clients, a failed endpoint leaves the answers, an emergency drain is
+//! served, and the nodes heal by themselves.
+
+use crate::disk;
+use gslb_slowdown::scaled;
+use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::hosts::{Hosts, ip};
+use gslb_tests::injection::Injection;
+use gslb_tests::operator::Operator;
+use gslb_tests::registers::only;
+use gslb_tests::traffic::{self, steers_to, www};
+use gslb_tests::wait;
+use std::process::Command;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sickness {
+    HangingDisk,
+    FullDisk,
+    FailingDisk,
+    BlockedLog,
+    NoPorts,
+    NoFiles,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Victims {
+    Leader = 1,
+    Majority = 2,
+    All = 3,
+}
+
+use Sickness::{BlockedLog, FailingDisk, FullDisk, HangingDisk, NoFiles, NoPorts};
+
+/// The scenarios that the name `sick` selects.
+const SELECTION: [(Sickness, Victims); 5] = [
+    (FullDisk, Victims::Leader),
+    (HangingDisk, Victims::Majority),
+    (FullDisk, Victims::All),
+    (BlockedLog, Victims::All),
+    (NoPorts, Victims::Majority),
+];
+
+const LIMIT: Duration = Duration::from_secs(30);
+
+/// Returns the scenarios that a name selects, such as `sick`, `sick-` or `sick-fulldisk-all`.
+fn select(name: &str) -> Vec<(Sickness, Victims)> {
+    let all = [HangingDisk, FullDisk, FailingDisk, BlockedLog, NoPorts, NoFiles]
+        .into_iter()
+        .flat_map(|it| [Victims::Leader, Victims::Majority, Victims::All].map(|who| (it, who)));
+    let is_named = |it: &(Sickness, Victims)| match name {
+        "sick" => SELECTION.contains(it),
+        _ => format!("sick-{:?}-{:?}", it.0, it.1).to_lowercase().starts_with(name),
+    };
+    all.filter(is_named).collect()
+}
+
+struct Lab {
+    cluster: Cluster,
+    hosts: Arc<Hosts>,
+    servers: [Endpoint; 3],
+}
+
+/// Runs the scenarios that `name` selects, and panics if one fails. Returns whether there were any.
+pub(crate) fn run(name: &str, timers: &'static str) -> bool {
+    let hosts = Arc::new(Hosts::new(3));
+    let servers = [0, 1, 2].map(|_| Endpoint::start(hosts.own_address()));
+    let setup =
+        Setup { hosts: Some(Arc::clone(&hosts)), disk_mib: Some(40), timers, ..Setup::default() };
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &setup);
+    for node in &cluster.nodes {
+        let references = format!("references = [\"{}\"]\n", servers[2].address());
+        node.edit_config(|text| {
+            references + &text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
+        });
+    }
+    cluster.start();
+    cluster.apply(&traffic::file(&servers));
+    let mut lab = Lab { cluster, hosts, servers };
+    for (sickness, victims) in select(name) {
+        lab.wait_until_healed();
+        let [failover, drain] = lab.play(sickness, victims).map(|it| it.map(|it| it.as_secs()));
+        eprintln!(
+            "{sickness:?} on {victims:?}: failover after {failover:?} s, drain after {drain:?} s"
+        );
+    }
+    lab.wait_until_healed();
+    !select(name).is_empty()
+}
+
+impl Lab {
+    /// Returns the times that the failover and the drain took, if they were possible.
+    fn play(&mut self, sickness: Sickness, victims: Victims) -> [Option<Duration>; 2] {
+        let leader = self.cluster.leader();
+        let sick = Vec::from_iter((0..victims as usize).map(|it| (leader + it) % 3));
+        let operator = only(&self.cluster, (leader + 2) % 3);
+        let injections = Vec::from_iter(sick.iter().map(|it| self.infect(*it, sickness)));
+        let is_all = victims == Victims::All;
+        let can_probe = !(is_all && matches!(sickness, NoPorts | NoFiles));
+        let has_api = !(is_all && sickness == NoFiles);
+        // Three failed checks of the references would take an uplink down.
+        self.expect_steady(
+            0,
+            Duration::from_secs(if matches!(sickness, NoPorts | NoFiles) { 8 } else { 2 }),
+        );
+        let failover = can_probe.then(|| {
+            self.servers[0].answer_with(503);
+            self.time_until(1, || {})
+        });
+        let active = usize::from(can_probe);
+        let drain = has_api.then(|| {
+            let line =
+                format!("drain {} --for 1h --reason test --emergency", traffic::REGIONS[active].id);
+            let took = self.time_until(active + 1, || {
+                let reply = operator.run(&line, &[]).out;
+                let is_lost_at_restart =
+                    is_all && matches!(sickness, HangingDisk | FullDisk | FailingDisk);
+                assert_eq!(reply.contains("from memory"), is_lost_at_restart, "{reply}");
+            });
+            self.expect_status(&operator, sickness, victims);
+            took
+        });
+        drop(injections);
+        sick.iter().for_each(|it| self.cure(*it, sickness));
+        self.servers[0].answer_with(200);
+        if has_api {
+            operator.until("the drain to be committed", "status", |it| {
+                let codes = it["codes"].to_string();
+                !codes.contains("emergency") && !codes.contains("quorum")
+            });
+            operator.retry(&format!("clear {} --reason test", traffic::REGIONS[active].id), &[]);
+        }
+        [failover, drain]
+    }
+
+    fn expect_status(&self, operator: &Operator, sickness: Sickness, victims: Victims) {
+        let cause = match sickness {
+            HangingDisk => "its disk hangs",
+            FullDisk => "the disk is full",
+            FailingDisk => "Input/output error",
+            BlockedLog => return,
+            NoPorts => "has no free port",
+            NoFiles => "has no free file descriptor",
+        };
+        let status = operator.until(cause, "status", |it| it.to_string().contains(cause));
+        let nodes = gslb_tests::operator::list(&status["nodes"]);
+        assert!(nodes.iter().all(|it| it["member"] == "voter"), "{status}");
+        if (sickness, victims) == (HangingDisk, Victims::Majority) {
+            operator.wait_for("status", "cannot write to disk");
+            let refused = operator.attempt("cluster take-over --plan", &[]);
+            assert!(refused.err.contains("A takeover is possible in"), "{refused:?}");
+        }
+    }
+
+    fn infect(&mut self, node: usize, sickness: Sickness) -> Option<Injection> {
+        let log = self.cluster.directory().join(format!("strace-{node}.txt"));
+        let _ = std::fs::remove_file(&log);
+        let id = self.cluster.nodes[node].process().id();
+        match sickness {
+            HangingDisk => return Some(Injection::slow_disk(id, 600_000, &log)),
+            FailingDisk => return Some(Injection::failing_disk(id, &log)),
+            BlockedLog => {
+                return Some(Injection::blocked_file(
+                    id,
+                    &self.cluster.nodes[node].log_path(),
+                    &log,
+                ));
+            }
+            FullDisk => disk::fill(&self.cluster.nodes[node].disk().join("ballast")),
+            NoPorts => self.reserve_ports(node, "1024-65535"),
+            NoFiles => limit_files(id, 3),
+        }
+        None
+    }
+
+    fn cure(&mut self, node: usize, sickness: Sickness) {
+        match sickness {
+            HangingDisk | FailingDisk | BlockedLog => {}
+            FullDisk => {
+                std::fs::remove_file(self.cluster.nodes[node].disk().join("ballast")).unwrap()
+            }
+            NoPorts => self.reserve_ports(node, "1024"),
+            NoFiles => limit_files(self.cluster.nodes[node].process().id(), 1_024),
+        }
+    }
+
+    fn reserve_ports(&self, node: usize, ports: &str) {
+        let host = self.hosts.name(node);
+        ip(&format!("netns exec {host} sysctl -qw net.ipv4.ip_local_reserved_ports={ports}"));
+    }
+
+    fn all_steer_to(&self, region: usize) -> bool {
+        self.cluster.nodes.iter().all(|it| steers_to(region)(&www().ask(it.dns())))
+    }
+
+    fn expect_steady(&self, region: usize, duration: Duration) {
+        let start = Instant::now();
+        wait::until_true("the time to pass", || {
+            assert!(
+                self.all_steer_to(region),
+                "a healthy region lost clients\n{}",
+                self.cluster.logs()
+            );
+            start.elapsed() > duration
+        });
+    }
+
+    /// Returns the time from the start of `action` until all nodes steer to a region.
+    fn time_until(&self, region: usize, action: impl FnOnce()) -> Duration {
+        let start = Instant::now();
+        action();
+        wait::until_true(&format!("all nodes to steer to region {region}"), || {
+            self.all_steer_to(region)
+        });
+        assert!(start.elapsed() < scaled(LIMIT), "{:?}", start.elapsed());
+        start.elapsed()
+    }
+
+    fn wait_until_healed(&self) {
+        for node in 0..3 {
+            let operator = only(&self.cluster, node);
+            wait::until("status to have no warnings", || {
+                let status = operator.attempt("status", &[]);
+                let mut warnings = status.out.lines().filter(|it| it.starts_with("! "));
+                let is_calm =
+                    status.code == 0 && warnings.all(|it| it.contains("its disk is slow"));
+                if is_calm && self.all_steer_to(0) { Ok(()) } else { Err(status) }
+            });
+        }
+    }
+}
+
+fn limit_files(process: u32, files: u32) {
+    let arguments = [format!("--pid={process}"), format!("--nofile={files}:")];
+    assert!(Command::new("prlimit").args(arguments).status().unwrap().success());
+}
