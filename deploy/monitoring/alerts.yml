@@ -151,8 +151,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Node {{ $labels.instance }} gets no updates"
-          description: "The node still answers DNS queries. `gslbctl status` shows why replication stopped."
+          summary: "Node {{ $labels.instance }} stores no updates"
+          description: "The node still answers DNS queries. `gslbctl status` shows why Raft has stopped."
           runbook: docs/incidents.md
       - alert: GslbChangeNotServed
         expr: "gslb_revision_applied > gslb_revision_served"

@@ -12,6 +12,7 @@
 
 #![cfg(target_os = "linux")]
 
+mod age_guard;
 pub mod anycast;
 mod audit;
 mod backups;

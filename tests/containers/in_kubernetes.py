@@ -72,6 +72,34 @@ def backup(members):
     check("prod" in sh(manual.line("gslbctl snapshot inspect")), "the backup lacks the cluster's name")
 
 
+def restore_with_helm(members):
+    """Loses all volumes after a key rotation. The restored zone has the same DS record, and valid signatures."""
+    sh("gslbctl dnssec enable shop.example --wait --reason test")
+    ds = sh("gslbctl dnssec ds shop.example --early")
+    index = int(json.loads(sh("gslbctl status --json"))["revision"].split(".")[1])
+
+    def has_keys():
+        file = max(re.findall(r"/\S+\.gslb", sh(manual.line("gslbctl snapshot list"))))
+        return int(file.removesuffix(".gslb").rsplit("-", 1)[1]) >= index and file
+
+    sh(manual.line("gslbctl snapshot cat").replace("FILE", until("a backup of the signed zone", has_keys)))
+    sh("gslbctl cluster rotate-key --reason test")
+    image = sh("kubectl -n gslb get statefulset gslb -o jsonpath={.spec.template.spec.containers[0].image}")
+    repository, tag = image.rsplit(":", 1)
+    manifest = "kubectl delete -f deploy/containers/kubernetes-members.yaml --wait"
+    sh(manual.block("helm uninstall").replace("helm uninstall gslb -n gslb --wait", manifest))
+    sh(manual.block("backup.gslb=prod.gslb"))
+    sh(manual.block("job/restore").replace("REGISTRY/gslb", f"{repository},image.tag={tag}"), timeout_s=600)
+    members.await_healthy()
+    check(sh("gslbctl dnssec ds shop.example --early") == ds, "the DS record has changed")
+    tag, algorithm, digest_type, digest = ds.split()[-4:]
+    Path("anchor").write_text(f'trust-anchors {{ shop.example. static-ds {tag} {algorithm} {digest_type} "{digest}"; }};')
+    service = sh("kubectl -n gslb get service dns -o jsonpath={.spec.clusterIP}")
+    validate = f"delv @{service} -a anchor +root=shop.example www.shop.example"
+    until("a validated answer", lambda: "fully validated" in sh(validate))
+    members.service = service
+
+
 def doctor(members):
     """Runs `doctor` on a workstation that can reach only the Kubernetes API, and then with access to the pods."""
     # Just after the first start, the cluster's DNS has not published every pod yet, which is a real fault.
@@ -104,4 +132,5 @@ SCENARIOS = [
     backup,
     lost_volume,
     lost_first_volume,
+    restore_with_helm,
 ]

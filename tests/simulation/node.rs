@@ -100,7 +100,7 @@ impl Node {
             identity,
             data: dir.join(format!("data-{id}")),
             timers,
-            ahead_ms: Arc::default(),
+            ahead_ms: Arc::new(usual_offset_ms(id).into()),
             starts: AtomicU64::new(0),
             running: watch::Sender::new(None),
             lifecycle_lock: tokio::sync::Mutex::default(),
@@ -158,7 +158,7 @@ impl Node {
     }
 
     pub(crate) fn set_clock_offset(&self, ms: i64) {
-        self.ahead_ms.store(ms, Ordering::Relaxed);
+        self.ahead_ms.store(ms + usual_offset_ms(self.id), Ordering::Relaxed);
     }
 
     pub(crate) fn wall_ms(&self) -> u64 {
@@ -294,4 +294,9 @@ impl DataCopy {
         }
         disk.restore(self.log);
     }
+}
+
+/// Returns how far a node's clock is ahead when nothing is wrong. Real clocks are never equal.
+fn usual_offset_ms(id: u64) -> i64 {
+    (id * 47 % 60).cast_signed()
 }

@@ -19,6 +19,7 @@ const DATA_PATH: &[Row] = &[
 
 const NODE: &[Row] = &[
     // The following modules are shared infrastructure, which the feature modules build on.
+    ("age_guard", &[]),
     ("table_cache", &[]),
     ("compiling", &["table_cache"]),
     ("config", &[]),
@@ -30,7 +31,7 @@ const NODE: &[Row] = &[
     ("outbound", &["config", "probe"]),
     ("context", &["config"]),
     // Each of these modules implements one feature.
-    ("audit", &["context"]),
+    ("audit", &["age_guard", "context"]),
     ("backups", &["config", "context", "telemetry"]),
     ("certificates", &["config", "context", "telemetry", "watched_files"]),
     ("emergency", &["context", "telemetry"]),
@@ -41,7 +42,7 @@ const NODE: &[Row] = &[
     ("rollback", &["context", "telemetry"]),
     ("takeover", &["context", "telemetry"]),
     ("tsig", &["context"]),
-    ("incidents", &["context", "day_files", "health", "probe"]),
+    ("incidents", &["age_guard", "context", "day_files", "health", "probe"]),
     ("sso", &["config", "context", "outbound"]),
     ("webhooks", &["certificates", "context", "incidents", "outbound"]),
     ("dns", &["config", "context", "probe", "query_log", "telemetry"]),
@@ -53,7 +54,7 @@ const NODE: &[Row] = &[
         "geoip",
         &["compiling", "context", "dns", "fallback", "table_cache", "telemetry", "watched_files"],
     ),
-    ("capacity", &["context", "day_files", "dns", "geoip", "health", "probe", "telemetry"]),
+    ("capacity", &["age_guard", "context", "day_files", "dns", "geoip", "health", "probe", "telemetry"]),
     (
         "serving",
         &[

@@ -34,6 +34,11 @@ members:
   # The section [outbound] of node.toml, such as { proxy: "http://proxy.example:3128", no_proxy: [cluster.local] }. If
   # the proxy needs a password, write the section into the Secrets instead.
   outbound: {}
+  # Restores a backup onto the volume of gslb-0, instead of running the members. See docs/containers.md.
+  restore:
+    enabled: false
+    secretName: backup # a Secret with the file backup.gslb, of at most 1 MiB
+    claimName: "" # for a larger backup, a volume claim with that file
 
 observers:
   # Observers use the host network and a hostPath volume, so their namespace needs the Pod Security level `privileged`.

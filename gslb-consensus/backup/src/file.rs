@@ -30,6 +30,9 @@ pub struct About {
     pub made_ms: u64,
     pub history: u32,
     pub index: u64,
+    /// The ID of the cluster key that encrypts the secrets. Versions before 0.8 record none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_id: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,6 +60,7 @@ impl Backup {
     /// Moves the secrets out of the state and encrypts them with the cluster key.
     pub fn seal(mut self, key: &ClusterKey) -> Result<Self, BackupError> {
         if let Some(secrets) = secrets::take(&mut self.state) {
+            self.about.key_id = Some(key.id());
             let sealed = key.seal(PURPOSE, &secrets.encode());
             self.sealed = Some(sealed.map_err(|error| BackupError::Sealed(error.to_string()))?);
         }
@@ -71,6 +75,7 @@ impl Backup {
             let secrets = State::decode(&secrets);
             let secrets = secrets.map_err(|error| BackupError::UnknownFormat(error.to_string()))?;
             secrets::put_back(&mut self.state, secrets);
+            self.about.key_id = None;
         }
         Ok(self)
     }
@@ -167,8 +172,7 @@ pub(crate) mod tests {
             version: "0.1.0".to_owned(),
             made_ms: 1_700_000_000_000,
             history: 2,
-            index: 42,
-        };
+            index: 42, key_id: None };
         Backup::new(about, State { history: 2, index: 42, ..State::default() })
     }
 

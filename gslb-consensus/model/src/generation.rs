@@ -168,6 +168,7 @@ generations! {
         StaleSites: "With `single_site`, a site awaits failback also after it was missing from the file, and a name \
             stays at a site that no node has reached since its start.",
         Elections: "Pools can set `expect = \"one\"`.",
+        CalendarRecords: "The dates of audit records and events follow clocks that were set back.",
     ]
 }
 

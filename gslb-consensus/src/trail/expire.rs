@@ -26,6 +26,7 @@ pub(super) struct Start {
 /// Finds the record that will start the audit trail once the expired records are deleted. Returns `None` if there is
 /// nothing to delete.
 pub(super) fn find_start(dir: &Path, cutoff: &Cutoff) -> io::Result<Option<Start>> {
+    let cutoff = &before_first_young_record(dir, *cutoff)?;
     // A record may start the trail only if its number is lower than that of every later record. After a restore, the
     // hash chain continues from an earlier record, and that earlier record must not be deleted.
     let mut lowest_later = u64::MAX;
@@ -50,6 +51,19 @@ pub(super) fn find_start(dir: &Path, cutoff: &Cutoff) -> io::Result<Option<Start
         return Ok((line.is_some() || !files.is_empty()).then_some(Start { file, line }));
     }
     Ok(None)
+}
+
+/// Limits the expiry by age to the records before the first one that is young. Dates can go backwards, so an old date
+/// shows nothing about the records before it.
+fn before_first_young_record(dir: &Path, cutoff: Cutoff) -> io::Result<Cutoff> {
+    let is_young = |it: &AuditEntry| it.number > cutoff.through && it.at_ms >= cutoff.before_ms;
+    for (_, path) in read::files(dir)?.iter().take_while(|_| cutoff.by_age_through > 0) {
+        let mut records = read::records(path)?.into_iter().filter_map(|(_, it)| it.ok());
+        if let Some(young) = records.find(is_young) {
+            return Ok(Cutoff { by_age_through: cutoff.by_age_through.min(young.number - 1), ..cutoff });
+        }
+    }
+    Ok(cutoff)
 }
 
 impl Writer {

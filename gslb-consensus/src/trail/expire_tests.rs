@@ -73,6 +73,10 @@ async fn backdated_record_cannot_justify_deletion() {
     // to the original hash.
     forged.hash = forged.computed_hash();
     all[550] = Arc::new(forged);
+    // A clock that was behind writes such a record too. The younger records before it stay.
+    let (dir, own) = trail(&all, 8 << 20);
+    own.delete_expired(aged(500)).await.unwrap();
+    assert_eq!(numbers(dir.path())[0], 500);
     let (dir, _) = trail(&all[550..], 8 << 20);
     assert_eq!(verify(dir.path(), &audit, &aged(500)).unwrap().broken.unwrap().number, 552);
 }

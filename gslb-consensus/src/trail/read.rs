@@ -64,13 +64,15 @@ pub(super) fn lines(bytes: &[u8]) -> Vec<NumberedRecord> {
 /// Returns up to `limit` of the newest records created at or after `since_ms`, oldest first.
 pub(super) fn newest(dir: &Path, since_ms: u64, limit: usize) -> io::Result<Vec<AuditEntry>> {
     let mut found: Vec<AuditEntry> = Vec::new();
-    'files: for (_, path) in files(dir)?.into_iter().rev() {
+    for (_, path) in files(dir)?.into_iter().rev() {
         // Skip corrupt records. Reporting them is the job of `verify`.
-        for entry in records(&path)?.into_iter().rev().filter_map(|(_, record)| record.ok()) {
-            if entry.at_ms < since_ms || found.len() >= limit {
-                break 'files;
-            }
-            found.push(entry);
+        let all = Vec::from_iter(records(&path)?.into_iter().filter_map(|(_, record)| record.ok()));
+        // Dates can go backwards, so only a whole file of older records ends the search.
+        let is_older = all.iter().map(|it| it.at_ms).max().is_some_and(|ms| ms < since_ms);
+        let recent = all.into_iter().rev().filter(|it| it.at_ms >= since_ms);
+        found.extend(recent.take(limit - found.len()));
+        if is_older || found.len() == limit {
+            break;
         }
     }
     found.reverse();

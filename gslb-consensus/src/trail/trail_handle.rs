@@ -68,6 +68,10 @@ impl Trail {
         Ok(Self { dir, writer, written, gaps, renumbering: Arc::default() })
     }
 
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     fn writer(&self) -> MutexGuard<'_, Writer> {
         self.writer.lock().ignore_poison()
     }

@@ -271,7 +271,7 @@ impl State {
         let mut entry = AuditEntry {
             history: self.history,
             index: self.index,
-            at_ms: self.time_ms,
+            at_ms: self.record_ms(self.time_ms),
             actor: envelope.actor.clone(),
             role,
             change: match (&sent.command, &proposal.command) {

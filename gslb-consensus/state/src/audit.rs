@@ -168,7 +168,7 @@ impl AuditEntry {
 impl State {
     /// Adds an action of the cluster itself to the audit trail, with the current revision and time.
     pub(super) fn audit_action(&mut self, action: AuditEntry) {
-        let (history, index, at_ms) = (self.history, self.index, self.time_ms);
+        let (history, index, at_ms) = (self.history, self.index, self.record_ms(self.time_ms));
         Arc::make_mut(&mut self.audit).add(AuditEntry { history, index, at_ms, ..action });
     }
 }

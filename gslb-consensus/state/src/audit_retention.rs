@@ -5,7 +5,7 @@
 //! oldest remaining record proves that all earlier records had expired.
 
 use crate::command::change::{Change, Sender, describe_both};
-use crate::{AuditEntry, Generation, Reply, State};
+use crate::{AuditEntry, Feature, Generation, Reply, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::AUDIT_MAX;
 use serde::{Deserialize, Serialize};
@@ -74,17 +74,28 @@ impl Cutoff {
 }
 
 impl State {
-    /// Returns the current cutoff of the audit trail. It never moves back.
+    /// Returns the current cutoff of the audit trail. It moves back only with the clocks.
     pub fn audit_cutoff(&self) -> Cutoff {
         let AuditRetention { limits, reached: mut cutoff } = self.audit_retention;
         if let Some(records) = limits.max_records {
             cutoff.through = cutoff.through.max(self.audit.count.saturating_sub(records));
         }
         if let Some(age_ms) = limits.max_age_ms {
-            cutoff.before_ms = cutoff.before_ms.max(self.time_ms.saturating_sub(age_ms));
+            let oldest_ms = self.record_ms(self.time_ms).saturating_sub(age_ms);
+            cutoff.before_ms = cutoff.before_ms.max(oldest_ms);
             cutoff.by_age_through = self.audit.count.saturating_sub(RECORDS_MIN);
         }
         cutoff
+    }
+
+    /// Corrects the stored cutoff after the clocks were set back, if the limits may have been set at the wrong date.
+    pub(crate) fn set_back_audit_cutoff(&mut self, by_ms: u64) {
+        let tomorrow_ms = self.record_ms(self.time_ms).saturating_add(AGE_MS_MIN);
+        let was_changed = self.audit.entries.back().is_some_and(|it| it.at_ms > tomorrow_ms);
+        if self.has(Feature::CalendarRecords) && was_changed {
+            let reached = &mut self.audit_retention.reached;
+            reached.before_ms = reached.before_ms.saturating_sub(by_ms);
+        }
     }
 
     pub(crate) fn limit_audit_if_new(&mut self) {

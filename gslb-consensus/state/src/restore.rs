@@ -1,5 +1,6 @@
 //! Prepares the state of a cluster that is restored from a backup.
 
+use crate::Feature;
 use crate::{AuditEntry, Caller, NodeRecord, Proof, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -86,10 +87,11 @@ impl State {
     /// Adds the audit record of the restore. It has no log entry, because the new log starts with this state.
     fn audit_restore(&mut self, details: RestoreDetails) {
         let after = format!("history {}, revision {}", self.history, self.revision());
+        let earliest_ms = if self.has(Feature::CalendarRecords) { 0 } else { self.time_ms };
         Arc::make_mut(&mut self.audit).add(AuditEntry {
             history: self.history,
             index: self.index,
-            at_ms: details.at_ms.max(self.time_ms),
+            at_ms: details.at_ms.max(earliest_ms),
             actor: details.by,
             caller: Caller { proof: Proof::Node, from: details.from, ..Caller::default() },
             change: format!("snapshot restore of {}", details.backup),

@@ -165,7 +165,11 @@ fn service(
                 let _ = &guard;
                 frame
             };
-            Ok(answer.await?.map(|body| Body::new(body.map_frame(hold_guard))))
+            let mut response = answer.await?;
+            // hyper's own header would keep a wrong date after the clock has been set back.
+            let date = httpdate::fmt_http_date(std::time::SystemTime::now()).try_into();
+            response.headers_mut().extend(date.map(|it| (axum::http::header::DATE, it)));
+            Ok(response.map(|body| Body::new(body.map_frame(hold_guard))))
         }
     })
 }

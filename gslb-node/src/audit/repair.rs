@@ -7,6 +7,10 @@
 //!                 +--- later -----+------------+ no node has it: log a warning, retry later
 //! ```
 
+use crate::age_guard::AgeGuard;
+use crate::context::now_ms;
+use gslb_state::audit_retention::Cutoff;
+use tokio::task::spawn_blocking;
 use super::AuditTrail;
 use crate::context::text::node_name;
 use gslb_consensus::trail::{FillError, Gap};
@@ -52,6 +56,7 @@ impl AuditTrail {
     pub(crate) async fn maintain_trail(self: Arc<Self>) {
         let (mut gaps, mut states) = (self.trail.watch_gaps(), self.context.cluster.watch());
         let (mut needs_repair, mut retry_delay) = (true, RETRY_DELAYS.0);
+        let guard = Arc::new(Mutex::new(AgeGuard::new(self.trail.dir())));
         loop {
             let retention = states.borrow().audit_retention;
             if needs_repair {
@@ -60,7 +65,7 @@ impl AuditTrail {
                 needs_repair = unrepaired.is_some();
                 self.repair.set(unrepaired);
             }
-            let cutoff = self.context.cluster.state().audit_cutoff();
+            let cutoff = self.deletable(&guard).await;
             if let Err(error) = self.trail.delete_expired(cutoff).await {
                 tracing::error!(%error, "cannot delete expired audit records; retrying");
             }
@@ -76,6 +81,16 @@ impl AuditTrail {
                 }
                 () = sleep(pause) => {}
             }
+        }
+    }
+
+    /// Returns the cutoff up to which records may be deleted now.
+    async fn deletable(&self, guard: &Arc<Mutex<AgeGuard>>) -> Cutoff {
+        let (state, guard) = (self.context.cluster.state(), Arc::clone(guard));
+        let (cutoff, now_ms) = (state.audit_cutoff(), state.record_ms(now_ms(&state)));
+        match spawn_blocking(move || guard.lock().ignore_poison().permits(now_ms)).await {
+            Ok(true) => cutoff,
+            _ => Cutoff { through: cutoff.through, ..Cutoff::default() },
         }
     }
 

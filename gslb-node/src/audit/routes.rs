@@ -27,7 +27,7 @@ pub(crate) async fn audit(
     Params(params): Params<AuditParams>,
 ) -> Result<Json<AuditReply>> {
     let (state, label) = audit.context.read(params.consistency).await?;
-    let now_ms = now_ms(&state);
+    let now_ms = state.record_ms(now_ms(&state));
     let since_ms = match &params.since {
         None => 0,
         Some(text) => now_ms.saturating_sub(duration("since", text)?),
@@ -38,7 +38,7 @@ pub(crate) async fn audit(
     let limit = params.limit.unwrap_or(LIMIT_MAX).min(LIMIT_MAX) + extra;
     let searched = if is_search { SEARCHED_MAX } else { limit };
     let newest = |entries: &mut dyn DoubleEndedIterator<Item = AuditLine>| {
-        let selected = entries.rev().take_while(|line| line.at_ms >= since_ms);
+        let selected = entries.rev().filter(|line| line.at_ms >= since_ms);
         let selected = selected.filter(|line| params.app.is_none() || line.app == params.app);
         let selected = selected
             .filter(|line| params.actor.as_ref().is_none_or(|it| is_actor(&line.actor, it)))
@@ -72,8 +72,9 @@ pub(crate) async fn audit(
 /// Returns whether the replicated state holds all requested records, so that the trail files need not be read.
 fn state_covers_request(audit: &Audit, since_ms: u64, limit: usize) -> bool {
     let oldest = audit.entries.front();
-    audit.entries.len() >= limit
-        || oldest.is_none_or(|entry| entry.number <= 1 || entry.at_ms < since_ms)
+    let is_in_order = || audit.entries.iter().is_sorted_by_key(|entry| entry.at_ms);
+    audit.entries.iter().filter(|entry| entry.at_ms >= since_ms).count() >= limit
+        || oldest.is_none_or(|it| it.number <= 1 || (it.at_ms < since_ms && is_in_order()))
 }
 
 fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {

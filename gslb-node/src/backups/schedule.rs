@@ -1,6 +1,7 @@
 //! Saves periodic backups in a directory, and removes the oldest backups.
 
-use gslb_backup::{Archive, BackupFile, PendingBackup};
+use gslb_backup::{About, Archive, BackupFile, PendingBackup};
+use gslb_state::State;
 use gslb_consensus::raft::free_bytes;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +16,9 @@ use std::sync::Arc;
 
 /// Delay before a failed backup is retried, unless the backup interval is shorter.
 const RETRY_DELAY: Duration = Duration::from_secs(60);
+
+/// Delay before an early backup, so that it includes the changes that belong together.
+const SETTLING_DELAY: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupReport {
@@ -31,8 +35,15 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
     let report = &backups.report;
     let (cluster, identity) = (&backups.context.cluster, &backups.context.identity);
     let interval_ms = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
-    let newest = list(&config.dir, &identity.cluster).ok().and_then(|all| all.last().cloned());
-    let newest = newest.and_then(|path| fs::metadata(path).ok()?.modified().ok());
+    let (dir, own) = (config.dir.clone(), Arc::clone(identity));
+    let newest = spawn_blocking(move || {
+        let all = list(&dir, &own.cluster).ok()?;
+        let is_own = |path: &&PathBuf| about_file(path).is_some_and(|it| it.cluster_uuid == own.cluster_uuid);
+        fs::metadata(all.iter().rfind(is_own)?).ok()?.modified().ok()
+    });
+    let newest = newest.await.ok().flatten();
+    let mut states = cluster.watch();
+    let mut saved = irreplaceable(&states.borrow());
     let age = newest.and_then(|at| at.elapsed().ok()).unwrap_or(config.every);
     let mut pause = config.every.saturating_sub(age);
     report.send_modify(|report| {
@@ -40,8 +51,12 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
         report.made_ms = if age < interval_ms { clock::unix_ms().saturating_sub(age) } else { 0 };
     });
     loop {
-        tokio::time::sleep(pause).await;
+        let has_more = async { states.wait_for(|it| irreplaceable(it) > saved).await.is_ok() };
+        if tokio::time::timeout(pause, has_more).await.is_ok() {
+            tokio::time::sleep(SETTLING_DELAY.min(config.every)).await;
+        }
         let state = cluster.state();
+        saved = irreplaceable(&state);
         if state.index == 0 {
             // This node has not applied any log entry yet, so there is nothing to back up.
             pause = RETRY_DELAY.min(config.every);
@@ -65,6 +80,15 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
     }
 }
 
+/// Returns a number that grows with the first configuration and with each signed zone, which need a backup at once.
+fn irreplaceable(state: &State) -> usize {
+    usize::from(state.config_index > 0) + state.dnssec.len()
+}
+
+fn about_file(path: &Path) -> Option<About> {
+    Some(BackupFile::open(path).ok()?.backup.about)
+}
+
 /// Writes a backup unless one of the same revision exists, and removes the oldest backups beyond `keep`.
 fn save_backup(
     config: &BackupConfig,
@@ -78,7 +102,11 @@ fn save_backup(
     let name = format!("{}-{:010}-{:020}.gslb", about.cluster, about.history, about.index);
     let path = dir.join(name);
     // An existing backup is replaced if it is damaged, or if it lacks GeoIP files that the node has received since.
-    let existing = BackupFile::open(&path).ok().map(|file| file.geoip_files().count());
+    let existing = BackupFile::open(&path).ok();
+    if existing.as_ref().is_some_and(|it| it.backup.about.cluster_uuid != about.cluster_uuid) {
+        return Err(format!("{} belongs to another cluster: move it away", path.display()));
+    }
+    let existing = existing.map(|file| file.geoip_files().count());
     let mut result = Ok(());
     if existing < Some(archive.geoip.len()) {
         result = check_space(dir, reserve_bytes, &archive);
@@ -94,7 +122,10 @@ fn save_backup(
             .map_err(|error| error.to_string())?
             .ok_or("the backup cannot be read back")?;
     }
-    let all = list(dir, &about.cluster).map_err(dir_error)?;
+    let mut all = list(dir, &about.cluster).map_err(dir_error)?;
+    // A later revision is from before a loss of all data, after which the nodes have formed an empty cluster.
+    let is_own = |it: About| it.cluster_uuid == about.cluster_uuid && it.revision() <= about.revision();
+    all.retain(|path| about_file(path).is_some_and(is_own));
     let surplus = all.len().saturating_sub(config.keep);
     all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(dir_error)?;
     result
@@ -116,7 +147,7 @@ fn check_space(dir: &Path, reserve_bytes: u64, archive: &Archive) -> Result<(), 
     ))
 }
 
-/// Lists the backups of a cluster in a directory, oldest first.
+/// Lists the backups of all clusters with one name in a directory, oldest first.
 fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
     let prefix = format!("{cluster}-");
     let mut found = Vec::new();
@@ -140,8 +171,7 @@ fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_backup::{About, Backup};
-    use gslb_state::State;
+    use gslb_backup::Backup;
     use gslb_state::feed::GeoIpFileInfo;
 
     fn backup(history: u32, index: u64) -> Backup {
@@ -152,8 +182,7 @@ mod tests {
             version: String::new(),
             made_ms: 0,
             history,
-            index,
-        };
+            index, key_id: None };
         Backup::new(about, State { history, index, ..State::default() })
     }
 
@@ -173,7 +202,7 @@ mod tests {
     fn rotation_keeps_newest_revisions_and_unrelated_files() {
         let dir = tempfile::tempdir().unwrap();
         let dir = dir.path().join("backups");
-        for (history, index) in [(0, 5), (0, 100), (0, 9), (1, 2)] {
+        for (history, index) in [(0, 5), (0, 9), (0, 100), (1, 2)] {
             save_backup(&config(&dir), 0, archive(history, index)).unwrap();
             fs::write(dir.join("lab-notes.gslb"), "x").unwrap();
         }
@@ -203,5 +232,21 @@ mod tests {
         assert_eq!(attempt(u64::MAX), (false, 0));
         assert_eq!(attempt(0), (true, 1));
         assert_eq!(attempt(u64::MAX), (true, 1), "a complete backup is not replaced");
+    }
+
+    #[test]
+    fn backups_of_another_cluster_are_neither_pruned_nor_replaced() {
+        let dir = tempfile::tempdir().unwrap();
+        let save = |uuid: &str, index| {
+            let mut archive = archive(0, index);
+            archive.backup.about.cluster_uuid = uuid.to_owned();
+            save_backup(&config(dir.path()), 0, archive)
+        };
+        for (uuid, index) in [("old", 3), ("new", 50), ("new", 4), ("new", 5), ("new", 6)] {
+            save(uuid, index).unwrap();
+        }
+        assert!(save("new", 3).unwrap_err().contains("another cluster"));
+        let kept = list(dir.path(), "lab").unwrap().into_iter().map(|it| load(&it).about.index);
+        assert_eq!(Vec::from_iter(kept), [3, 5, 6, 50]);
     }
 }

@@ -8,6 +8,9 @@
 //! was not running. Reading skips lines that were truncated by a crash. It also skips lines outside the requested
 //! period, which may be out of order if the clock was set back.
 
+use crate::age_guard::AgeGuard;
+use gslb_sync::IgnorePoison;
+use std::sync::{Arc, Mutex};
 use crate::day_files::DayFiles;
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::region_loss::{DAY_S, HISTORY_DAYS, WeekLoads};
@@ -50,18 +53,19 @@ struct MinuteAnswers {
 
 /// The directory of the history files. Clones use the same directory.
 #[derive(Clone, Debug)]
-pub(crate) struct LoadHistory(DayFiles);
+pub(crate) struct LoadHistory(DayFiles, Arc<Mutex<AgeGuard>>);
 
 impl LoadHistory {
     pub(crate) fn new(directory: &Path) -> Self {
-        Self(DayFiles::new(directory))
+        Self(DayFiles::new(directory), Arc::new(Mutex::new(AgeGuard::new(directory))))
     }
 
     /// Appends a minute. Removes expired files when it starts the file of a new day.
     pub(crate) fn add(&self, minute: &LoadMinute) -> io::Result<()> {
         let day = minute.at / DAY_S;
+        let may_expire = self.1.lock().ignore_poison().permits(minute.at.saturating_mul(1_000));
         match self.0.bytes(day) {
-            0 => self.0.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?,
+            0 if may_expire => self.0.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?,
             DAY_BYTES_MAX.. => return Ok(()),
             _ => {}
         }
@@ -140,14 +144,17 @@ mod tests {
         assert_eq!(history.between(DAY, DAY + 60).unwrap(), [first]);
     }
 
-    #[test]
-    fn retention_and_daily_size_limit_apply() {
+    #[tokio::test(start_paused = true)]
+    async fn retention_and_daily_size_limit_apply() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("notes.txt"), "stays").unwrap();
         let history = LoadHistory::new(dir.path());
         for day in 0..10 {
             history.add(&minute(DAY + day * DAY_S, 1)).unwrap();
+            tokio::time::advance(std::time::Duration::from_secs(DAY_S)).await;
         }
+        // A wrong clock deletes nothing.
+        history.add(&minute(DAY + 700 * DAY_S, 1)).unwrap();
         assert_eq!(history.between(DAY, DAY + 10 * DAY_S).unwrap().len(), 8);
         assert!(dir.path().join("notes.txt").exists());
         let last = history.0.file(DAY / DAY_S + 9);

@@ -71,7 +71,7 @@ pub(super) async fn ready(file: &Path) -> Result<String, String> {
     // Request the host name in the node's certificate, so that TLS verification succeeds for any listen address.
     let kind = if identity.observer { 'o' } else { 'n' };
     let host = format!("{kind}{}.{}.gslb.internal", identity.node_id, identity.cluster);
-    let tls = identity.client_config().map_err(|error| error.to_string())?;
+    let tls = identity.self_check_config().map_err(|error| error.to_string())?;
     let client = reqwest::Client::builder().tls_backend_preconfigured(tls).no_proxy();
     let request = async {
         let client = client.resolve(&host, address).timeout(READY_TIMEOUT).build()?;

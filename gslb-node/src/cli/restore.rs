@@ -1,5 +1,6 @@
 //! `gslbctl snapshot restore`: recreates a cluster from a backup, in the data directory of a node on this machine.
 
+use gslb_backup::About;
 use crate::config;
 use gslb_backup::{Backup, BackupFile};
 use gslb_consensus::follow::PlaceStore;
@@ -91,6 +92,8 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_cancelled_rollback(unconfirmed, o);
         print_active_sites(&active_sites, o);
         print_next_steps(&others, done.new_cluster, o);
+        o.line("If the nodes have new addresses, then change the address records of the name servers with");
+        o.line("gslbctl apply, and the glue in the parent zones. gslbctl check-delegation compares them.");
     })
 }
 
@@ -221,22 +224,30 @@ fn open_monitor_secrets(
     if !backup.is_sealed() {
         return Ok((backup, Vec::new()));
     }
-    let key = match &args.cluster_key {
-        Some(file) => Some(ClusterKey::read(file)?),
-        None => identity.cluster_key()?,
-    };
-    let cluster = backup.about.cluster.clone();
-    let opened = key.and_then(|key| backup.open(&key).ok());
-    opened.map(|backup| (backup, Vec::new())).ok_or_else(|| wrong_key_error(&cluster))
+    let keys = available_keys(identity, args)?;
+    let opened = keys.iter().find_map(|key| backup.clone().open(key).ok());
+    opened.map(|backup| (backup, Vec::new())).ok_or_else(|| wrong_key_error(&backup.about, &keys))
 }
 
-/// Returns the error for a backup whose secrets cannot be decrypted with the cluster key from `--cluster-key` or with
-/// this node's cluster key.
-fn wrong_key_error(cluster: &str) -> CtlError {
+/// Returns the given cluster key and this node's, and the older keys beside them.
+fn available_keys(identity: &Identity, args: &SnapshotRestore) -> Result<Vec<ClusterKey>, CtlError> {
+    let given = args.cluster_key.as_deref().map(ClusterKey::read).transpose()?;
+    let beside = args.cluster_key.iter().filter_map(|file| std::path::absolute(file).ok());
+    let beside = beside.filter_map(|file| file.parent().map(ClusterKey::all_in)).flatten();
+    let own = identity.cluster_key()?.into_iter().chain(ClusterKey::all_in(identity.dir()));
+    Ok(given.into_iter().chain(beside).chain(own).collect())
+}
+
+/// Returns the error for a backup whose secrets none of the `tried` keys decrypts.
+fn wrong_key_error(About { cluster, key_id, .. }: &About, tried: &[ClusterKey]) -> CtlError {
+    let tried = Vec::from_iter(BTreeSet::from_iter(tried.iter().map(ClusterKey::id))).join(", ");
+    let ids = key_id.as_ref().map(|id| format!(" It has the ID {id}; the keys that were tried have {tried}."));
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \
-         cluster.key that cluster {cluster} had when the backup was saved (in the identity directory of each \
-         node). If it is lost: --without-secrets, but signed zones then get SERVFAIL"
+         cluster.key that cluster {cluster} had when the backup was saved.{} Look in the identity directory of each \
+         node, and for cluster.key.old* in the cluster directory. If it is lost: --without-secrets, but signed zones \
+         then get SERVFAIL",
+        ids.unwrap_or_default()
     ))
 }
 
@@ -292,8 +303,7 @@ fn seal_keys(
     args: &SnapshotRestore,
 ) -> Result<(Vec<String>, Vec<String>), CtlError> {
     let own = identity.cluster_key()?;
-    let given = args.cluster_key.as_deref().map(ClusterKey::read).transpose()?;
-    let keys: Vec<ClusterKey> = given.into_iter().chain(own.clone()).collect();
+    let keys = available_keys(identity, args)?;
     let lost = backup.state.seal_zone_secrets(|public, sealed| {
         let algorithm = SigningAlgorithm::from_public_key(public);
         let open = |key: &ClusterKey| ZoneKey::open(key, algorithm, sealed).ok();

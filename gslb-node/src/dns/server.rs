@@ -49,8 +49,7 @@ impl Dns {
             workers => workers,
         };
         // Probes may use half of the open files. DNS gets a quarter, which leaves the rest to Raft and the API.
-        let transports = 1 + usize::from(tls.is_some());
-        let connections = config.tcp_connections.min(sockets_max() / 2 / transports);
+        let connections = config.tcp_connections.min(sockets_max() / 2);
         if connections < config.tcp_connections {
             tracing::warn!(connections, "the limit of open files lowers tcp_connections");
         }

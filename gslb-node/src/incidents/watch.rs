@@ -1,5 +1,6 @@
 //! The task that examines each new state, stores the history and logs health changes.
 
+use crate::age_guard::AgeGuard;
 use super::Incidents;
 use super::history::flapping::Subject;
 use super::history::record::{Fact, Record};
@@ -80,6 +81,7 @@ impl Incidents {
 /// Writes the records of successive states, and keeps track of the recorded periods.
 pub(super) struct Writer {
     history: Arc<History>,
+    age_guard: AgeGuard,
     recorder: Recorder,
     /// The end of the current period, which is not noted on disk yet. `None` without a quorum and after an error.
     unwritten: Option<Span>,
@@ -96,6 +98,7 @@ impl Writer {
     pub(super) fn new(history: Arc<History>) -> Self {
         let recorder = Recorder::default();
         Self {
+            age_guard: history.age_guard(),
             history,
             recorder,
             unwritten: None,
@@ -119,7 +122,14 @@ impl Writer {
         }
         self.was_alone = !has_quorum;
         let mut records = self.recorder.examine(state, now_ms, first_failures);
-        records.iter_mut().for_each(|(_, record)| record.alone = !has_quorum);
+        // The recorder works in cluster time, like the state. The records have the dates that people see.
+        let now_ms = state.record_ms(now_ms);
+        for (_, record) in &mut records {
+            (record.at_ms, record.alone) = (now_ms, !has_quorum);
+            if let Fact::Incident { started_ms, .. } = &mut record.fact {
+                *started_ms = state.record_ms(*started_ms);
+            }
+        }
         self.log(&records, now_ms);
         // Writing a baseline is expensive, so a failing disk is retried only once a minute.
         if self.failed_ms.is_some_and(|ms| now_ms.abs_diff(ms) < CHECKPOINT_MS) {
@@ -140,11 +150,12 @@ impl Writer {
     ) -> io::Result<()> {
         let (history, today, earlier) = (&self.history, now_ms / DAY_MS, self.unwritten.take());
         let is_new_day = self.day != Some(today);
+        let by_age = self.age_guard.permits(now_ms);
         if is_new_day {
-            if self.day.is_none() {
+            if self.day.is_none_or(|day| day + 1 != today) {
                 history.load(now_ms)?;
             }
-            history.expire(now_ms)?;
+            history.expire(now_ms, by_age)?;
             self.day = Some(today);
         }
         let continued = earlier.filter(|span| has_quorum && now_ms.abs_diff(span.1) <= STALL_MS);

@@ -13,7 +13,7 @@ pub(crate) fn time_notes(cluster_ms: u64, voters_ms: u64) -> Vec<String> {
     let ahead_s = cluster_ms.saturating_sub(voters_ms) / 1_000;
     let note = || {
         format!(
-            "the clocks are {} behind cluster time, which never goes back. Until they meet, timestamps and end \
+            "the clocks are {} behind cluster time, which never goes back. Until they meet, end \
              times are ahead by that much, and durations such as --for last 5 % longer",
             format_span(ahead_s)
         )

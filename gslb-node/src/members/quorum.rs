@@ -99,6 +99,15 @@ impl Members<'_> {
                 "cluster choose NODE --plan",
             );
         }
+        let emptied = self.reports().filter(|it| it.is_stranger && lost.contains(&it.id));
+        let emptied = Vec::from_iter(emptied.map(|it| it.id));
+        if voters - emptied.len() < needed {
+            return Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan").after(format!(
+                "A quorum needs {needed} of {voters} voters, but {} lost their data. Without a quorum, they cannot be \
+                 readmitted; after a takeover, they join by themselves.",
+                self.names(&emptied)
+            ));
+        }
         let unwritable = self.unwritable(lost);
         if reachable < needed && !unwritable.is_empty() {
             let step = match reachable {

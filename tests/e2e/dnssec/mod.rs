@@ -5,6 +5,7 @@
 
 mod key_rollovers;
 pub(crate) mod signed_zone;
+mod restore;
 mod signing;
 mod takeover;
 mod validators;

@@ -68,7 +68,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
 spec:
   serviceName: members
-  replicas: {{ .Values.members.replicas }}
+  replicas: {{ if (.Values.members.restore).enabled }}0{{ else }}{{ .Values.members.replicas }}{{ end }}
   podManagementPolicy: Parallel # after a full stop, each node needs the others to elect a leader
   minReadySeconds: 15 # in a rolling update, lets a node catch up before the next node stops
   selector:

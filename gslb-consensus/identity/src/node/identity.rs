@@ -169,6 +169,14 @@ impl Identity {
         self.tls().client_config()
     }
 
+    /// Returns a configuration for anonymous requests to this node itself, which also works once its certificate has
+    /// expired.
+    pub fn self_check_config(&self) -> Result<ClientConfig, IdentityError> {
+        let last_s = u64::try_from(self.validity().ends_s).unwrap_or(0).saturating_sub(1);
+        let last = UnixTime::since_unix_epoch(std::time::Duration::from_secs(last_s));
+        self.tls().credentials.anonymous_config(UnixTime::now().min(last))
+    }
+
     fn as_peer(&self) -> Peer {
         if self.observer { Peer::Observer(self.node_id) } else { Peer::Node(self.node_id) }
     }

@@ -14,7 +14,7 @@ use crate::permissions::is_open_to_others;
 use gslb_model::digest::{hex, unhex_hash};
 
 /// File names used in a key rotation. `NEXT_FILE` holds the next key until the secrets are encrypted with it. After
-/// that, `OLD_FILE` holds the previous key.
+/// that, `OLD_FILE` holds the previous key. Earlier keys have their ID appended to that name.
 const NEXT_FILE: &str = "cluster.key.new";
 const OLD_FILE: &str = "cluster.key.old";
 
@@ -101,9 +101,27 @@ impl ClusterKey {
             std::fs::rename(dir.join(from), dir.join(to)).map_err(error)
         };
         if dir.join(Self::FILE).exists() {
+            if dir.join(OLD_FILE).exists() {
+                let older = Self::from_hex(read(dir, OLD_FILE)?.trim());
+                let older = older.ok_or_else(|| IdentityError::broken(&dir.join(OLD_FILE), INVALID_HEX))?;
+                rename(OLD_FILE, &format!("{OLD_FILE}.{}", older.id()))?;
+            }
             rename(Self::FILE, OLD_FILE)?;
         }
         rename(NEXT_FILE, Self::FILE)
+    }
+
+    /// Returns the readable keys that rotations have left in a directory, including the current one.
+    pub fn all_in(dir: &Path) -> Vec<Self> {
+        let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+        let keys = entries.filter(|it| it.file_name().to_string_lossy().starts_with(Self::FILE));
+        keys.filter_map(|it| Self::read(&it.path()).ok()).collect()
+    }
+
+    /// Returns eight hexadecimal digits that tell keys apart, and reveal nothing about them.
+    pub fn id(&self) -> String {
+        let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, &self.0), b"key ID");
+        hex(tag.as_ref().get(..4).unwrap_or_default())
     }
 
     /// Returns the key in hexadecimal, to be sent to a joining node. It must only be sent over TLS.
@@ -284,5 +302,20 @@ mod tests {
         std::fs::write(&path, "0f").unwrap();
         let error = ClusterKey::load(dir.path()).unwrap_err().to_string();
         assert!(error.contains("64 hexadecimal digits"), "{error}");
+    }
+
+    #[test]
+    fn rotations_keep_every_old_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut ids = Vec::new();
+        for _ in 0..4 {
+            ids.push(ClusterKey::next(dir.path()).unwrap().id());
+            ClusterKey::activate_next(dir.path()).unwrap();
+        }
+        assert_eq!(ClusterKey::read(&dir.path().join(OLD_FILE)).unwrap().id(), ids[2]);
+        let mut kept = Vec::from_iter(ClusterKey::all_in(dir.path()).iter().map(ClusterKey::id));
+        kept.sort();
+        ids.sort();
+        assert_eq!(kept, ids);
     }
 }

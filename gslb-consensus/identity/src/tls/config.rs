@@ -14,6 +14,15 @@ use crate::crypto::provider;
 use crate::error::{crypto, refused};
 use crate::files::read;
 
+#[derive(Debug)]
+struct FixedTime(UnixTime);
+
+impl rustls::time_provider::TimeProvider for FixedTime {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(self.0)
+    }
+}
+
 /// A certificate chain, its private key and the trusted CAs, in the form that rustls needs.
 pub(crate) struct Credentials {
     /// The end-entity certificate, followed by any intermediate certificates.
@@ -83,6 +92,13 @@ impl Credentials {
             .map_err(crypto)?;
         config.alpn_protocols = vec![b"h2".to_vec()];
         Ok(config)
+    }
+
+    /// Returns a configuration without a client certificate, which checks the server's certificate as of `time`.
+    pub(crate) fn anonymous_config(&self, time: UnixTime) -> Result<ClientConfig, IdentityError> {
+        let builder = ClientConfig::builder_with_details(provider(), Arc::new(FixedTime(time)));
+        let builder = builder.with_protocol_versions(&[&rustls::version::TLS13]).map_err(crypto)?;
+        Ok(builder.with_root_certificates(Arc::clone(&self.roots)).with_no_client_auth())
     }
 
     fn verifier(

@@ -18,8 +18,7 @@ fn backup_of(state: State) -> Backup {
         version: String::new(),
         made_ms: 0,
         history: state.history,
-        index: state.index,
-    };
+        index: state.index, key_id: None };
     Backup::new(about, state)
 }
 

@@ -106,6 +106,7 @@ impl Core {
         let voters: BTreeSet<u64> = metrics.membership_config.voter_ids().collect();
         let others = voters.iter().filter(|id| **id != metrics.id);
         join_all(others.map(|id| self.read_clock(*id))).await;
+        self.time.set_lead(self.view.state().clock_lead_ms);
         self.time.evaluate(metrics.id, &voters, Instant::now())
     }
 

@@ -63,6 +63,8 @@ struct Inner {
     status: ClockStatus,
     evaluated_at: Option<Instant>,
     skew_s: BTreeMap<u64, i64>,
+    /// The recorded lead of cluster time over the voters' clocks, in ms.
+    lead_ms: u64,
 }
 
 /// Simultaneous readings of another node's clock and the local clock, in ms since the Unix epoch.
@@ -80,6 +82,7 @@ impl Timekeeper {
             status: ClockStatus::Unknown,
             evaluated_at: None,
             skew_s: BTreeMap::new(),
+            lead_ms: 0,
         };
         Self { clock, inner: Mutex::new(inner), reading_lock: tokio::sync::Mutex::new(()) }
     }
@@ -94,6 +97,10 @@ impl Timekeeper {
                 inner.last_known = (cluster_ms, now);
             }
         });
+    }
+
+    pub(in crate::raft) fn set_lead(&self, lead_ms: u64) {
+        self.with(|inner| inner.lead_ms = lead_ms);
     }
 
     pub(in crate::raft) fn record_reading(&self, id: u64, theirs_ms: i64, now: Instant) {
@@ -130,7 +137,8 @@ impl Timekeeper {
             let is_outdated = |read: &PeerClock| has_jumped(read.own_ms, age(read), wall);
             voter_offsets.retain(|id, _| !inner.readings.get(id).is_some_and(is_outdated));
             if voter_offsets.len() * 2 > voters.len() {
-                let voters_ms = median_ms(&voter_offsets, wall, inner.elapsed_ms(now));
+                let expected_ms = inner.elapsed_ms(now).saturating_sub(inner.lead_ms);
+                let voters_ms = median_ms(&voter_offsets, wall, expected_ms);
                 self.clock.correct(voters_ms, now);
                 // Otherwise the next timestamp of an unknown clock would make up for all the slowed time.
                 if inner.slowed_ms(now) > voters_ms.saturating_add(CORRECTION_MS) {
@@ -222,11 +230,11 @@ impl Inner {
 }
 
 /// Returns the median time of all clocks. An even number of clocks has two middle values, and the earlier value is
-/// preferred. If the earlier value is behind cluster time, returns the later value, because such a clock was most
-/// likely never set.
-fn median_ms(ahead: &BTreeMap<u64, i64>, wall: u64, cluster_ms: u64) -> u64 {
+/// preferred. If it is far behind the expected time, returns the later value, because such a clock was most likely
+/// never set. A right clock can be slightly behind, because the expected time comes from the fastest leader.
+fn median_ms(ahead: &BTreeMap<u64, i64>, wall: u64, expected_ms: u64) -> u64 {
     let [low, high] = middle_offsets(ahead).map(|by| wall.saturating_add_signed(by));
-    if low < cluster_ms { high } else { low }
+    if low.saturating_add(CORRECTION_MS) < expected_ms { high } else { low }
 }
 
 /// Returns the two middle clock offsets. For an odd number of clocks, both are the same.
@@ -473,5 +481,19 @@ mod tests {
         assert!(keeper.is_settled(now));
         keeper.reset();
         assert!(!keeper.is_settled(now));
+    }
+
+    #[test]
+    fn right_clock_of_two_wins_although_cluster_time_is_ahead_of_it() {
+        const NOW_MS: u64 = 1_800_000_000_000;
+        const MONTH_MS: u64 = 30 * 86_400_000;
+        for (ahead_ms, lead_ms) in [(50, 0), (CORRECTION_MS, 0), (12 * MONTH_MS + 50, 12 * MONTH_MS)] {
+            let (time, now) = (Timekeeper::new(WallClock::from_fn(|| NOW_MS)), Instant::now());
+            time.observe_cluster_time(NOW_MS + ahead_ms, now);
+            time.set_lead(lead_ms);
+            time.record_reading(3, (NOW_MS + MONTH_MS).cast_signed(), now);
+            time.evaluate(2, &[1, 2, 3].into(), now);
+            assert!(time.clock.voters_ms() < NOW_MS + MONTH_MS / 2, "{ahead_ms}");
+        }
     }
 }

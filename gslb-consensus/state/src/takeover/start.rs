@@ -47,7 +47,7 @@ impl State {
         let entry = AuditEntry {
             history: self.history,
             index: self.index,
-            at_ms: by.at_ms,
+            at_ms: self.record_ms(by.at_ms),
             actor: by.actor.clone(),
             role: Role::Admin.to_string(),
             caller: by.caller.clone(),

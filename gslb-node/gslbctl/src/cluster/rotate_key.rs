@@ -12,7 +12,9 @@ use std::path::PathBuf;
 #[command(
     visible_alias = "rekey",
     after_help = "\
-Rotate the key once a year, or if cluster.key may have leaked. The old file is kept as cluster.key.old.
+Rotate the key once a year, or if cluster.key may have leaked. The old file is kept as cluster.key.old, and \
+earlier ones as cluster.key.old.ID. A backup needs the key that its node had when it was saved, so keep a copy of \
+all these files, apart from the backups.
 
 Copy the new cluster.key to the identity directory of every node, with mode 0600. No restart is needed. A node \
 without the new key cannot sign certificates, and `gslbctl status` lists that node. Existing certificates stay valid \
@@ -45,14 +47,16 @@ impl RotateKey {
         let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;
         ClusterKey::activate_next(&dir)?;
         let file = dir.join(ClusterKey::FILE);
-        let json = serde_json::json!({ "applied": applied, "cluster_key": file });
+        let json = serde_json::json!({ "applied": applied, "cluster_key": file, "key_id": key.id() });
         session.output.show(&json, |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
-            o.line(&format!("it is encrypted with the new {}", file.display()));
+            o.line(&format!("it is encrypted with the new {} (ID {})", file.display(), key.id()));
             o.line(
                 "next: copy that file to the identity directory of every node (mode 0600). A node without",
             );
             o.line("it cannot sign certificates; gslbctl status names it.");
+            o.line("Store a copy of the new key apart from the backups, which need it from now on.");
+            o.line("Older backups still need the files cluster.key.old* in the same directory.");
         })
     }
 }

@@ -14,6 +14,8 @@ struct Contents {
     format: u8,
     /// Whether the backup contains secrets, which are encrypted with the cluster key.
     sealed: bool,
+    /// The ID of the cluster key that decrypts the secrets, if the backup records it.
+    key_id: Option<String>,
     made_ms: u64,
     node: String,
     version: String,
@@ -59,6 +61,7 @@ fn contents(file: &BackupFile) -> Contents {
         format: file.format,
         sealed: backup.is_sealed(),
         made_ms: about.made_ms,
+        key_id: about.key_id,
         node: about.node,
         version: about.version,
         bytes: file.bytes,
@@ -100,10 +103,8 @@ pub(super) fn print_contents(file: &BackupFile, output: Output) -> Result<()> {
             row("GeoIP files", summary.geoip_files.join(", "));
         }
         if summary.sealed {
-            row(
-                "secrets",
-                "encrypted: to restore them you need the cluster.key of this cluster".to_owned(),
-            );
+            let id = summary.key_id.as_ref().map(|id| format!(", with the ID {id}")).unwrap_or_default();
+            row("secrets", format!("encrypted: to restore them you need the cluster.key of this cluster{id}"));
         }
         o.table(&table);
         if !summary.missing_geoip_files.is_empty() {

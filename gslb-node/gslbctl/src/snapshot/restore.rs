@@ -25,6 +25,8 @@ To restore into a new cluster:
      cluster.key with --cluster-key, to decrypt the DNSSEC keys and the secret
      headers of health checks.
   3. Start all nodes. They join automatically.
+  4. If the nodes have new addresses, change the address records of the name
+     servers, and the glue in the parent zones.
 
 If the old cluster.key is lost, --without-secrets restores everything else. Queries for signed zones then get \
 SERVFAIL, and the command lists the headers that you must set again.
@@ -59,7 +61,8 @@ pub struct SnapshotRestore {
     /// Your name, for the audit trail [default: your login name on this machine].
     #[arg(long, value_name = "NAME")]
     pub by: Option<String>,
-    /// The cluster.key that encrypted the backup's secrets [default: this node's cluster.key].
+    /// The cluster.key that encrypted the backup's secrets. The files cluster.key* beside it and in this node's
+    /// identity directory are tried too.
     #[arg(long, value_name = "FILE", conflicts_with = "without_secrets")]
     pub cluster_key: Option<PathBuf>,
     /// Restore without the secrets, if cluster.key is lost. Queries for signed zones then get SERVFAIL.

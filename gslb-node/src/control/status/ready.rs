@@ -58,7 +58,8 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
                 "not open yet: waiting for another initial member, or for a configuration"
             }
             Acceptance::Stranger => {
-                "not open: this node has lost its data directory; see gslbctl node readmit"
+                "not open: this node has lost its data directory; see gslbctl node readmit or, without a quorum, \
+                 gslbctl cluster take-over"
             }
             Acceptance::Retired => "not open: an admin has replaced this data directory",
         };

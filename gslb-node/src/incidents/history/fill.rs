@@ -71,7 +71,9 @@ impl Incidents {
         let mut settled = (Vec::new(), Vec::new());
         loop {
             sleep(POLL_INTERVAL).await;
-            let now_ms = now_ms(&self.context.cluster.state());
+            let state = self.context.cluster.state();
+            let now_ms = state.record_ms(now_ms(&state));
+            drop(state);
             let members = self.context.other_serving_members();
             if settled.0 == self.history.gaps(now_ms) && settled.1 == members {
                 continue;

@@ -56,7 +56,7 @@ impl Incidents {
             ));
         }
         // A period excludes its end.
-        let period = period(&params, now_ms(&state) + 1)?;
+        let period = period(&params, state.record_ms(now_ms(&state)) + 1)?;
         let selection = Selection { name: params.name, app: params.app };
         let (history, selected) = (Arc::clone(&self.history), selection.clone());
         let permit = Arc::clone(&history.readers).acquire_owned().await;

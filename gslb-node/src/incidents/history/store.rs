@@ -3,6 +3,7 @@
 //! Each kind of record has its own directory and size limit, so that flapping endpoints cannot evict incidents.
 //! `recorded/` lists the periods for which the records are complete.
 
+use crate::age_guard::AgeGuard;
 use super::DAY_MS;
 use super::flapping::{Subject, Summaries};
 use super::record::{Fact, Record};
@@ -91,8 +92,13 @@ impl History {
         Ok(())
     }
 
-    /// Deletes the days that are too old, or that exceed the size limit of their kind. Today is always kept.
-    pub(crate) fn expire(&self, now_ms: u64) -> io::Result<()> {
+    pub(crate) fn age_guard(&self) -> AgeGuard {
+        AgeGuard::new(&self.directory)
+    }
+
+    /// Deletes the days that exceed the size limit of their kind, and with `by_age` those that are too old. Today is
+    /// always kept.
+    pub(crate) fn expire(&self, now_ms: u64, by_age: bool) -> io::Result<()> {
         let today = now_ms / DAY_MS;
         let oldest = today.saturating_sub(RETENTION_DAYS);
         for kind in Kind::ALL {
@@ -101,11 +107,11 @@ impl History {
                 bytes += files.bytes(*day);
                 bytes > kind.bytes_max()
             });
-            let first = excess.map_or(oldest, |day| today.min(day + 1));
+            let first = excess.map_or(if by_age { oldest } else { 0 }, |day| today.min(day + 1));
             // Without the records of the names, a day is unknown. That is noted first, in case of a crash.
             if kind == Kind::Names {
                 let mut floor_ms = self.floor_ms.lock().ignore_poison();
-                *floor_ms = (first * DAY_MS).max(*floor_ms);
+                *floor_ms = (first * DAY_MS).max(*floor_ms).min(today * DAY_MS);
                 self.span_files().remove_before(first)?;
             }
             files.remove_before(first)?;

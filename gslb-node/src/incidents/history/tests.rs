@@ -258,13 +258,15 @@ fn each_kind_of_record_expires_on_its_own() {
     }
     fill(Kind::Endpoints, 1, Kind::Endpoints.bytes_max());
     fill(Kind::Names, 1, Kind::Names.bytes_max() - 1);
-    history.expire(START_MS + RETENTION_DAYS * DAY_MS).unwrap();
+    history.expire(START_MS + RETENTION_DAYS * DAY_MS, true).unwrap();
     assert_eq!([Kind::Incidents, Kind::Endpoints, Kind::Names].map(kept), [true, false, true]);
     fill(Kind::Names, 2, 1);
-    history.expire(START_MS + RETENTION_DAYS * DAY_MS).unwrap();
+    history.expire(START_MS + RETENTION_DAYS * DAY_MS, true).unwrap();
     assert_eq!(history.recorded().first(), Some(Span(START_MS + DAY_MS, START_MS + 3 * DAY_MS)));
     assert!(kept(Kind::Incidents) && !kept(Kind::Names));
-    history.expire(START_MS + (RETENTION_DAYS + 1) * DAY_MS).unwrap();
+    history.expire(START_MS + (RETENTION_DAYS + 1) * DAY_MS, false).unwrap();
+    assert!(kept(Kind::Incidents));
+    history.expire(START_MS + (RETENTION_DAYS + 1) * DAY_MS, true).unwrap();
     assert!(!kept(Kind::Incidents));
 }
 

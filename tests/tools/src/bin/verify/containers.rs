@@ -5,11 +5,12 @@ use super::packages::is_declined;
 use gslb_tools::{programs, tree};
 use std::process::Command;
 
-const CONDA_PACKAGES: [(&str, &str); 6] = [
+const CONDA_PACKAGES: [(&str, &str); 7] = [
     ("coredns", "1.8"),
     ("docker-compose", "5.5"),
     ("etcd", "3.4"),
     ("kubernetes-client", "1.34"),
+    ("kubernetes-helm", "4.2"),
     ("kubernetes-node", "1.34"),
     ("kubernetes-server", "1.34"),
 ];
