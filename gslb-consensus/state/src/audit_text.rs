@@ -1,6 +1,7 @@
 //! Parses the text of audit records to find removed nodes and expired tokens and invites. The records describe changes
 //! only as text.
 
+use crate::OverrideTarget;
 use crate::AuditEntry;
 
 /// A removal that an audit record describes.
@@ -12,6 +13,13 @@ pub enum Removal<'a> {
     ExpiredToken(&'a str),
     /// The invite for the node with this name expired.
     ExpiredInvite(&'a str),
+}
+
+/// The kind of runtime setting that an audit record changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Setting {
+    Override,
+    Weight,
 }
 
 impl AuditEntry {
@@ -26,6 +34,25 @@ impl AuditEntry {
         let expired = expired.or_else(|| change.strip_suffix(" has ended by time"))?;
         let token = expired.strip_prefix("token ").map(Removal::ExpiredToken);
         token.or_else(|| expired.strip_prefix("invite of node ").map(Removal::ExpiredInvite))
+    }
+
+    /// Returns the setting of exactly this region or pool that the record changes, directly or as part of an undo.
+    pub fn setting_of(&self, target: &OverrideTarget) -> Option<Setting> {
+        let change = self.change.rsplit(": ").next()?;
+        // Flags such as `--for 1h` or `(emergency)` may follow.
+        let ends_with = |end: &str| change.split_once(end).is_some_and(|(_, rest)| {
+            rest.is_empty() || rest.starts_with(" -") || rest.starts_with(" (") || rest.starts_with(" until")
+        });
+        let (region, pool) = match target {
+            OverrideTarget::Region(region) => (region, None),
+            OverrideTarget::Pool(pool, region) => (region, Some(pool)),
+            OverrideTarget::Endpoint(_) => return None,
+        };
+        if change.starts_with(&format!("set-weight {region} ")) {
+            let is_for_all = !change.contains(" for pool ") && !change.contains(" for app ");
+            return pool.map_or(is_for_all, |it| ends_with(&format!(" for pool {it}"))).then_some(Setting::Weight);
+        }
+        (ends_with(&format!(" {target}")) && pool.is_some() == change.contains(" in region ")).then_some(Setting::Override)
     }
 
     /// Returns whether this record describes the command with the given summary, directly or as part of an undo.
@@ -63,5 +90,23 @@ mod tests {
         assert!(entry("key remove k", "").describes("key remove k"));
         assert!(entry("undo 1.42: key remove k", "").describes("key remove k"));
         assert!(!entry("key remove k", "").describes("remove k"));
+    }
+
+    #[test]
+    fn reads_the_setting_of_exactly_one_target() {
+        let region = OverrideTarget::Region("fra".parse().unwrap());
+        let pool = OverrideTarget::Pool("web".parse().unwrap(), "fra".parse().unwrap());
+        let (overridden, weighted) = (Some(Setting::Override), Some(Setting::Weight));
+        for (change, expected) in [
+            ("drain region fra", [overridden, None]),
+            ("undo 1.5: clear region fra", [overridden, None]),
+            ("drain region fra-2", [None, None]),
+            ("drain pool web in region fra", [None, overridden]),
+            ("set-weight fra 0 --for 1h", [weighted, None]),
+            ("set-weight fra --clear for pool web", [None, weighted]),
+            ("set-weight fra 5 for pool web-2", [None, None]),
+        ] {
+            assert_eq!([&region, &pool].map(|it| entry(change, "").setting_of(it)), expected, "{change}");
+        }
     }
 }

@@ -79,7 +79,7 @@ mod shared_map;
 pub use access::{Access, Credential, Credentials, Grant, NoteCredentials, Role, Token, User};
 pub use addresses::Subject;
 pub use audit::{Audit, AuditEntry, AuditHash};
-pub use audit_text::Removal;
+pub use audit_text::{Removal, Setting};
 pub use caller::{Caller, Proof};
 pub use clock_lead::NoteClockLead;
 pub use command::change::Sender;

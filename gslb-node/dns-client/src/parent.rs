@@ -123,7 +123,9 @@ async fn addresses(resolver: SocketAddr, host: &Name) -> Vec<IpAddr> {
 /// Queries one server of the parent zone for the NS, glue and DS records of `zone`.
 pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryError> {
     let answer = lookup(server, zone, RecordType::NS, QueryMode::Authoritative).await?;
-    if let Some(refusal) = error_rcode(&answer) {
+    if answer.metadata.authoritative && answer.metadata.response_code == ResponseCode::NXDomain {
+        return Ok(ParentView::default());
+    } else if let Some(refusal) = error_rcode(&answer) {
         return Err(format!("it answers {refusal} for {zone}").into());
     }
     // The NS records are in the authority section of a referral, or in the answer section if the server also hosts the

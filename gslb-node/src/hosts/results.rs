@@ -24,6 +24,8 @@ const MAX_INTERVAL: Duration = Duration::from_secs(300);
 pub struct HostNames {
     /// The state of IPv4 and of IPv6, by name.
     lookups: Mutex<BTreeMap<DnsName, [FamilyState; 2]>>,
+    /// Whether each unwatched alias target still exists, once it has been found.
+    pub(super) alias_targets: Mutex<BTreeMap<DnsName, bool>>,
     /// Set once the periodic lookups have started. Observers look up no names.
     pub(super) resolver: OnceLock<Arc<Resolver>>,
 }

@@ -23,6 +23,8 @@ pub(crate) struct Findings {
     pub(crate) report: Option<ProbeSummary>,
     /// Describes the working names that would be left with only failing endpoints, if there are any.
     pub(crate) violation: Option<String>,
+    /// Describes the working regions that would be left with only failing endpoints, if there are any.
+    pub(crate) lost_regions: Option<String>,
 }
 
 impl Findings {
@@ -66,7 +68,10 @@ impl Findings {
             results,
             unlisted,
         };
-        Self { first_probes, report: Some(report), violation: describe(&failing) }
+        let lost = abbreviated_list(plan.lost_regions(observed).into_iter(), NAMES_LISTED_MAX);
+        let lost_regions = (!lost.is_empty())
+            .then(|| format!("this leaves a working region with only endpoints that fail their probes: {lost}"));
+        Self { first_probes, report: Some(report), violation: describe(&failing), lost_regions }
     }
 }
 

@@ -189,7 +189,7 @@ commands! {
     86 = NoteDrill(drill::NoteDrill): REPORT cluster final silent;
     87 = SetSchedule(drill::SetSchedule): OPERATING own undo reason;
     88 = SkipSchedule(drill::SkipSchedule): ADMINISTRATION cluster final silent;
-    89 | 112 | 141 | 203 = SetRule(safety::SetRule) custom: ADMINISTRATION cluster undo reason;
+    89 | 112 | 141 | 203 | 297 = SetRule(safety::SetRule) custom: ADMINISTRATION cluster undo reason;
     90 = Resume(traffic::Resume): STEERING own final reason;
     289 = Switchover(traffic::Switchover): STEERING own final reason;
     // Load shedding is driven by demand, so safety rules do not apply.

@@ -33,6 +33,10 @@ pub enum Rule {
     ProtectAnswers,
     /// A configuration is refused if it leaves a working name with only endpoints that fail their probes.
     ProbeFirst,
+    // The following variant requires format generation 19.
+    /// A configuration is refused if it leaves a working region with only endpoints that fail their probes, and a
+    /// `force down` if it switches a working name with `single_site`.
+    ProtectRegions,
 }
 
 /// A period in which changes are frozen.
@@ -54,7 +58,7 @@ pub struct SafetyRule {
 /// Syntax hint for parse errors.
 const EXPECTED: &str = "expected `at-least N of REGION,REGION`, `never-together REGION,REGION`, \
      `at-least N of sites SITE,SITE`, `never-together sites SITE,SITE`, `max-weight-step N`, `max-weight-step N of REGION,REGION`, `max-removal`, \
-     `protect-answers`, `probe-first`, `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
+     `protect-answers`, `probe-first`, `protect-regions`, `freeze fri 16:00-mon 06:00 [+01:00]` or `freeze FROM/UNTIL`";
 
 impl Freeze {
     pub fn is_active_at(self, at_ms: u64) -> bool {
@@ -76,6 +80,7 @@ impl Rule {
             | Self::MaxRemoval
             | Self::ProtectAnswers
             | Self::ProbeFirst
+            | Self::ProtectRegions
             | Self::SitesAtLeast(..)
             | Self::SitesNeverTogether(_) => none.iter(),
         }
@@ -112,6 +117,7 @@ impl fmt::Display for Rule {
             Self::MaxRemoval => f.write_str("max-removal"),
             Self::ProtectAnswers => f.write_str("protect-answers"),
             Self::ProbeFirst => f.write_str("probe-first"),
+            Self::ProtectRegions => f.write_str("protect-regions"),
             Self::SitesAtLeast(count, sites) => {
                 write!(f, "at-least {count} of sites {}", list_sites(sites))
             }
@@ -170,6 +176,7 @@ impl FromStr for Rule {
             "max-removal" if rest.is_empty() => Ok(Self::MaxRemoval),
             "protect-answers" if rest.is_empty() => Ok(Self::ProtectAnswers),
             "probe-first" if rest.is_empty() => Ok(Self::ProbeFirst),
+            "protect-regions" if rest.is_empty() => Ok(Self::ProtectRegions),
             _ => Err(EXPECTED.to_owned()),
         }
     }

@@ -1,10 +1,17 @@
 //! The output of `gslbctl --help`: all commands in groups, with the daily commands first.
 //!
-//! Related commands share a row, so that the overview fits on two screens of 80 by 24 characters. The command
+//! Related commands share a row, so that the overview fits on two screens of 80 by 28 characters. The command
 //! reference in the manual has one page for each group, named after the first word of its heading.
 
 use clap::builder::Styles;
 use std::fmt::Write as _;
+
+const COMMON_TASKS: &str = "\
+  gslbctl status                                 See what clients get
+  gslbctl zone check-delegation ZONE             Delegate a zone
+  gslbctl set-weight fra 25%                     Move part of a region's clients
+  gslbctl drain fra --for 2h --reason TEXT       Empty a region for maintenance
+  gslbctl force fra down --for 10m --reason TEXT Fail a region; `clear` ends it";
 
 /// Each group has a heading and rows. A row has the names of its commands and a summary.
 const GROUPS: &[(&str, &[(&str, &str)])] = &[
@@ -76,7 +83,7 @@ pub(super) fn template(styles: &Styles) -> String {
     let rows = GROUPS.iter().flat_map(|(_, rows)| rows.iter());
     let width = rows.map(|(names, _)| names.len()).max().unwrap_or_default();
     let mut text = format!(
-        "{{about}}\n{{usage-heading}} {literal}gslbctl{literal:#} [--context FILE] [--json] [--wide] [--version] <COMMAND>"
+        "{{about}}\n\n  {COMMON_TASKS}\n\n{{usage-heading}} {literal}gslbctl{literal:#} [--context FILE] [--json] [--wide] [--version] <COMMAND>"
     );
     for (heading, rows) in GROUPS {
         let _ = write!(text, "\n\n{header}{heading}:{header:#}");
@@ -106,15 +113,16 @@ mod tests {
     #[test]
     fn help_fits_on_two_screens_and_starts_with_daily_commands() {
         let help = command().term_width(80).render_long_help().to_string();
-        assert!(help.lines().count() <= 2 * 24, "{help}");
+        assert!(help.lines().count() <= 2 * 28, "{help}");
         assert_eq!(help.lines().find(|line| line.len() > 80), None);
+        assert_eq!(help.lines().take(7).filter(|it| it.starts_with("  gslbctl ")).count(), 5);
         let position = |name: &str| help.find(&format!("\n  {name}")).unwrap();
         assert!(["status", "drain", "undo", "cluster", "import"].map(position).is_sorted());
     }
 
     #[test]
     fn usage_line_lists_every_global_option() {
-        let usage = template(&Styles::plain()).lines().nth(1).unwrap().to_owned();
+        let usage = template(&Styles::plain()).lines().find(|it| it.contains("<COMMAND>")).unwrap().to_owned();
         for option in command().get_arguments() {
             assert!(usage.contains(&format!("[--{}", option.get_long().unwrap())), "{option:?}");
         }

@@ -12,6 +12,9 @@ const SUBCOMMAND_TIPS_MAX: usize = 3;
 
 const EDIT_TRAFFIC_FILE: &str = "to change zones, pools, policies or steered names, edit the traffic file: gslbctl apply -f FILE";
 
+const HEALTH_TOGGLES: &[&str] = &["set-health", "health set", "mark", "mark-down", "mark-up", "down", "up"];
+const RETURN_TO_CHECKS: &str = "to let the health checks decide again: gslbctl clear TARGET";
+
 /// Phrases that are not commands, and a tip for them. A phrase gets every tip that lists it, in this order.
 const TIPS: &[(&[&str], &str)] = &[
     (&["rollback", "revert"], "to roll back the newest apply: gslbctl undo"),
@@ -44,6 +47,8 @@ const TIPS: &[(&[&str], &str)] = &[
     (&["weights clear"], "to clear a runtime weight: gslbctl set-weight REGION --clear"),
     (&["cluster status", "cluster show"], "to show the state of the cluster: gslbctl status"),
     (&["traffic show", "traffic get"], "to print the traffic file of the cluster: gslbctl export"),
+    (HEALTH_TOGGLES, "to set the health by hand: gslbctl force TARGET down --for 30m --reason TEXT, or with `up`"),
+    (HEALTH_TOGGLES, RETURN_TO_CHECKS),
     (&["health"], "to show the endpoints of one region: gslbctl health --region REGION"),
     (&["node list"], "to show all nodes in detail, omit the name: gslbctl node list --wide"),
     (&["zone list"], "to show all zones, omit the name: gslbctl zone list"),
@@ -71,6 +76,15 @@ pub(super) fn add_to(mut error: clap::Error, root: &Command, args: &[OsString]) 
         (ErrorKind::InvalidSubcommand, ["help", words @ ..] | words) => for_command(root, words),
         (ErrorKind::UnknownArgument, [command @ ("apply" | "validate"), file]) => {
             vec![format!("to name the traffic file, use -f: gslbctl {command} -f {file}")]
+        }
+        (ErrorKind::InvalidValue, ["force", target, ..]) if invalid.contains("TO") => {
+            vec![RETURN_TO_CHECKS.replace("TARGET", target)]
+        }
+        (ErrorKind::UnknownArgument, ["set-weight", words @ ..]) if invalid == "--weight" => {
+            let mut values = args.iter().filter_map(|it| it.to_str()).flat_map(|it| it.split('='));
+            let weight = values.find(|it| *it == invalid).and_then(|_| values.next()).unwrap_or("WEIGHT");
+            let region = words.first().unwrap_or(&"REGION");
+            vec![format!("the weight follows the region: gslbctl set-weight {region} {weight}")]
         }
         (ErrorKind::UnknownArgument, ["geo", "rollback"])
             if matches!(invalid, "--plan" | "--dry-run") =>

@@ -44,7 +44,7 @@ Examples:
   gslbctl zone check-delegation gslb.example.com
   gslbctl zone check-delegation gslb.example.com --parent 192.0.2.53")]
 pub struct CheckDelegation {
-    /// The zone.
+    /// A zone of the cluster, or a zone that one of them delegates to other servers.
     zone: String,
     /// A name server of the parent zone, as ADDRESS or ADDRESS:PORT; repeatable.
     #[arg(long, value_name = "ADDRESS", value_parser = server_address)]
@@ -68,7 +68,14 @@ impl CheckDelegation {
         let usage = |error| CtlError::Usage(format!("{}: {error}", self.zone));
         let zone: DnsName = self.zone.parse().map_err(usage)?;
         let served = Served::read(&client).await?;
-        let findings = examine(&zone, Some(&served), &self.parent, self.port).await?;
+        let findings = match served.delegates(&zone) {
+            true => {
+                let nodes = served.status.serving_nodes().filter(|it| it.heard).flat_map(dns_addresses);
+                let parents = if self.parent.is_empty() { nodes.take(1).collect() } else { self.parent };
+                examine_with(&zone, None, &parents, true, self.port).await?
+            }
+            false => examine(&zone, Some(&served), &self.parent, self.port).await?,
+        };
         let verdict = findings.iter().map(|finding| finding.level).max().unwrap_or(Level::Ok);
         let report = Report { zone: zone.to_string(), verdict, findings };
         session.output.show(&report, |o| print_report(&report, o))?;
@@ -86,12 +93,23 @@ pub(crate) async fn examine(
     parents: &[SocketAddr],
     port: u16,
 ) -> Result<Vec<Finding>> {
+    // With `--parent`, the system resolver is presumably missing or unsuitable, so do not use it.
+    examine_with(apex, served, parents, parents.is_empty(), port).await
+}
+
+async fn examine_with(
+    apex: &DnsName,
+    served: Option<&Served>,
+    parents: &[SocketAddr],
+    has_resolver: bool,
+    port: u16,
+) -> Result<Vec<Finding>> {
     let zone = Name::from_ascii(apex.to_string());
     let zone = zone.map_err(|error| CtlError::Usage(format!("{apex}: {error}")))?;
     let declared = served.map(|served| served.name_servers(apex)).transpose()?.unwrap_or_default();
     let key = served.and_then(|served| served.key(apex));
     let mut evidence = Evidence { key, now_s: now_ms() / 1_000, declared, ..Evidence::default() };
-    gather(&zone, parents, port, &mut evidence).await;
+    gather(&zone, parents, has_resolver, port, &mut evidence).await;
     let Some(served) = served else {
         let hosts = evidence.servers.values().map(|view| &view.ns).find(|ns| !ns.is_empty());
         let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
@@ -106,7 +124,7 @@ pub(crate) async fn examine(
     Ok(evaluate(&zone, &evidence))
 }
 
-async fn gather(zone: &Name, given_parents: &[SocketAddr], port: u16, evidence: &mut Evidence) {
+async fn gather(zone: &Name, given_parents: &[SocketAddr], has_resolver: bool, port: u16, evidence: &mut Evidence) {
     let mut parents = given_parents.to_vec();
     if parents.is_empty() {
         match parent::find(zone).await {
@@ -129,9 +147,8 @@ async fn gather(zone: &Name, given_parents: &[SocketAddr], port: u16, evidence: 
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
     for host in hosts_without_address(evidence) {
-        // With `--parent`, the system resolver is presumably missing or unsuitable, so do not use it.
         let found =
-            if given_parents.is_empty() { parent::addresses_of(&host).await } else { Vec::new() };
+            if has_resolver { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
             evidence.unqueried.insert(host);
         }

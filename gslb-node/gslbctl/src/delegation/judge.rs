@@ -36,11 +36,10 @@ fn check_parents<'e>(
     for (server, view) in &evidence.parents {
         match view {
             Ok(view) if view.ns.is_empty() => {
-                let hosts = list(evidence.declared.keys());
-                let advice = format!("delegate {zone} in the parent zone: NS {hosts}");
-                findings
-                    .check("parent")
-                    .fault(format!("{server} does not delegate the zone"), advice);
+                let records = delegation_records(zone, evidence).join("; ");
+                let found = format!("not delegated: {server} does not delegate the zone");
+                let advice = format!("add these records to the parent zone: {records}");
+                findings.check("parent").fault(found, advice);
             }
             Ok(view) => views.push(view),
             Err(error) => findings.check("parent").failed_query(
@@ -68,6 +67,16 @@ fn check_parents<'e>(
         }
     }
     views
+}
+
+/// Returns the NS and glue records that the parent needs, as lines of a zone file.
+fn delegation_records(zone: &Name, evidence: &Evidence) -> Vec<String> {
+    let mut records = Vec::from_iter(evidence.declared.keys().map(|host| format!("{zone} NS {host}")));
+    for (host, addresses) in evidence.declared.iter().filter(|(host, _)| zone.zone_of(host)) {
+        let rtype = |address: &std::net::IpAddr| if address.is_ipv4() { "A" } else { "AAAA" };
+        records.extend(addresses.iter().map(|it| format!("{host} {} {it}", rtype(it))));
+    }
+    records
 }
 
 fn check_name_servers(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {

@@ -1,5 +1,8 @@
 //! The zones, keys and status of the cluster, fetched once for checking all zones.
 
+use gslb_model::Zone;
+use gslb_model::record::rtype;
+use std::sync::Arc;
 use crate::client::{Client, judge_signatures};
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
@@ -45,6 +48,12 @@ impl Served {
             self.config.zones.values().flat_map(|zone| zone.name_servers().into_values());
         let listed = self.listed.iter().flatten().flat_map(|line| line.name_servers.values());
         declared.flatten().chain(listed.flatten().copied()).collect()
+    }
+
+    /// Returns whether a zone of the cluster delegates `name` to other servers.
+    pub(super) fn delegates(&self, name: &DnsName) -> bool {
+        let has_cut = |zone: &Arc<Zone>| zone.rrset(name, rtype::NS).next().is_some();
+        !self.config.zones.contains_key(name) && self.config.zones.values().any(has_cut)
     }
 
     pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {

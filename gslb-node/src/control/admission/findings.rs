@@ -86,6 +86,14 @@ impl Case {
         }
     }
 
+    /// Adds a finding of `protect-regions`. The rule is off by default, so a cluster without it gets a warning.
+    pub(super) fn protect_regions(&mut self, risk: Risk, problem: String) {
+        match self.before.rule(&Rule::ProtectRegions) {
+            Some(_) => self.flag_by_rule(&Rule::ProtectRegions, risk, problem, ""),
+            None => self.warning = Some(format!("{problem}. The safety rule protect-regions would refuse this")),
+        }
+    }
+
     pub(crate) fn findings(&self) -> Vec<SafetyFinding> {
         let line = |Finding { error, risk, .. }: &Finding| SafetyFinding {
             code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),

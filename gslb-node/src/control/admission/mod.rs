@@ -10,6 +10,7 @@
 
 pub(crate) mod alarm;
 mod answers;
+mod delegations;
 mod findings;
 mod load;
 mod probes;
@@ -50,6 +51,7 @@ enum Check {
     Links,
     Switches,
     Answers,
+    Delegations,
     RuntimeSettings,
     Capacity,
     AbortCondition,
@@ -58,7 +60,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 12] = [
+const CHECKS: [Check; 13] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -67,6 +69,7 @@ const CHECKS: [Check; 12] = [
     Check::Links,
     Check::Switches,
     Check::Answers,
+    Check::Delegations,
     Check::RuntimeSettings,
     Check::Capacity,
     Check::AbortCondition,
@@ -93,6 +96,10 @@ pub(crate) struct Case {
     pub(crate) report: ConfigApplied,
     /// The rights that the caller of a preview lacks.
     pub(crate) forbidden: Option<String>,
+    /// The finding of `protect-regions` in a cluster without that rule. It leads the reply.
+    pub(crate) warning: Option<String>,
+    /// Whether the request has `--emergency`, even if a quorum commits it.
+    pub(crate) is_urgent: bool,
     findings: Vec<Finding>,
 }
 
@@ -130,6 +137,8 @@ impl Case {
             after,
             report,
             forbidden: None,
+            warning: None,
+            is_urgent: false,
             findings,
         }
     }
@@ -151,6 +160,7 @@ impl Case {
                 }
                 Check::Switches => switches::check(self),
                 Check::Answers => answers::check(changes, self).await?,
+                Check::Delegations => delegations::check(changes, self).await,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
                 Check::Capacity => load::check_capacity(changes, self).await?,
                 Check::AbortCondition => load::check_abort_condition(changes, self).await?,
@@ -172,7 +182,7 @@ impl Case {
             && let Ok(now) = cluster.linearizable().await
             && now.revision() > self.before.revision()
         {
-            (self.before, self.after, self.findings) = (now, None, Vec::new());
+            (self.before, self.after, self.findings, self.warning) = (now, None, Vec::new(), None);
             self.report.notes.truncate(earlier_notes);
             self.admit(changes).await?;
         }

@@ -69,6 +69,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     if let Some(problem) = found.violation {
         let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));
         case.flag_by_rule(&Rule::ProbeFirst, Risk::FailingEndpoints, problem, &details);
+    } else if let Some(problem) = found.lost_regions {
+        case.protect_regions(Risk::FailingEndpoints, problem);
     }
     // An operator may have drained a region during the probes.
     let now = context.cluster.state();

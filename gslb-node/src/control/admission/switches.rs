@@ -13,6 +13,9 @@ const LISTED_POOLS_MAX: usize = 3;
 
 pub(super) fn check(case: &mut Case) {
     let before = Arc::clone(&case.before);
+    if let Some(problem) = forced_switches(case) {
+        case.protect_regions(Risk::SwitchesSite, problem);
+    }
     if needs_finished_upgrade(case) {
         let advice = "a region that fails its probes can become active only after gslbctl cluster finish-upgrade";
         return case.block(ApiError::conflict(advice));
@@ -45,6 +48,27 @@ pub(super) fn check(case: &mut Case) {
         true => case.report.notes.push(problem),
         false => case.flag(Risk::FailingEndpoints, problem),
     }
+}
+
+/// Describes the names with `single_site` that an ordinary `force down` takes away from a working site.
+fn forced_switches(case: &Case) -> Option<String> {
+    let is_ordinary = !(case.is_emergency || case.is_urgent || case.is_revert());
+    let before = &case.before;
+    let after = case.after.as_ref().filter(|_| is_ordinary && case.command.changes_overrides())?;
+    let switches = before.config.names.values().filter(|it| it.single_site).filter_map(|name| {
+        let pool = before.config.pools.get(&name.pool)?;
+        let from = before.single_site(pool).filter(|it| !before.site(pool, it).has_failed())?;
+        let to = after.single_site(pool).filter(|it| *it != from)?;
+        Some(format!("{} from {from} to {to}", name.name.to_string().trim_end_matches('.')))
+    });
+    let switches = Vec::from_iter(switches);
+    (!switches.is_empty()).then(|| {
+        format!(
+            "this switches a working single site, and clear does not switch it back: {}. A drain leaves such names \
+             in place",
+            abbreviated_list(switches.iter(), LISTED_POOLS_MAX)
+        )
+    })
 }
 
 /// Refuses an apply that links a further pool to a name with `single_site`, unless the caller may switch that name. A

@@ -3,16 +3,17 @@
 //! A repeated removal writes no log entry. To find out whether a name once existed, the node searches the audit trail,
 //! including the records that older software versions wrote.
 
+use gslb_state::Setting;
 use super::Changes;
 use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
 use super::weights_and_overrides::region_and_pool;
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
-use gslb_consensus::raft::Cluster;
+use gslb_consensus::raft::{Cluster, Origin};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
-use gslb_state::command::{OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
+use gslb_state::command::{ClearOverride, OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
@@ -67,6 +68,7 @@ pub(crate) fn already_cleared(
 /// Otherwise returns `refusal` as the error.
 pub(crate) async fn already_removed(
     changes: &Changes,
+    actor: &str,
     request: &ChangeRequest,
     mut refusal: ApiError,
 ) -> Result<AlreadyRemoved> {
@@ -91,13 +93,44 @@ pub(crate) async fn already_removed(
             {
                 refusal = ApiError::not_found(message);
             }
-            already_removed_note(changes, &state, &proposal).await.map(|note| (proposal, note))
+            let note = match repeated_clear_note(changes, &state, actor, &proposal.command).await {
+                None => already_removed_note(changes, &state, &proposal).await,
+                note => note,
+            };
+            note.map(|note| (proposal, note))
         }
         (_, Err(_)) => None,
     };
     let (proposal, note) = found.ok_or(refusal)?;
     let notes = [vec![note], notes(&state, None, &proposal.command)].concat();
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
+}
+
+/// Returns a note if a `clear` finds only another author's weight, and the caller's last change to the target was an
+/// override. The caller then means that override, so `gslbctl` must not go on to clear the weight.
+async fn repeated_clear_note(changes: &Changes, state: &State, actor: &str, command: &Command) -> Option<String> {
+    let Command::ClearOverride(ClearOverride { target, .. }) = command else { return None };
+    let (region, pool) = region_and_pool(target).filter(|_| !state.overrides.contains_key(target))?;
+    state.weights.get(&(pool.cloned(), region.clone())).filter(|it| it.actor != actor)?;
+    let is_own = |entry: &AuditEntry| entry.actor == actor && entry.setting_of(target).is_some();
+    let last = find_newest(&changes.features.audit.trail, &state.audit, is_own).await?;
+    (last.setting_of(target) == Some(Setting::Override))
+        .then(|| format!("there is no override on {target}, and another author's weight stays"))
+}
+
+/// Returns the details of a `set-weight --clear` that finds no runtime weight.
+pub(crate) async fn already_declared(changes: &Changes, request: &ChangeRequest, origin: &Origin) -> Option<AlreadyRemoved> {
+    let is_clear = matches!(request, ChangeRequest::Weight(it) if it.weight.is_none() && it.percent.is_none());
+    let proposal = is_clear.then(|| proposal(changes, request).ok())?.filter(|it| it.expect.is_none())?;
+    let changes_nothing = |state: &State| {
+        state.sessions.cached_reply(origin.client, origin.seq).is_none()
+            && state.dry_run(&proposal).is_ok_and(|after| after.weights == state.weights)
+    };
+    changes_nothing(&changes.context.cluster.served_state()).then_some(())?;
+    let (state, _) = changes.context.read_served(Consistency::Linearizable).await.ok()?;
+    let notes = vec!["there is no runtime weight to clear".to_owned()];
+    changes_nothing(&state).then_some(())?;
+    Some(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
 
 /// Explains the refusal to clear a region in which endpoints have overrides. The reply of the state machine

@@ -19,7 +19,7 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
     let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
     let unapplied = (is_unapplied && may_change_addresses(&case.command))
         .then(|| (Arc::clone(&case.before), case.proposal.clone()));
-    move || {
+    let dead_ends = move || {
         let [before, after] = states.or_else(|| {
             let (before, proposal) = unapplied?;
             Some(settled(&before, &before.dry_run(&proposal).ok()?, &proposal.command))
@@ -31,7 +31,9 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
         let more = found.len().saturating_sub(LISTED_MAX);
         parts.extend((more > 0).then(|| format!("and {more} more")));
         (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
-    }
+    };
+    let warning = case.warning.clone();
+    move || warning.into_iter().chain(dead_ends()).reduce(|first, next| format!("{first}. Also, {next}"))
 }
 
 /// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.

@@ -1,9 +1,10 @@
 //! Turns a request into a command, and commits it or serves it as an emergency change. The reply describes the effect
 //! and includes notes for the caller.
 
+use super::forcing::{permanent_notes, switched_notes};
 use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
-use super::already_removed::{already_cleared, already_removed};
+use super::already_removed::{already_cleared, already_declared, already_removed};
 use super::effect::Summary;
 use super::harm::{find_harm, lead_with};
 use super::shared_addresses::shared_notes;
@@ -109,9 +110,12 @@ async fn ordinary_change(
         return Ok(Json(repaired));
     }
     let principal = operator.principal.clone();
-    let removed = match commit_change(changes, operator, request).await {
-        Err(refusal) => already_removed(changes, request, refusal).await?,
-        done => return done,
+    let removed = match already_declared(changes, request, &operator.origin).await {
+        Some(declared) => declared,
+        None => match commit_change(changes, operator, request).await {
+            Err(refusal) => already_removed(changes, &principal.name, request, refusal).await?,
+            done => return done,
+        },
     };
     changes.context.cluster.state().authorize(
         &principal.name,
@@ -140,6 +144,7 @@ async fn commit_change(
         propose(changes, command, operator.for_additional_change()).await?;
     }
     let mut case = Case::new(before.clone(), proposal, operator);
+    case.is_urgent = request.is_emergency();
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
     let (summary, harm, static_note) = tokio::join!(
@@ -206,7 +211,8 @@ pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> 
         [override_notes, address_notes, failback_notes, diversion_notes, shift_notes]
             .map(|notes| notes(state, after, command));
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
+    let of_forcing = [permanent_notes(state, after), switched_notes(state, after)];
     let of_time = time_notes(state.time_ms, state.calendar_ms(state.time_ms));
     let others = others.map(|notes| notes(state, command));
-    of_overrides.into_iter().chain(others).chain([of_time]).flatten().collect()
+    of_forcing.into_iter().chain(of_overrides).chain(others).chain([of_time]).flatten().collect()
 }

@@ -11,6 +11,7 @@ mod address_overrides;
 mod already_removed;
 pub(crate) mod drill;
 pub(crate) mod effect;
+pub(crate) mod forcing;
 pub(crate) mod harm;
 pub(crate) mod make;
 pub(crate) mod plan;

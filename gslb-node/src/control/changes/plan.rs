@@ -1,5 +1,6 @@
 //! Previews a change by running the real steering code on the measured query demand.
 
+use super::already_removed::already_declared;
 use super::address_overrides::covered_endpoints;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after};
@@ -37,8 +38,12 @@ pub(crate) async fn plan(
     if request.is_emergency() && !has_quorum(&changes.context).await {
         return emergency_plan(&changes, operator, &request).await.map(Json);
     }
+    if let Some(declared) = already_declared(&changes, &request, &operator.origin).await {
+        return Ok(Json(declared.into_plan()));
+    }
+    let actor = operator.principal.name.clone();
     Ok(Json(match preview(&changes, operator, &request, false).await {
-        Err(refusal) => already_removed(&changes, &request, refusal).await?.into_plan(),
+        Err(refusal) => already_removed(&changes, &actor, &request, refusal).await?.into_plan(),
         Ok(plan) => plan,
     }))
 }

@@ -41,6 +41,14 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
             format!("pool {pool} has its own runtime weight {own} for {region}, which stays")
         }));
     }
+    let declared = state.config.regions.get(&set.region).map(|it| it.weight);
+    if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared) {
+        notes.push(format!(
+            "pool {pool} now ignores later weights of the whole region. To return it to normal instead: gslbctl \
+             set-weight {} --clear --pool {pool}",
+            set.region
+        ));
+    }
     if set.weight.is_some() && !set.dial {
         notes.push(
             "the cluster is being upgraded: this weight only works among regions that a policy ranks \

@@ -11,6 +11,7 @@ pub(crate) mod apps;
 mod diff;
 mod dynamic_records;
 pub(crate) mod export;
+mod failover_notes;
 pub(crate) mod history;
 mod notes;
 mod old_meaning;

@@ -1,5 +1,7 @@
 //! Replaces the configuration, or previews the replacement. Every apply, undo and restore passes through here.
 
+use crate::control::changes::forcing::switched_notes;
+use super::failover_notes::failover_notes;
 use super::diff::diff;
 use super::dynamic_records::{record_notes, remaining_note};
 use super::notes::resulting_notes;
@@ -270,6 +272,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
+            failover_notes(&state, next),
             untested_notes(&state, &put),
         ];
         ([apps::adoptions(&state, &put), diff(&state.config, next)].concat(), notes.concat())
@@ -297,6 +300,7 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             let (path, lines) = (command.summary(), vec![format!("- {old}"), format!("+ {new}")]);
             reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
             if !has_plan {
+                reply.notes.extend(switched_notes(&before, after));
                 reply.notes.extend(
                     [failback_notes, diversion_notes]
                         .iter()

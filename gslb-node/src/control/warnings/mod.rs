@@ -6,7 +6,8 @@
 
 pub(crate) mod fences;
 pub(super) mod overrides;
-pub(super) mod pools;
+pub(super) mod pool_weights;
+mod pools;
 pub(crate) mod suspects;
 
 use super::changes::safety_rule;
@@ -127,6 +128,7 @@ impl ClusterView<'_> {
             group(WarningCode::SecondaryZone, zones::warnings::zone_warnings(state, now_ms)),
             group(WarningCode::SteeredHidden, hidden.steered_warnings()),
             group(WarningCode::HostNames, hosts::lookup_warnings(self.lookups, state)),
+            group(WarningCode::HostNames, features.host_names.deleted_alias_warnings(state)),
             group(WarningCode::ParentDs, parents),
             group(WarningCode::VerdictsFrozen, frozen),
             group(
@@ -210,7 +212,8 @@ impl ClusterView<'_> {
             Some(arguments) => Finding::with_change(text, arguments),
             None => text.into(),
         };
-        StayingNames::with_commands(&Vec::from_iter(stays.cloned())).map(finding).collect()
+        let kept = pool_weights::kept_by_pool_weights(self.state, !by_choice);
+        StayingNames::with_commands(&Vec::from_iter(stays.cloned())).map(finding).chain(kept).collect()
     }
 
     fn includes(&self, code: &WarningCode) -> bool {

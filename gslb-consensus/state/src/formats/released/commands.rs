@@ -31,6 +31,7 @@ impl InLog for SetRule {
             Some(Rule::MaxRemoval) => 112,
             Some(Rule::SitesAtLeast(..) | Rule::SitesNeverTogether(_)) => 141,
             Some(Rule::ProtectAnswers | Rule::ProbeFirst) => 203,
+            Some(Rule::ProtectRegions) => 297,
             _ => 89,
         }
     }
