@@ -100,6 +100,10 @@ impl Shared {
         if !(request.is_empty() || lines.any(|line| line.is_empty())) {
             return;
         }
+        if request.starts_with("GET /moved ") {
+            let moved = "HTTP/1.1 302 Found\r\nlocation: /health\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
+            return drop((&mut &*stream).write_all(moved.as_bytes()));
+        }
         let is_odd = self.requests.fetch_add(1, Ordering::Relaxed) % 2 == 1;
         let only = *self.path.lock().ignore_poison();
         let exists = only.is_none() || request.split(' ').nth(1) == only;

@@ -15,17 +15,42 @@ const ALIAS_CHAIN_MAX: usize = 16;
 /// The group of the plain addresses that share a name with an alias.
 const PLAIN_GROUP: &str = "plain-addresses";
 
+/// The longest TTL of an alias whose source passes on the TTL of a target outside the imported zones.
+const FOREIGN_TTL_MAX: u32 = 60;
+
 #[derive(Debug)]
 pub(super) struct Alias {
     origin: Origin,
     ttl: u32,
     target: DnsName,
+    has_target_ttl: bool,
 }
 
 impl Draft {
     /// Adds an ALIAS or ANAME record: queries for `owner` get the same answers as queries for `target`.
     pub fn add_alias(&mut self, origin: &Origin, owner: &DnsName, ttl: u32, target: DnsName) {
-        self.aliases.insert(owner.clone(), Alias { origin: origin.clone(), ttl, target });
+        self.aliases.insert(
+            owner.clone(),
+            Alias { origin: origin.clone(), ttl, target, has_target_ttl: false },
+        );
+    }
+
+    /// Gives the aliases that have been added the TTL of their target instead of their own.
+    pub(crate) fn pass_on_target_ttls(&mut self) {
+        self.aliases.values_mut().for_each(|alias| alias.has_target_ttl = true);
+    }
+
+    fn alias_ttl(&self, alias: &Alias, end: &DnsName) -> u32 {
+        let of_records = || {
+            let records = self.zones.get(&self.zone_of(end)?)?.get(end)?.iter();
+            records.filter(|it| address_of(it).is_some()).map(|it| it.ttl).min()
+        };
+        let of_target = || self.names.get(end).map(|it| it.ttl).or_else(of_records);
+        if alias.has_target_ttl {
+            of_target().unwrap_or(alias.ttl.min(FOREIGN_TTL_MAX))
+        } else {
+            alias.ttl
+        }
     }
 
     pub(crate) fn resolve_aliases(&mut self) {
@@ -34,15 +59,21 @@ impl Draft {
         for (owner, alias) in &aliases {
             let chain = std::iter::successors(Some(alias), |link| aliases.get(&link.target));
             let end = chain.take(ALIAS_CHAIN_MAX).last().map_or(&alias.target, |link| &link.target);
-            let (name, origin, ttl) = (owner.clone(), alias.origin.clone(), alias.ttl);
             let end = self.past_cnames(end, &aliases);
+            let (name, origin, ttl) =
+                (owner.clone(), alias.origin.clone(), self.alias_ttl(alias, &end));
             if aliases.contains_key(&end) {
                 self.left_out(&origin, "its aliases form a loop");
             } else if let Some(other) = self.names.get(&end) {
-                self.add_name(Steered { name, origin, ttl, ..other.clone() });
+                self.add_name(Steered { name, origin, ttl, flatten: true, ..other.clone() });
             } else {
                 let endpoints = vec![Endpoint::new("aliases", Target::Alias(end))];
-                self.add_name(Steered { ttl, endpoints, ..Steered::new(name, origin) });
+                self.add_name(Steered {
+                    ttl,
+                    endpoints,
+                    flatten: true,
+                    ..Steered::new(name, origin)
+                });
             }
         }
         aliases.keys().for_each(|owner| self.merge_plain_addresses(owner));

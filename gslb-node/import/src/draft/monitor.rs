@@ -48,6 +48,14 @@ impl Monitor {
         }
     }
 
+    /// Sets the Host header as HTTP clients send it: with the port, unless that is the default of the scheme.
+    #[must_use]
+    pub(crate) fn with_authority(self, host: Option<&str>, port: Option<u16>) -> Self {
+        let port = port.filter(|port| *port != if self.is_https() { 443 } else { 80 });
+        let authority = |host: &str| port.map_or(host.to_owned(), |port| format!("{host}:{port}"));
+        self.with_some("host", host.map(authority))
+    }
+
     #[must_use]
     pub fn with_ms(self, field: &'static str, ms: u64) -> Self {
         self.with(field, format_ms(ms))

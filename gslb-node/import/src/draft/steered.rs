@@ -131,6 +131,8 @@ pub struct Steered {
     /// Minimum healthy endpoints of a region, in traffic file syntax: `2` or `50%`.
     pub min_healthy: Option<String>,
     pub partial_weight: bool,
+    /// Whether the source answers with the addresses of host names. A CNAME would also redirect the other types.
+    pub flatten: bool,
     /// Whether to turn the mass-failure brake off, for sources that keep following their health checks when most
     /// endpoints fail at once.
     pub is_brake_off: bool,
@@ -166,6 +168,7 @@ impl Steered {
             weights: BTreeMap::new(),
             min_healthy: None,
             partial_weight: false,
+            flatten: false,
             is_brake_off: false,
             filters: Vec::new(),
             max_answers: None,
@@ -277,6 +280,7 @@ impl Steered {
         self.disabled.extend(other.disabled);
         self.weights.extend(other.weights);
         self.records.extend(other.records);
+        self.flatten |= other.flatten;
         self.ttl = self.ttl.min(other.ttl);
         Ok(is_guess.then_some(FAMILIES_DIFFER_NOTE))
     }

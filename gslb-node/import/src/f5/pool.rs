@@ -174,9 +174,6 @@ impl<'r> Reader<'r> {
             (self.gtm.virtual_server(name), format!("member {}", short_name(name)));
         let datacenter = found.and_then(|entry| entry.server.text("datacenter")).map(short_name);
         if pool.kind == "cname" {
-            if !settings.is_on("static-target") {
-                self.guess("its CNAME targets count as up, also while their own wide IPs are down");
-            }
             return Some((self.host(base_name(name))?, candidate));
         }
         let destination =

@@ -183,9 +183,7 @@ impl<'c> Addresses<'_, 'c> {
                 self.resolved
                     .guess("an answer contains all addresses of its group, including those with a lower weight");
             }
-            if group.len() > 1 && family.service.monitor.is_some() {
-                self.resolved.guess("groups keep their shares while one of their addresses is up; gdnsd reduced them");
-            }
+            self.resolved.partial_weight |= group.len() > 1 && family.service.monitor.is_some();
             group
                 .into_iter()
                 .for_each(|(target, _)| self.resolved.add(&region, target, None, &family.service));

@@ -14,6 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct Resolved {
     pub(super) endpoints: Vec<Endpoint>,
     pub(super) weights: BTreeMap<String, u64>,
+    /// Whether a weighted group counts by its healthy addresses.
+    pub(super) partial_weight: bool,
     /// Coordinates of the regions that are chosen by distance. Clients with an unknown location prefer the regions in
     /// the order of this list.
     pub(super) locations: Vec<(String, Point)>,
@@ -137,6 +139,7 @@ impl Resolved {
         steered.max_answers = self.sizes.iter().flatten().next().copied();
         steered.min_healthy = self.thresholds.first().map(|percent| format!("{percent}%"));
         (steered.endpoints, steered.weights) = (self.endpoints, self.weights);
+        steered.partial_weight = self.partial_weight;
         add_filters(&mut steered, &rules, draft);
         networks.complete(&mut steered.filters);
         if !self.locations.is_empty() {

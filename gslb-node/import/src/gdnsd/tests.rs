@@ -227,10 +227,9 @@ fn differences_after_partial_failures_are_reported() {
     // gdnsd gives the first group a third of the answers.
     assert_eq!(
         imported.answer("w.example.com", "DE", &["192.0.2.1"]),
-        "192.0.2.2 50%, 198.51.100.1 50%"
+        "192.0.2.2 33%, 198.51.100.1 67%"
     );
-    imported
-        .assert_changes_answers(&["groups keep their shares", "IPv4 and IPv6 addresses together"]);
+    imported.assert_changes_answers(&["IPv4 and IPv6 addresses together"]);
 }
 
 #[test]

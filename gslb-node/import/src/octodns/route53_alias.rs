@@ -3,7 +3,7 @@
 
 use super::{Record, Records, add_as, rdata};
 use crate::Draft;
-use crate::route53::{ALIAS_TTL, CNAME_NOTE, COPY_NOTE, DEPTH_MAX, ONE_FAMILY_NOTE};
+use crate::route53::{ALIAS_TTL, COPY_NOTE, DEPTH_MAX, ONE_FAMILY_NOTE};
 use crate::yaml::Node;
 use gslb_model::DnsName;
 
@@ -50,11 +50,6 @@ pub(super) fn add(zone: &DnsName, alias: &Record, records: &Records, draft: &mut
         && !records.contains_key(&(zone.clone(), owner.clone(), other.to_owned()))
     {
         draft.guess(origin, ONE_FAMILY_NOTE);
-    }
-    let from_name = records.range((zone.clone(), owner.clone(), String::new())..);
-    let at_name = from_name.take_while(|((_, name, _), _)| name == owner);
-    if owner != zone && at_name.count() == 1 && alias.values().count() == hosts.len() {
-        draft.harmless_guess(origin, CNAME_NOTE);
     }
     // Route 53 ignores the TTL of an alias.
     draft.add_alias(origin, owner, ALIAS_TTL, host.clone());

@@ -163,7 +163,7 @@ fn route53_aliases_follow_their_targets() {
     let imported = import("octodns", &[("example.com.yaml", ROUTE53_ALIASES)]);
     imported.assert_written(&["alias = \"d1.cloudfront.net\"", "name = \"example.com\""]);
     assert_eq!(imported.answer("chain.example.com", "DE", &[]), "d1.cloudfront.net");
-    imported.assert_harmless(&[":7): an alias is answered with a CNAME"]);
+    imported.assert_written(&["flatten = true"]);
     assert_eq!(imported.answer_v6("example.com", "DE", &[]), "d1.cloudfront.net");
     imported.assert_changes_answers(&["also serves the other family"]);
     assert_eq!(

@@ -3,6 +3,7 @@
 use super::lua::{Backup, Check, Picked, Selector};
 use crate::draft::{AllDown, Monitor, Steered};
 use crate::{Draft, Origin};
+use gslb_model::limits::REDIRECTS_MAX;
 
 /// Health check options that are either imported or have no effect on the nodes.
 const KNOWN_OPTIONS: [&str; 8] = [
@@ -52,7 +53,8 @@ pub(super) fn monitor(
             }
             .with("path", check.path.as_str())
             .with("status", vec![option("httpcode").unwrap_or("200")])
-            .with_some("host", check.host.as_deref())
+            .with("redirects", i64::from(REDIRECTS_MAX))
+            .with_authority(check.host.as_deref(), check.port)
             .with_some("body", option("stringmatch"))
             .with_some("headers", Some(headers).filter(|all| !all.is_empty()))
         }

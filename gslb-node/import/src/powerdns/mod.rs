@@ -74,6 +74,7 @@ pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
         }
     }
     settings.geoip_files.iter().try_for_each(|path| geoip::read(path, &sources, &names, draft))?;
+    draft.pass_on_target_ttls();
     sources.note_ignored(draft);
     Ok(())
 }

@@ -68,6 +68,8 @@ impl<'n> Names<'n> {
             }
             return Ok(());
         }
+        // PowerDNS keeps the TTL after a failure.
+        steered.ttl_min = all().any(|(_, picked)| picked.backup.is_some()).then_some(steered.ttl);
         let mut views = Views::new();
         for (clients, decision) in &branches {
             views.insert(clients.clone(), self.answer(decision, &mut steered, draft)?);

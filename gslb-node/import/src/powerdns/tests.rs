@@ -343,3 +343,27 @@ proptest! {
         let _ = try_import("powerdns", &[files[which].0], &files);
     }
 }
+
+#[test]
+fn checks_and_ttls_are_those_of_powerdns() {
+    let zone = r#"$ORIGIN example.com.
+@ 3600 IN SOA ns1.example.net. host 1 2 3 4 5
+www 45 IN LUA A "ifurlup('http://www.example.com:8080/', {'192.0.2.1', '192.0.2.2'})"
+fixed 200 IN A 192.0.2.3
+of-fixed 3600 IN ALIAS fixed
+of-www 3600 IN ALIAS www
+*.outside 3600 IN ALIAS lb.example.net.
+"#;
+    let imported = import("powerdns", &[("example.com.zone", zone)]);
+    imported.assert_written(&[
+        "redirects = 5",
+        "host = \"www.example.com:8080\"",
+        "flatten = true",
+    ]);
+    let ttls = ["www", "of-www", "of-fixed", "*.outside"].map(|label| {
+        let name: gslb_model::DnsName = format!("{label}.example.com").parse().unwrap();
+        imported.config.names[&name].ttl
+    });
+    assert_eq!(ttls, [45, 45, 200, 60]);
+    imported.assert_written(&["ttl = 45\nttl_min = 45"]);
+}

@@ -84,11 +84,14 @@ impl HealthCheck {
                 .text("ResourcePath")
                 .map(|path| format!("/{}", path.trim_start_matches('/')));
             // A probe of a host name sends that name by default, so checks of different hosts can share a monitor.
-            let host = name.clone().filter(|_| address.is_some());
-            monitor = monitor.with_some("path", path).with_some("host", host).with_some(
-                "body",
-                config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
-            );
+            let host = name.as_deref().filter(|_| address.is_some());
+            monitor = monitor
+                .with_some("path", path)
+                .with_authority(host, config.parsed("Port")?)
+                .with_some(
+                    "body",
+                    config.text("SearchString").filter(|_| kind.ends_with("_STR_MATCH")),
+                );
         }
         let threshold = u64::from(config.parsed::<u16>("FailureThreshold")?.unwrap_or(3));
         let interval_s = config.parsed::<u16>("RequestInterval")?.unwrap_or(30);

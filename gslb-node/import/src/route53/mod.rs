@@ -16,7 +16,8 @@ mod record_set;
 mod terraform;
 mod tree;
 
-pub(crate) use record_set::{ALIAS_TTL, CNAME_NOTE, COPY_NOTE, ONE_FAMILY_NOTE};
+use record_set::CNAME_NOTE;
+pub(crate) use record_set::{ALIAS_TTL, COPY_NOTE, ONE_FAMILY_NOTE};
 pub(crate) use tree::DEPTH_MAX;
 
 use crate::draft::{ClientList, Endpoint, Steered};
@@ -273,16 +274,20 @@ impl Account {
     fn add_steered(&self, set: &RecordSet, tree: Tree, draft: &mut Draft) {
         let mut steered = Steered::new(set.name.clone(), set.origin.clone());
         let endpoints = tree.endpoints();
+        // Only a CNAME lets CloudFront steer each client. Under a wildcard, it would also answer ACME challenges.
+        let has_cdn = endpoints.iter().any(|it| aws::is_cloudfront(&it.target));
+        let is_cname = has_cdn
+            && endpoints.iter().all(|it| it.is_alias())
+            && !set.name.is_wildcard()
+            && self.may_be_cname(&set.name, draft);
+        steered.flatten = set.other_family().is_some() && !is_cname;
         if let Some(other) = set.other_family()
             && endpoints.iter().any(|it| it.is_alias())
         {
             let is_one_family = self.simple(&set.name, other).is_none();
-            let is_cname =
-                endpoints.iter().all(|it| it.is_alias()) && self.may_be_cname(&set.name, draft);
             // With its own IPv6 addresses beside IPv4 addresses, each family fails over alone, as in Route 53.
             let has_ipv6 = !is_one_family && endpoints.iter().any(|it| it.rtype() == rtype::AAAA);
             steered.families_together = tree.has_standby() && !is_cname && !has_ipv6;
-            let has_cdn = endpoints.iter().any(|it| aws::is_cloudfront(&it.target));
             let is_skewed = has_cdn && endpoints.len() > 1 && !is_cname && !tree.has_standby();
             if is_one_family {
                 draft.guess(&set.origin, if is_skewed { SKEWED_NOTE } else { ONE_FAMILY_NOTE });
@@ -291,8 +296,7 @@ impl Account {
                 draft.harmless_guess(&set.origin, CNAME_NOTE);
             }
         }
-        steered.families_together |=
-            self.has_only_standby_ipv6(&set.name) && !self.may_be_cname(&set.name, draft);
+        steered.families_together |= self.has_only_standby_ipv6(&set.name) && !is_cname;
         flatten::add(&tree.with_standby_tiers(false), &steered, draft);
     }
 

@@ -13,9 +13,9 @@ pub(crate) const ALIAS_TTL: u32 = 60;
 pub(crate) const ONE_FAMILY_NOTE: &str = "an alias for one address family also serves the other family, \
      if its target has such addresses: check that the service is reachable at them";
 
-/// The note for an alias to a host name, at a name that has no other records.
-pub(crate) const CNAME_NOTE: &str =
-    "an alias is answered with a CNAME record for its target instead of the addresses";
+/// The note for an alias to CloudFront, at a name that has no other records.
+pub(super) const CNAME_NOTE: &str =
+    "an alias is answered with a CNAME record, so that CloudFront can steer each client";
 
 /// The note for an alias whose target has static records.
 pub(crate) const COPY_NOTE: &str =

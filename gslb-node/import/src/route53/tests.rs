@@ -278,6 +278,21 @@ cdn 60 AWS ALIAS A d1.cloudfront.net. Z2 false
 }
 
 #[test]
+fn only_an_alias_to_cloudfront_outside_a_wildcard_becomes_a_cname() {
+    for (owner, target, is_flattened) in [
+        ("cdn", "d1.cloudfront.net", false),
+        ("*.cdn", "d1.cloudfront.net", true),
+        ("*.apps", "lb.us-east-1.elb.amazonaws.com", true),
+        ("mail", "lb.us-east-1.elb.amazonaws.com", true),
+    ] {
+        let record = format!("{owner} 60 AWS ALIAS A {target}. Z2 false\n");
+        let config = imported(&cli53("example.com", "a.example.org", &record)).config;
+        let flattened = Vec::from_iter(config.pools.values().map(|it| it.flatten));
+        assert_eq!(flattened, [is_flattened], "{record}");
+    }
+}
+
+#[test]
 fn record_without_health_check_is_always_up() {
     let records = r#"
 www 60 A 192.0.2.1 ; AWS routing="FAILOVER" failover="PRIMARY" healthCheckId="fra" identifier="main"

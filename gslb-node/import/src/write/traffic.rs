@@ -189,7 +189,7 @@ impl<'d> Writer<'d> {
     /// Adds the pools of a name, writes the field that refers to them, and returns their IDs.
     fn pools_of(&mut self, steered: &Steered, name: &str, out: &mut String) -> Vec<String> {
         let mut add = |name: &str, part: &Steered| {
-            self.pool(name, &part.endpoints, &part.disabled, &pool_settings(part))
+            self.pool(name, &part.endpoints, &part.disabled, &pool_settings(part, steered.flatten))
         };
         if !steered.pools.is_empty() {
             let mut weights = BTreeMap::new();
@@ -326,7 +326,7 @@ impl<'d> Writer<'d> {
     }
 }
 
-fn pool_settings(steered: &Steered) -> String {
+fn pool_settings(steered: &Steered, flatten: bool) -> String {
     let mut text = String::new();
     if let Some(largest) = steered.weights.values().max().copied() {
         let weight =
@@ -335,6 +335,9 @@ fn pool_settings(steered: &Steered) -> String {
     }
     if let Some(min_healthy) = &steered.min_healthy {
         let _ = writeln!(text, "min_healthy = {}", quoted(min_healthy));
+    }
+    if flatten && steered.endpoints.iter().all(Endpoint::is_alias) {
+        text.push_str("flatten = true\n");
     }
     if steered.partial_weight {
         text.push_str("partial_weight = true\n");

@@ -3,7 +3,7 @@
 //! Each address must be in the same share of the answers, within five points. Otherwise the name must have a note about
 //! that kind of difference. `GSLB_TEST_SEEDS=0..10` compares at least 100 names with each program.
 
-use super::{Pair, gdnsd_forms, powerdns, query};
+use super::{Pair, gdnsd_forms, powerdns_forms, query};
 use gslb_tests::load::random::{Random, seeds};
 use gslb_tests::operator::list;
 use gslb_tests::{programs, wait};
@@ -13,7 +13,6 @@ use std::time::{Duration, Instant};
 /// The servers. The first three letters are the site.
 pub(super) const SERVERS: [&str; 9] =
     ["fra1", "fra2", "fra3", "fra4", "iad1", "iad2", "iad3", "sin1", "sin2"];
-const POWERDNS_NAMES: usize = 10;
 /// Clients in Frankfurt and Chicago.
 const CLIENTS: [&str; 2] = ["198.18.1.0/24", "198.18.13.0/24"];
 pub(super) const ZONE: &str =
@@ -38,46 +37,6 @@ pub(super) fn two_sets(random: &mut Random) -> [Vec<String>; 2] {
     }
     let second = all.split_off(1 + random.below(all.len() - 1));
     [all, second]
-}
-
-fn powerdns_files(random: &mut Random) -> Vec<(&'static str, String)> {
-    let table = |set: &[String]| format!("{{'{}'}}", set.join("', '"));
-    let check = |sets: &str, selector: &str| {
-        format!(
-            "ifurlup('http://example.com:<port>/health', {sets}, {{selector='{selector}', backupSelector='{selector}'}})"
-        )
-    };
-    let mut zone = format!(
-        "{ZONE}all LUA A \"{}\"\n",
-        check(&table(&SERVERS.map(|it| format!("<{it}>"))), "all")
-    );
-    for number in 0..POWERDNS_NAMES {
-        let (sets, selector) = (two_sets(random), ["random", "random", "all"][random.below(3)]);
-        let [a, b] = sets.each_ref().map(|set| table(set));
-        let [first, second, forward, backward] =
-            [a.clone(), b.clone(), format!("{{{a}, {b}}}"), format!("{{{b}, {a}}}")]
-                .map(|it| check(&it, selector));
-        let weighted =
-            Vec::from_iter(sets[0].iter().map(|it| format!("{{{}, '{it}'}}", 1 + random.below(5))));
-        let script = match random.below(5) {
-            0 => check(&table(&sets.concat()), selector),
-            1 => forward,
-            2 => format!("continent('EU') and {backward} or \" \"{forward}"),
-            3 => format!("continent('EU') and {second} or \" \"{first}"),
-            _ => format!("pickwrandom({{{}}})", weighted.join(", ")),
-        };
-        zone += &format!("n{number} LUA A \"{script}\"\n");
-    }
-    let fixed = [
-        ("pdns.conf", powerdns::CONFIG),
-        ("named.conf", powerdns::NAMED),
-        ("geoip.yaml", "domains: []"),
-    ];
-    fixed
-        .map(|(path, text)| (path, text.to_owned()))
-        .into_iter()
-        .chain([("example.com.zone", zone)])
-        .collect()
 }
 
 /// Returns the shares of the daemon and the node if they differ. Queries are added until the shares are close. With
@@ -146,6 +105,14 @@ fn excuses([old, new]: &[Shares; 2], failed: &BTreeSet<String>) -> &'static [&'s
     }
 }
 
+/// gdnsd lowers its TTLs as a failure approaches, so only those of PowerDNS can be compared.
+fn assert_same_ttl(pair: &Pair, name: &str, client: &str) {
+    let query = query(name, "A").subnet(client);
+    let ttl = |server| Some(query.ask(server).answers.first()?.split(' ').nth(1)?.to_owned());
+    let ttls = || pair.servers().map(ttl);
+    wait::until_matches(&format!("the same TTL of {name}"), ttls, |[old, new]| old == new);
+}
+
 fn compare(
     format: &str,
     command: &str,
@@ -188,6 +155,9 @@ fn compare(
                 )
                 .join(" ");
                 compared += 1;
+                if format == "powerdns" {
+                    assert_same_ttl(&pair, &name, client);
+                }
                 let is_noted = |it: &[Shares; 2]| {
                     excuses(it, &failed).iter().any(|words| notes.contains(words))
                 };
@@ -235,5 +205,10 @@ fn random_configurations_answer_like_gdnsd() {
 #[test]
 fn random_configurations_answer_like_powerdns() {
     let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
-    compare("powerdns", "pdns_server --config-dir=<folder>", POWERDNS_NAMES, powerdns_files);
+    compare(
+        "powerdns",
+        "pdns_server --config-dir=<folder>",
+        powerdns_forms::NAMES,
+        powerdns_forms::files,
+    );
 }

@@ -6,6 +6,7 @@ mod gdnsd_forms;
 mod generated;
 mod knot;
 mod powerdns;
+mod powerdns_forms;
 
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -33,7 +34,6 @@ struct Pair {
     /// The address and server of each endpoint, by placeholder name (`fra` for `<fra>`). The server is `None` while the
     /// endpoint is down.
     endpoints: BTreeMap<&'static str, (IpAddr, Option<Endpoint>)>,
-    compares_ttls: bool,
 }
 
 impl Pair {
@@ -46,13 +46,7 @@ impl Pair {
         cluster.nodes[0].edit_config(|text| text.replace("[dns]\n", &resolvers));
         cluster.start();
         let address = SocketAddr::new(loopback::fresh(), 5300);
-        let mut pair = Self {
-            cluster,
-            daemon: None,
-            address,
-            endpoints: BTreeMap::new(),
-            compares_ttls: true,
-        };
+        let mut pair = Self { cluster, daemon: None, address, endpoints: BTreeMap::new() };
         endpoints.iter().for_each(|name| pair.add_endpoint(name, loopback::fresh()));
         pair
     }
@@ -155,9 +149,7 @@ impl Pair {
                     let [old, new] = self.servers().map(|server| {
                         let mut answer = query(name, rtype).subnet(subnet).ask(server);
                         answer.answers.sort();
-                        let records =
-                            if self.compares_ttls { answer.answers.clone() } else { answer.data() };
-                        (answer.rcode, records)
+                        (answer.rcode, answer.answers)
                     });
                     (old == new).then_some(()).ok_or(format!("{subnet}: {old:?}, but here {new:?}"))
                 })

@@ -139,8 +139,6 @@ fn imported_config_answers_like_powerdns() {
         pair.same_shares(name, "A", count);
     }
 
-    // Only the node shortens its TTLs after a failure.
-    pair.compares_ttls = false;
     pair.set_down(&["fra", "fra2", "paris"]);
     pair.expect("www", FRANKFURT, &["<iad>"]);
     pair.expect("near", FRANKFURT, &["<chicago>"]);

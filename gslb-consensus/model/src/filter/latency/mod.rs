@@ -10,6 +10,7 @@
 mod columns;
 mod headings;
 mod read;
+mod separators;
 
 use super::client::Client;
 use super::{Kind, KindInfo, by_cost};

@@ -6,6 +6,7 @@
 //! ```
 
 use super::columns::{Columns, Rtts, Start, is_clients, is_rtt, is_subtotal, is_title};
+use super::separators::Separators;
 use crate::encoding::decode;
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
@@ -58,13 +59,16 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
     let (delimiter, start) = find_start(&text);
     let (mut errors, mut rows) = (Faults::default(), Vec::new());
     let (mut unknown, mut totals) = (Skipped::default(), Skipped::default());
+    let mut separators = Separators::default();
     let mut records = records(&text, delimiter).skip(start.titles).peekable();
     let header = records.next_if(|_| start.has_header);
     let mut columns =
         start.columns.map_err(|message| (header.as_ref().map_or(1, line_of), message));
     while let (Ok(layout), Some(record)) = (&columns, records.next()) {
         let line = line_of(&record);
-        if let Err(message) = row(&record, layout, line as u32, &mut rows, &mut unknown) {
+        if let Err(message) =
+            row(&record, layout, line as u32, &mut rows, &mut unknown, &mut separators)
+        {
             // Concatenated tables repeat their title and header rows, which is not an error.
             let may_be_header = !record.get(layout.clients).is_some_and(is_clients);
             let below = records.peek().map(std::slice::from_ref).unwrap_or_default();
@@ -90,8 +94,11 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
         let message = "the table has no rows with an RTT: it needs clients, region and ms";
         add_error(&mut errors, 1, message.to_owned());
     }
+    let separator_note =
+        separators.resolve(|at, ms| rows.get_mut(at).into_iter().for_each(|row| row.2 = ms * 10));
     let table = table(rows, &mut errors);
     let notes = [
+        separator_note,
         unknown.note(
             "a cell without an RTT",
             "a less specific row, a measurement or the distance applies",
@@ -158,13 +165,18 @@ fn row(
     line: u32,
     rows: &mut Vec<ParsedRow>,
     unknown: &mut Skipped,
+    separators: &mut Separators,
 ) -> Result<(), String> {
     let cell = |at: usize| record.get(at).unwrap_or_default();
     let clients = parse_clients(cell(columns.clients), &columns.rtts)?;
     let mut add = |region: RegionId, rtt: &str| {
         match is_unknown(rtt) {
             true => unknown.add(line),
-            false => rows.push((clients, region, parse_rtt(rtt)?, line)),
+            false => {
+                let tenths = parse_rtt(rtt)?;
+                separators.add(rtt, rows.len(), line);
+                rows.push((clients, region, tenths, line));
+            }
         }
         Ok(())
     };
@@ -203,10 +215,17 @@ pub(super) fn is_unknown(cell: &str) -> bool {
         || UNKNOWN.iter().any(|known| known.eq_ignore_ascii_case(cell))
 }
 
-/// Parses an RTT such as `12.5`, `12,5` or `12.5 ms`, and returns it in tenths of a ms.
+/// Parses an RTT such as `12.5`, `12,5`, `1,150.5` or `12.5 ms`, and returns it in tenths of a ms.
 pub(super) fn parse_rtt(text: &str) -> Result<u16, String> {
     let lower = text.to_ascii_lowercase();
     let number = lower.strip_suffix("ms").unwrap_or(&lower).trim_end();
+    // In a number with two kinds of separator, the first one follows the thousands.
+    let number = match number.as_bytes() {
+        [_, b',', _, _, _, b'.', ..] | [_, b'.', _, _, _, b',', ..] => {
+            number.replacen(['.', ','], "", 1)
+        }
+        _ => number.replacen(['\'', '\u{2019}', '\u{a0}', '\u{202f}'], "", 1),
+    };
     let tenths = number.replace(',', ".").parse::<f64>().map(|ms| (ms * 10.0).round());
     match tenths {
         Ok(tenths) if (0.0..=TENTHS_MAX).contains(&tenths) => Ok(tenths as u16),

@@ -268,3 +268,29 @@ proptest! {
         prop_assert_eq!(read(text.as_bytes()), read(long.as_bytes()), "{}", text);
     }
 }
+
+#[test]
+fn thousands_separator_is_recognized_by_the_other_cells() {
+    for (others, cell, tenths, has_note) in [
+        (["12.5", "95"], "1,150", 11_500, true),
+        (["12,5", "95"], "1.150", 11_500, true),
+        (["12", "95"], "1,150 ms", 11_500, true),
+        (["12.345", "95.125"], "1,150", 11_500, true),
+        (["12,5", "95"], "1,150", 12, false),
+        (["12.345", "95.125"], "1.150", 12, false),
+        (["2.345", "5.125"], "1.150", 12, true),
+        (["12", "95"], "0,150", 2, false),
+        (["12.5", "95"], "1,150.5", 11_505, false),
+        (["12,5", "95"], "1.150,5", 11_505, false),
+        (["12", "95"], "1'150", 11_500, false),
+    ] {
+        let [first, second] = others;
+        let table = |cell: &str| {
+            format!("clients;region;ms\nDE;fra;{first}\nDE;iad;{second}\nAU;fra;{cell}\n")
+        };
+        let (config, notes) = read_with_notes(table(cell).as_bytes()).unwrap();
+        let plain = read(table(&format!("{}.{}", tenths / 10, tenths % 10)).as_bytes()).unwrap();
+        assert_eq!(config, plain, "{cell} beside {others:?}");
+        assert_eq!(notes.iter().any(|it| it.contains("rtt.csv:4")), has_note, "{cell}: {notes:?}");
+    }
+}
