@@ -44,10 +44,12 @@ impl AgeGuard {
         let has_jumped = seen_ms.saturating_add(ran_ms).abs_diff(now_ms) > DAY_MS;
         let wait_ms = if has_jumped { DAY_MS } else { wait_ms.saturating_sub(ran_ms) };
         let current = Stored::V1 { seen_ms: now_ms, wait_ms };
-        (self.last, self.unsaved_ms) = (Some((current, now)), self.unsaved_ms.saturating_add(ran_ms));
+        (self.last, self.unsaved_ms) =
+            (Some((current, now)), self.unsaved_ms.saturating_add(ran_ms));
         if has_jumped || self.unsaved_ms >= SAVE_INTERVAL_MS {
             // A file that is torn, missing or outdated only prolongs the wait.
-            let written = std::fs::write(&self.path, serde_json::to_vec(&current).unwrap_or_default());
+            let written =
+                std::fs::write(&self.path, serde_json::to_vec(&current).unwrap_or_default());
             self.unsaved_ms = if written.is_ok() { 0 } else { SAVE_INTERVAL_MS };
         }
         wait_ms == 0

@@ -54,7 +54,10 @@ const NODE: &[Row] = &[
         "geoip",
         &["compiling", "context", "dns", "fallback", "table_cache", "telemetry", "watched_files"],
     ),
-    ("capacity", &["age_guard", "context", "day_files", "dns", "geoip", "health", "probe", "telemetry"]),
+    (
+        "capacity",
+        &["age_guard", "context", "day_files", "dns", "geoip", "health", "probe", "telemetry"],
+    ),
     (
         "serving",
         &[

@@ -172,7 +172,9 @@ pub(crate) mod tests {
             version: "0.1.0".to_owned(),
             made_ms: 1_700_000_000_000,
             history: 2,
-            index: 42, key_id: None };
+            index: 42,
+            key_id: None,
+        };
         Backup::new(about, State { history: 2, index: 42, ..State::default() })
     }
 

@@ -97,7 +97,16 @@ pub(crate) mod tests {
     pub(crate) fn backup(state: State) -> Backup {
         let [cluster, cluster_uuid, node, version] = ["lab", "0123", "n1", "1"].map(str::to_owned);
         let (history, index) = (state.history, state.index);
-        let about = About { cluster, cluster_uuid, node, version, made_ms: 0, history, index, key_id: None };
+        let about = About {
+            cluster,
+            cluster_uuid,
+            node,
+            version,
+            made_ms: 0,
+            history,
+            index,
+            key_id: None,
+        };
         Backup::new(about, state)
     }
 

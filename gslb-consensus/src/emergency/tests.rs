@@ -113,7 +113,7 @@ fn received_change_keeps_its_remaining_time_under_any_clock() {
 fn clock_that_is_set_back_does_not_extend_a_change() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
-    receive(&store, drain(1, NOW_MS));
+    store.add_received(vec![drain(1, NOW_MS)], &committed(), NOW_MS, NOW_MS);
     store.maintain(&committed(), NOW_MS - 48 * HOUR_MS, |_| true);
     assert_eq!(held(&store)[0].expires_ms(), Some(NOW_MS - 47 * HOUR_MS));
 }
@@ -122,7 +122,7 @@ fn clock_that_is_set_back_does_not_extend_a_change() {
 fn clock_that_is_set_back_does_not_revive_a_change() {
     let dir = tempfile::tempdir().unwrap();
     let (store, state) = (open(dir.path()), committed());
-    receive(&store, drain(1, NOW_MS));
+    store.add_received(vec![drain(1, NOW_MS)], &state, NOW_MS, NOW_MS);
     for now_ms in [NOW_MS + HOUR_MS, NOW_MS - 48 * HOUR_MS] {
         store.maintain(&state, now_ms, |_| true);
         assert_eq!(store.held().view(&state).changes[0].outcome, Outcome::Expired);

@@ -60,7 +60,10 @@ fn before_first_young_record(dir: &Path, cutoff: Cutoff) -> io::Result<Cutoff> {
     for (_, path) in read::files(dir)?.iter().take_while(|_| cutoff.by_age_through > 0) {
         let mut records = read::records(path)?.into_iter().filter_map(|(_, it)| it.ok());
         if let Some(young) = records.find(is_young) {
-            return Ok(Cutoff { by_age_through: cutoff.by_age_through.min(young.number - 1), ..cutoff });
+            return Ok(Cutoff {
+                by_age_through: cutoff.by_age_through.min(young.number - 1),
+                ..cutoff
+            });
         }
     }
     Ok(cutoff)

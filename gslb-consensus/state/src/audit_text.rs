@@ -1,8 +1,8 @@
 //! Parses the text of audit records to find removed nodes and expired tokens and invites. The records describe changes
 //! only as text.
 
-use crate::OverrideTarget;
 use crate::AuditEntry;
+use crate::OverrideTarget;
 
 /// A removal that an audit record describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,9 +40,14 @@ impl AuditEntry {
     pub fn setting_of(&self, target: &OverrideTarget) -> Option<Setting> {
         let change = self.change.rsplit(": ").next()?;
         // Flags such as `--for 1h` or `(emergency)` may follow.
-        let ends_with = |end: &str| change.split_once(end).is_some_and(|(_, rest)| {
-            rest.is_empty() || rest.starts_with(" -") || rest.starts_with(" (") || rest.starts_with(" until")
-        });
+        let ends_with = |end: &str| {
+            change.split_once(end).is_some_and(|(_, rest)| {
+                rest.is_empty()
+                    || rest.starts_with(" -")
+                    || rest.starts_with(" (")
+                    || rest.starts_with(" until")
+            })
+        };
         let (region, pool) = match target {
             OverrideTarget::Region(region) => (region, None),
             OverrideTarget::Pool(pool, region) => (region, Some(pool)),
@@ -50,9 +55,12 @@ impl AuditEntry {
         };
         if change.starts_with(&format!("set-weight {region} ")) {
             let is_for_all = !change.contains(" for pool ") && !change.contains(" for app ");
-            return pool.map_or(is_for_all, |it| ends_with(&format!(" for pool {it}"))).then_some(Setting::Weight);
+            return pool
+                .map_or(is_for_all, |it| ends_with(&format!(" for pool {it}")))
+                .then_some(Setting::Weight);
         }
-        (ends_with(&format!(" {target}")) && pool.is_some() == change.contains(" in region ")).then_some(Setting::Override)
+        (ends_with(&format!(" {target}")) && pool.is_some() == change.contains(" in region "))
+            .then_some(Setting::Override)
     }
 
     /// Returns whether this record describes the command with the given summary, directly or as part of an undo.
@@ -106,7 +114,11 @@ mod tests {
             ("set-weight fra --clear for pool web", [None, weighted]),
             ("set-weight fra 5 for pool web-2", [None, None]),
         ] {
-            assert_eq!([&region, &pool].map(|it| entry(change, "").setting_of(it)), expected, "{change}");
+            assert_eq!(
+                [&region, &pool].map(|it| entry(change, "").setting_of(it)),
+                expected,
+                "{change}"
+            );
         }
     }
 }

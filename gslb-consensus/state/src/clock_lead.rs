@@ -59,13 +59,28 @@ mod tests {
     #[test]
     fn records_and_retention_return_to_the_true_date_once_the_upgrade_is_finished() {
         let limits = Limits { max_records: None, max_age_ms: Some(400 * DAY_MS) };
-        let set = || Command::SetAuditRetention(SetAuditRetention { limits, reason: "x".to_owned() });
+        let set =
+            || Command::SetAuditRetention(SetAuditRetention { limits, reason: "x".to_owned() });
         let lead_ms = 365 * DAY_MS;
-        for (generation, ahead_ms) in [(Generation::NINETEENTH, 0), (Generation::EIGHTEENTH, lead_ms)] {
+        for (generation, ahead_ms) in
+            [(Generation::NINETEENTH, 0), (Generation::EIGHTEENTH, lead_ms)]
+        {
             let mut state = State { generation, time_ms: TODAY_MS + lead_ms, ..State::default() };
-            for (command, seq) in [set(), set(), Command::NoteClockLead(NoteClockLead { lead_ms }), set()].into_iter().zip(1..) {
-                let (actor, caller, stamp_ms) = ("ann".to_owned(), Some(Default::default()), state.time_ms);
-                let envelope = crate::Envelope { client: 1, seq, actor, caller, stamp_ms, proposal: command.into() };
+            for (command, seq) in
+                [set(), set(), Command::NoteClockLead(NoteClockLead { lead_ms }), set()]
+                    .into_iter()
+                    .zip(1..)
+            {
+                let (actor, caller, stamp_ms) =
+                    ("ann".to_owned(), Some(Default::default()), state.time_ms);
+                let envelope = crate::Envelope {
+                    client: 1,
+                    seq,
+                    actor,
+                    caller,
+                    stamp_ms,
+                    proposal: command.into(),
+                };
                 assert!(matches!(state.apply(seq, &envelope), Reply::Done { .. }));
             }
             assert_eq!(state.audit.entries.back().unwrap().at_ms, TODAY_MS + ahead_ms);

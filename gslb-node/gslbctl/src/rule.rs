@@ -47,6 +47,9 @@ RULE is one of the following, where R is a region and S is an anycast site:
       A zone transfer that removes most zones or answers is held.
   probe-first
       An apply may not leave a working name with only failing endpoints.
+  protect-regions
+      An apply may not leave a working region with only failing endpoints, and
+      `force down` may not switch a working name with single_site.
   freeze DAY HH:MM-DAY HH:MM [+HH:MM]
       No changes are allowed in this part of each week, in UTC or at the offset.
   freeze FROM/UNTIL

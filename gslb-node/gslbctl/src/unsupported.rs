@@ -34,7 +34,8 @@ pub(crate) fn new_change(change: &ChangeRequest) -> Option<&'static str> {
         }
         ChangeRequest::Rule(request) => {
             let rule = request.rule.parse::<Rule>();
-            matches!(rule, Ok(Rule::ProtectAnswers | Rule::ProbeFirst | Rule::ProtectRegions)).then_some("this rule")
+            matches!(rule, Ok(Rule::ProtectAnswers | Rule::ProbeFirst | Rule::ProtectRegions))
+                .then_some("this rule")
         }
         _ => None,
     }

@@ -7,18 +7,18 @@
 //!                 +--- later -----+------------+ no node has it: log a warning, retry later
 //! ```
 
+use super::AuditTrail;
 use crate::age_guard::AgeGuard;
 use crate::context::now_ms;
-use gslb_state::audit_retention::Cutoff;
-use tokio::task::spawn_blocking;
-use super::AuditTrail;
 use crate::context::text::node_name;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
 use gslb_model::small_code::OrderBy;
+use gslb_state::audit_retention::Cutoff;
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 /// Initial and maximum delay before missing records are requested again.

@@ -116,7 +116,9 @@ fn build_backup(identity: &Identity, state: &State) -> Result<Backup, BackupErro
         version: env!("CARGO_PKG_VERSION").to_owned(),
         made_ms: clock::unix_ms(),
         history: state.history,
-        index: state.index, key_id: None };
+        index: state.index,
+        key_id: None,
+    };
     // Version 0.4 writes the state in the format of 0.3 where possible, and jobs with that gslbctl rely on it.
     let previous =
         (!state.has(Feature::ExtensibleFormats)).then(|| state.lowered_to(Generation::FOURTEENTH));

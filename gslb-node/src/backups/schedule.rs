@@ -1,8 +1,8 @@
 //! Saves periodic backups in a directory, and removes the oldest backups.
 
 use gslb_backup::{About, Archive, BackupFile, PendingBackup};
-use gslb_state::State;
 use gslb_consensus::raft::free_bytes;
+use gslb_state::State;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
@@ -38,7 +38,9 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
     let (dir, own) = (config.dir.clone(), Arc::clone(identity));
     let newest = spawn_blocking(move || {
         let all = list(&dir, &own.cluster).ok()?;
-        let is_own = |path: &&PathBuf| about_file(path).is_some_and(|it| it.cluster_uuid == own.cluster_uuid);
+        let is_own = |path: &&PathBuf| {
+            about_file(path).is_some_and(|it| it.cluster_uuid == own.cluster_uuid)
+        };
         fs::metadata(all.iter().rfind(is_own)?).ok()?.modified().ok()
     });
     let newest = newest.await.ok().flatten();
@@ -124,7 +126,8 @@ fn save_backup(
     }
     let mut all = list(dir, &about.cluster).map_err(dir_error)?;
     // A later revision is from before a loss of all data, after which the nodes have formed an empty cluster.
-    let is_own = |it: About| it.cluster_uuid == about.cluster_uuid && it.revision() <= about.revision();
+    let is_own =
+        |it: About| it.cluster_uuid == about.cluster_uuid && it.revision() <= about.revision();
     all.retain(|path| about_file(path).is_some_and(is_own));
     let surplus = all.len().saturating_sub(config.keep);
     all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(dir_error)?;
@@ -182,7 +185,9 @@ mod tests {
             version: String::new(),
             made_ms: 0,
             history,
-            index, key_id: None };
+            index,
+            key_id: None,
+        };
         Backup::new(about, State { history, index, ..State::default() })
     }
 

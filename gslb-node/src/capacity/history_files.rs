@@ -9,16 +9,16 @@
 //! period, which may be out of order if the clock was set back.
 
 use crate::age_guard::AgeGuard;
-use gslb_sync::IgnorePoison;
-use std::sync::{Arc, Mutex};
 use crate::day_files::DayFiles;
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::region_loss::{DAY_S, HISTORY_DAYS, WeekLoads};
+use gslb_sync::IgnorePoison;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
+use std::sync::{Arc, Mutex};
 
 /// Number of days to retain, including today.
 const RETENTION_DAYS: u64 = 8;

@@ -1,7 +1,7 @@
 //! `gslbctl snapshot restore`: recreates a cluster from a backup, in the data directory of a node on this machine.
 
-use gslb_backup::About;
 use crate::config;
+use gslb_backup::About;
 use gslb_backup::{Backup, BackupFile};
 use gslb_consensus::follow::PlaceStore;
 use gslb_consensus::raft::{Restore, RestoreError, Restored, restore as restore_data};
@@ -205,7 +205,7 @@ fn reseal_secrets(
     let (zones, keys) = seal_keys(&mut backup, identity, args)?;
     let is_correct_key = is_sealed || zones.len() < backup.state.dnssec.len();
     if !(zones.is_empty() || is_correct_key || args.without_secrets) {
-        return Err(wrong_key_error(&backup.about.cluster));
+        return Err(wrong_key_error(&backup.about, &available_keys(identity, args)?));
     }
     Ok((backup, LostSecrets { headers, zones, keys }))
 }
@@ -230,7 +230,10 @@ fn open_monitor_secrets(
 }
 
 /// Returns the given cluster key and this node's, and the older keys beside them.
-fn available_keys(identity: &Identity, args: &SnapshotRestore) -> Result<Vec<ClusterKey>, CtlError> {
+fn available_keys(
+    identity: &Identity,
+    args: &SnapshotRestore,
+) -> Result<Vec<ClusterKey>, CtlError> {
     let given = args.cluster_key.as_deref().map(ClusterKey::read).transpose()?;
     let beside = args.cluster_key.iter().filter_map(|file| std::path::absolute(file).ok());
     let beside = beside.filter_map(|file| file.parent().map(ClusterKey::all_in)).flatten();
@@ -241,7 +244,9 @@ fn available_keys(identity: &Identity, args: &SnapshotRestore) -> Result<Vec<Clu
 /// Returns the error for a backup whose secrets none of the `tried` keys decrypts.
 fn wrong_key_error(About { cluster, key_id, .. }: &About, tried: &[ClusterKey]) -> CtlError {
     let tried = Vec::from_iter(BTreeSet::from_iter(tried.iter().map(ClusterKey::id))).join(", ");
-    let ids = key_id.as_ref().map(|id| format!(" It has the ID {id}; the keys that were tried have {tried}."));
+    let ids = key_id
+        .as_ref()
+        .map(|id| format!(" It has the ID {id}; the keys that were tried have {tried}."));
     CtlError::Usage(format!(
         "nothing was restored: this key does not decrypt the secrets in the backup. Use --cluster-key with the \
          cluster.key that cluster {cluster} had when the backup was saved.{} Look in the identity directory of each \

@@ -3,8 +3,8 @@
 //! The results move no clients. A name that this node has never found may be private, so only its loss is reported.
 
 use super::HostNames;
-use super::report::Family;
-use super::resolver::LOOKUP_DURATION_MAX;
+use super::lookup::LOOKUP_DURATION_MAX;
+use crate::config::Family;
 use crate::context::text::first_and_more;
 use futures::StreamExt as _;
 use gslb_dns_client::stub::Answer;
@@ -27,7 +27,8 @@ fn unwatched(state: &State) -> BTreeMap<DnsName, BTreeSet<&EndpointId>> {
     let (watched, mut found) = (state.hosts_in_use(), BTreeMap::<_, BTreeSet<_>>::new());
     for (_, endpoint) in state.config.endpoints() {
         let Target::Alias(host) = &endpoint.target else { continue };
-        for name in state.foreign_names_behind(host).into_iter().filter(|it| !watched.contains(it)) {
+        for name in state.foreign_names_behind(host).into_iter().filter(|it| !watched.contains(it))
+        {
             found.entry(name).or_default().insert(&endpoint.id);
         }
     }
@@ -36,15 +37,22 @@ fn unwatched(state: &State) -> BTreeMap<DnsName, BTreeSet<&EndpointId>> {
 
 impl HostNames {
     /// Looks up the unwatched host names regularly, and after each new configuration, until the node stops.
-    pub(crate) async fn watch_alias_targets(self: Arc<Self>, mut states: watch::Receiver<Arc<State>>) {
+    pub(crate) async fn watch_alias_targets(
+        self: Arc<Self>,
+        mut states: watch::Receiver<Arc<State>>,
+    ) {
         loop {
             let state = Arc::clone(&states.borrow());
-            let (names, applied) = (BTreeSet::from_iter(unwatched(&state).into_keys()), state.config_index);
+            let (names, applied) =
+                (BTreeSet::from_iter(unwatched(&state).into_keys()), state.config_index);
             drop(state);
             self.alias_targets.lock().ignore_poison().retain(|name, _| names.contains(name));
             let lookups = futures::stream::iter(names);
-            lookups.for_each_concurrent(CONCURRENT_LOOKUPS, |name| self.check_alias_target(name)).await;
-            let is_applied = async { states.wait_for(|it| it.config_index != applied).await.is_ok() };
+            lookups
+                .for_each_concurrent(CONCURRENT_LOOKUPS, |name| self.check_alias_target(name))
+                .await;
+            let is_applied =
+                async { states.wait_for(|it| it.config_index != applied).await.is_ok() };
             if timeout(INTERVAL, is_applied).await == Ok(false) {
                 return;
             }
@@ -66,7 +74,8 @@ impl HostNames {
 
     /// Looks up the addresses of a name once.
     pub(crate) async fn addresses_now(&self, name: &DnsName) -> Vec<IpAddr> {
-        let answers = futures::future::join_all(Family::ALL.map(|it| self.answer_now(name, it))).await;
+        let answers =
+            futures::future::join_all(Family::ALL.map(|it| self.answer_now(name, it))).await;
         let addresses = |answer| if let Answer::Addresses(all) = answer { Some(all) } else { None };
         answers.into_iter().flatten().filter_map(addresses).flatten().collect()
     }
@@ -76,7 +85,8 @@ impl HostNames {
         if exists.values().all(|exists| *exists) {
             return Vec::new();
         }
-        let deleted = unwatched(state).into_iter().filter(|(name, _)| exists.get(name) == Some(&false));
+        let deleted =
+            unwatched(state).into_iter().filter(|(name, _)| exists.get(name) == Some(&false));
         let warning = |(name, endpoints): (DnsName, BTreeSet<_>)| {
             format!(
                 "{name} no longer exists, but clients of {} still get a CNAME to it. Correct the endpoint, or give it \

@@ -1,11 +1,11 @@
 //! The task that examines each new state, stores the history and logs health changes.
 
-use crate::age_guard::AgeGuard;
 use super::Incidents;
 use super::history::flapping::Subject;
 use super::history::record::{Fact, Record};
 use super::history::recorder::{FirstFailures, Recorder};
 use super::history::{DAY_MS, History, Span};
+use crate::age_guard::AgeGuard;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use crate::context::now_ms;
 use crate::probe::Measures;

@@ -131,6 +131,7 @@ pub(crate) mod tests {
                 joint_voters: Vec::new(),
                 quorum_age_ms: Some(0),
                 halted: None,
+                is_stalled: false,
                 has_wrong_data_folder: false,
                 stray: None,
                 lost_entries: BTreeSet::new(),

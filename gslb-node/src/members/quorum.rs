@@ -87,6 +87,33 @@ impl Members<'_> {
         reports.map(|it| it.id).collect()
     }
 
+    /// Returns the advice if lost or unwritable disks prevent a quorum.
+    fn disk_advice(&self, lost: &[u64], voters: usize) -> Option<Finding> {
+        let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
+        let emptied = self.reports().filter(|it| it.is_stranger && lost.contains(&it.id));
+        let emptied = Vec::from_iter(emptied.map(|it| it.id));
+        if voters - emptied.len() < needed {
+            return Some(Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan").after(format!(
+                "A quorum needs {needed} of {voters} voters, but {} lost their data. Without a quorum, they cannot be \
+                 readmitted; after a takeover, they join by themselves.",
+                self.names(&emptied)
+            )));
+        }
+        let unwritable = self.unwritable(lost);
+        if reachable < needed && !unwritable.is_empty() {
+            let step = match reachable {
+                0 => EMERGENCY_ONLY.to_owned().into(),
+                _ => Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan"),
+            };
+            return Some(step.after(format!(
+                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk. Repair the disks, and the \
+                 nodes continue by themselves.",
+                self.names(&unwritable)
+            )));
+        }
+        None
+    }
+
     fn recovery_advice(&self, lost: &[u64], voters: usize) -> Finding {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
         if voters == 0 {
@@ -99,26 +126,8 @@ impl Members<'_> {
                 "cluster choose NODE --plan",
             );
         }
-        let emptied = self.reports().filter(|it| it.is_stranger && lost.contains(&it.id));
-        let emptied = Vec::from_iter(emptied.map(|it| it.id));
-        if voters - emptied.len() < needed {
-            return Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan").after(format!(
-                "A quorum needs {needed} of {voters} voters, but {} lost their data. Without a quorum, they cannot be \
-                 readmitted; after a takeover, they join by themselves.",
-                self.names(&emptied)
-            ));
-        }
-        let unwritable = self.unwritable(lost);
-        if reachable < needed && !unwritable.is_empty() {
-            let step = match reachable {
-                0 => EMERGENCY_ONLY.to_owned().into(),
-                _ => Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan"),
-            };
-            return step.after(format!(
-                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk. Repair the disks, and the \
-                 nodes continue by themselves.",
-                self.names(&unwritable)
-            ));
+        if let Some(advice) = self.disk_advice(lost, voters) {
+            return advice;
         }
         if let Some(leader) = self.leader_behind_broken_link() {
             let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));

@@ -166,7 +166,7 @@ mod tests {
             (Errno::NOMEM, Shortage::Memory),
             (Errno::AFNOSUPPORT, Shortage::AddressFamily),
         ] {
-            let failed = Observation::failed(io::Error::from(errno).into(), Default::default());
+            let failed = Observation::failed(io::Error::from(errno), std::time::Duration::ZERO);
             assert_eq!(failed.evidence, Evidence::Shortage(shortage), "{errno}");
             assert!(!failed.inverted().ok, "{errno} passes an inverted check");
         }

@@ -134,14 +134,21 @@ impl Plan {
     /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does.
     pub(super) fn lost_regions(&self, observed: &Observed) -> Vec<String> {
         let (before, config) = (&self.before, &self.next.config);
-        let in_use = BTreeSet::from_iter(self.dependents.iter().flat_map(|it| it.new.pools(config)));
+        let in_use =
+            BTreeSet::from_iter(self.dependents.iter().flat_map(|it| it.new.pools(config)));
         let mut lost = Vec::new();
         for pool in in_use.into_iter().filter_map(|id| config.pools.get(id)) {
             let Some(old) = before.config.pools.get(&pool.id) else { continue };
             for region in pool.regions().into_iter().filter(|it| before.site(old, it).is_up()) {
                 let mut endpoints = pool.endpoints.iter().filter(|it| it.region == *region);
-                let is_changed = endpoints.clone().any(|it| observed.endpoints.contains_key(&it.id));
-                let fails = |id| observed.endpoints.get(id).map_or(!before.health.is_up(id), |it| *it == Service::Failing);
+                let is_changed =
+                    endpoints.clone().any(|it| observed.endpoints.contains_key(&it.id));
+                let fails = |id| {
+                    observed
+                        .endpoints
+                        .get(id)
+                        .map_or(!before.health.is_up(id), |it| *it == Service::Failing)
+                };
                 if is_changed && endpoints.all(|it| fails(&it.id)) {
                     lost.push(format!("{region} in pool {}", pool.id));
                 }

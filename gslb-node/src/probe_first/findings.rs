@@ -68,9 +68,12 @@ impl Findings {
             results,
             unlisted,
         };
-        let lost = abbreviated_list(plan.lost_regions(observed).into_iter(), NAMES_LISTED_MAX);
-        let lost_regions = (!lost.is_empty())
-            .then(|| format!("this leaves a working region with only endpoints that fail their probes: {lost}"));
+        let lost = abbreviated_list(plan.lost_regions(observed), NAMES_LISTED_MAX);
+        let lost_regions = (!lost.is_empty()).then(|| {
+            format!(
+                "this leaves a working region with only endpoints that fail their probes: {lost}"
+            )
+        });
         Self { first_probes, report: Some(report), violation: describe(&failing), lost_regions }
     }
 }

@@ -41,7 +41,7 @@ fn generated_files_work_and_doctor_warns_about_the_checklist() {
     ctl.retry("apply --wait -f", &[&path("new/traffic.toml")]);
     ctl.wait_for("health --probes", "HTTP 200");
     assert_eq!(Query::new(NAME, "A").ask(member.dns()).data(), [ip.to_string()]);
-    let missed = ["geoip", "name-servers", "references", "sites", "voters"];
+    let missed = ["geoip", "name-servers", "protect-regions", "references", "sites", "voters"];
     wait_for_checklist(&ctl, &missed);
 
     let observer = add_observer(&ctl, dir);
@@ -55,6 +55,7 @@ fn generated_files_work_and_doctor_warns_about_the_checklist() {
 
     let references = format!("references = [\"{}\"]\n[dns]", observer.api());
     member.restart_with(|text| text.replacen("[dns]", &references, 1));
+    ctl.retry("rule add protect-regions protect-regions --reason checklist", &[]);
     wait_for_checklist(&ctl, &["name-servers", "sites", "voters"]);
 }
 

@@ -7,6 +7,7 @@ mod budgets;
 mod changes;
 mod mistaken_apply;
 mod mistakes;
+mod ordinary_mistakes;
 mod plans;
 mod probe_first;
 mod rollback;

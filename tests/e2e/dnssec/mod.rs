@@ -4,8 +4,8 @@
 //! has the shared zone and resolver.
 
 mod key_rollovers;
-pub(crate) mod signed_zone;
 mod restore;
+pub(crate) mod signed_zone;
 mod signing;
 mod takeover;
 mod validators;

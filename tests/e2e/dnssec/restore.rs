@@ -13,19 +13,23 @@ use std::process::Command;
 /// Runs the command of the manual's page on backups that contains `text`, in the directory of a cluster.
 fn run_from_manual(text: &str, cluster: &Cluster, work: &Path) -> CommandOutput {
     let page = fs::read_to_string(tree::root().join("docs/backup-and-upgrade.md")).unwrap();
-    let line = page.lines().map(str::trim).find(|it| it.starts_with("gslbctl") && it.contains(text));
+    let line =
+        page.lines().map(str::trim).find(|it| it.starts_with("gslbctl") && it.contains(text));
     let config = cluster.nodes[0].config().display().to_string();
     let line = line.unwrap().replacen("gslbctl", "\"$0\"", 1).replace("fra-1/node.toml", &config);
     let mut shell = Command::new("sh");
     shell.args(["-c", &line]).arg(&cluster.operator.program).current_dir(work);
-    CommandOutput::from_output(&shell.env("GSLBCTL_CONTEXT", cluster.operator.context()).output().unwrap())
+    CommandOutput::from_output(
+        &shell.env("GSLBCTL_CONTEXT", cluster.operator.context()).output().unwrap(),
+    )
 }
 
 /// Waits for a scheduled backup that has encrypted secrets and a signed zone, although `every` is a day.
 fn backup_with_keys(cluster: &Cluster, since_index: u64) -> PathBuf {
     wait::until("a backup of the signed zone", || {
         let files = fs::read_dir(cluster.nodes[0].directory.join("backups")).into_iter().flatten();
-        let index = |path: &PathBuf| path.to_str()?.strip_suffix(".gslb")?.rsplit('-').next()?.parse().ok();
+        let index =
+            |path: &PathBuf| path.to_str()?.strip_suffix(".gslb")?.rsplit('-').next()?.parse().ok();
         files.flatten().map(|it| it.path()).find(|it| index(it) >= Some(since_index)).ok_or("none")
     })
 }
@@ -34,7 +38,8 @@ fn backup_with_keys(cluster: &Cluster, since_index: u64) -> PathBuf {
 fn signed_zone_survives_the_loss_of_all_members_after_key_rotations() {
     let Some(()) = programs::need(&["unbound"]) else { return };
     let mut old = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
-    old.nodes[0].edit_config(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1d\"\n"));
+    old.nodes[0]
+        .edit_config(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1d\"\n"));
     old.start();
     let secret = "\n[[monitors]]\nid = \"secret\"\nkind = \"http\"\nheaders = { Authorization = \"Bearer x\" }\n";
     old.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names() + secret));

@@ -103,7 +103,8 @@ impl ClusterKey {
         if dir.join(Self::FILE).exists() {
             if dir.join(OLD_FILE).exists() {
                 let older = Self::from_hex(read(dir, OLD_FILE)?.trim());
-                let older = older.ok_or_else(|| IdentityError::broken(&dir.join(OLD_FILE), INVALID_HEX))?;
+                let older =
+                    older.ok_or_else(|| IdentityError::broken(&dir.join(OLD_FILE), INVALID_HEX))?;
                 rename(OLD_FILE, &format!("{OLD_FILE}.{}", older.id()))?;
             }
             rename(Self::FILE, OLD_FILE)?;

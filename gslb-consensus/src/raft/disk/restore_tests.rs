@@ -18,7 +18,9 @@ fn backup_of(state: State) -> Backup {
         version: String::new(),
         made_ms: 0,
         history: state.history,
-        index: state.index, key_id: None };
+        index: state.index,
+        key_id: None,
+    };
     Backup::new(about, state)
 }
 

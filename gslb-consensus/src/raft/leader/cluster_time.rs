@@ -487,7 +487,9 @@ mod tests {
     fn right_clock_of_two_wins_although_cluster_time_is_ahead_of_it() {
         const NOW_MS: u64 = 1_800_000_000_000;
         const MONTH_MS: u64 = 30 * 86_400_000;
-        for (ahead_ms, lead_ms) in [(50, 0), (CORRECTION_MS, 0), (12 * MONTH_MS + 50, 12 * MONTH_MS)] {
+        for (ahead_ms, lead_ms) in
+            [(50, 0), (CORRECTION_MS, 0), (12 * MONTH_MS + 50, 12 * MONTH_MS)]
+        {
             let (time, now) = (Timekeeper::new(WallClock::from_fn(|| NOW_MS)), Instant::now());
             time.observe_cluster_time(NOW_MS + ahead_ms, now);
             time.set_lead(lead_ms);

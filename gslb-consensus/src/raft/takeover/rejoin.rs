@@ -164,7 +164,9 @@ impl Core {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             made_ms: self.time.clock.ms(),
             history: own.history,
-            index: own.index, key_id: None };
+            index: own.index,
+            key_id: None,
+        };
         let (dir, state) = (self.data_dir.join(DISCARDED_DIR), own.clone());
         let saved = in_background(move || {
             let key = identity.cluster_key().map_err(std::io::Error::other)?;

@@ -39,7 +39,7 @@ pub(crate) async fn run(core: Arc<Core>) {
     let mut failed = 0;
     while !*core.closing.borrow() {
         let mut is_alone = false;
-        if core.lacks_quorum_for(core.timers.election()) {
+        if core.lacks_contact_for(core.timers.election()) {
             is_alone = tokio::select! {
                 found = core.search_for_others() => !found,
                 () = core.closed() => return,

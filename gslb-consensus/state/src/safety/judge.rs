@@ -81,7 +81,9 @@ impl State {
             }
             // These rules depend on queries and probes, which are not in the state. The node that handles the request
             // checks them.
-            Rule::MaxRemoval | Rule::ProtectAnswers | Rule::ProbeFirst | Rule::ProtectRegions => None,
+            Rule::MaxRemoval | Rule::ProtectAnswers | Rule::ProbeFirst | Rule::ProtectRegions => {
+                None
+            }
             Rule::Freeze(freeze) => {
                 freeze.is_active_at(self.calendar_ms(self.time_ms)).then(|| {
                     worded!(

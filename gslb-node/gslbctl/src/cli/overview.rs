@@ -122,7 +122,11 @@ mod tests {
 
     #[test]
     fn usage_line_lists_every_global_option() {
-        let usage = template(&Styles::plain()).lines().find(|it| it.contains("<COMMAND>")).unwrap().to_owned();
+        let usage = template(&Styles::plain())
+            .lines()
+            .find(|it| it.contains("<COMMAND>"))
+            .unwrap()
+            .to_owned();
         for option in command().get_arguments() {
             assert!(usage.contains(&format!("[--{}", option.get_long().unwrap())), "{option:?}");
         }

@@ -12,7 +12,8 @@ const SUBCOMMAND_TIPS_MAX: usize = 3;
 
 const EDIT_TRAFFIC_FILE: &str = "to change zones, pools, policies or steered names, edit the traffic file: gslbctl apply -f FILE";
 
-const HEALTH_TOGGLES: &[&str] = &["set-health", "health set", "mark", "mark-down", "mark-up", "down", "up"];
+const HEALTH_TOGGLES: &[&str] =
+    &["set-health", "health set", "mark", "mark-down", "mark-up", "down", "up"];
 const RETURN_TO_CHECKS: &str = "to let the health checks decide again: gslbctl clear TARGET";
 
 /// Phrases that are not commands, and a tip for them. A phrase gets every tip that lists it, in this order.
@@ -47,7 +48,10 @@ const TIPS: &[(&[&str], &str)] = &[
     (&["weights clear"], "to clear a runtime weight: gslbctl set-weight REGION --clear"),
     (&["cluster status", "cluster show"], "to show the state of the cluster: gslbctl status"),
     (&["traffic show", "traffic get"], "to print the traffic file of the cluster: gslbctl export"),
-    (HEALTH_TOGGLES, "to set the health by hand: gslbctl force TARGET down --for 30m --reason TEXT, or with `up`"),
+    (
+        HEALTH_TOGGLES,
+        "to set the health by hand: gslbctl force TARGET down --for 30m --reason TEXT, or with `up`",
+    ),
     (HEALTH_TOGGLES, RETURN_TO_CHECKS),
     (&["health"], "to show the endpoints of one region: gslbctl health --region REGION"),
     (&["node list"], "to show all nodes in detail, omit the name: gslbctl node list --wide"),
@@ -82,7 +86,8 @@ pub(super) fn add_to(mut error: clap::Error, root: &Command, args: &[OsString]) 
         }
         (ErrorKind::UnknownArgument, ["set-weight", words @ ..]) if invalid == "--weight" => {
             let mut values = args.iter().filter_map(|it| it.to_str()).flat_map(|it| it.split('='));
-            let weight = values.find(|it| *it == invalid).and_then(|_| values.next()).unwrap_or("WEIGHT");
+            let weight =
+                values.find(|it| *it == invalid).and_then(|_| values.next()).unwrap_or("WEIGHT");
             let region = words.first().unwrap_or(&"REGION");
             vec![format!("the weight follows the region: gslbctl set-weight {region} {weight}")]
         }
@@ -161,6 +166,12 @@ mod tests {
             ("diff", "gslbctl history diff"),
             ("backup prod.gslb", "gslbctl snapshot save FILE"),
             ("restore prod.gslb", "gslbctl snapshot restore"),
+            ("set-health fra down", "gslbctl force TARGET down"),
+            ("health set fra down", "gslbctl force TARGET down"),
+            ("mark-down fra", "gslbctl force TARGET down"),
+            ("force fra auto", "gslbctl clear fra"),
+            ("set-weight fra --weight 25", "gslbctl set-weight fra 25"),
+            ("set-weight fra --weight=25%", "gslbctl set-weight fra 25%"),
             ("ls", "gslbctl names"),
             ("get policies", "gslbctl export"),
             ("delete", "'delete' is a subcommand of: node, "),

@@ -47,7 +47,8 @@ impl RotateKey {
         let applied = seal_issuer(&client, &authority, &key, next, self.reason).await?;
         ClusterKey::activate_next(&dir)?;
         let file = dir.join(ClusterKey::FILE);
-        let json = serde_json::json!({ "applied": applied, "cluster_key": file, "key_id": key.id() });
+        let json =
+            serde_json::json!({ "applied": applied, "cluster_key": file, "key_id": key.id() });
         session.output.show(&json, |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             o.line(&format!("it is encrypted with the new {} (ID {})", file.display(), key.id()));

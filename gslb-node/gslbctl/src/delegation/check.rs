@@ -70,8 +70,10 @@ impl CheckDelegation {
         let served = Served::read(&client).await?;
         let findings = match served.delegates(&zone) {
             true => {
-                let nodes = served.status.serving_nodes().filter(|it| it.heard).flat_map(dns_addresses);
-                let parents = if self.parent.is_empty() { nodes.take(1).collect() } else { self.parent };
+                let nodes =
+                    served.status.serving_nodes().filter(|it| it.heard).flat_map(dns_addresses);
+                let parents =
+                    if self.parent.is_empty() { nodes.take(1).collect() } else { self.parent };
                 examine_with(&zone, None, &parents, true, self.port).await?
             }
             false => examine(&zone, Some(&served), &self.parent, self.port).await?,
@@ -124,7 +126,13 @@ async fn examine_with(
     Ok(evaluate(&zone, &evidence))
 }
 
-async fn gather(zone: &Name, given_parents: &[SocketAddr], has_resolver: bool, port: u16, evidence: &mut Evidence) {
+async fn gather(
+    zone: &Name,
+    given_parents: &[SocketAddr],
+    has_resolver: bool,
+    port: u16,
+    evidence: &mut Evidence,
+) {
     let mut parents = given_parents.to_vec();
     if parents.is_empty() {
         match parent::find(zone).await {
@@ -147,8 +155,7 @@ async fn gather(zone: &Name, given_parents: &[SocketAddr], has_resolver: bool, p
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
     for host in hosts_without_address(evidence) {
-        let found =
-            if has_resolver { parent::addresses_of(&host).await } else { Vec::new() };
+        let found = if has_resolver { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
             evidence.unqueried.insert(host);
         }

@@ -71,7 +71,8 @@ fn check_parents<'e>(
 
 /// Returns the NS and glue records that the parent needs, as lines of a zone file.
 fn delegation_records(zone: &Name, evidence: &Evidence) -> Vec<String> {
-    let mut records = Vec::from_iter(evidence.declared.keys().map(|host| format!("{zone} NS {host}")));
+    let mut records =
+        Vec::from_iter(evidence.declared.keys().map(|host| format!("{zone} NS {host}")));
     for (host, addresses) in evidence.declared.iter().filter(|(host, _)| zone.zone_of(host)) {
         let rtype = |address: &std::net::IpAddr| if address.is_ipv4() { "A" } else { "AAAA" };
         records.extend(addresses.iter().map(|it| format!("{host} {} {it}", rtype(it))));

@@ -1,17 +1,17 @@
 //! The zones, keys and status of the cluster, fetched once for checking all zones.
 
-use gslb_model::Zone;
-use gslb_model::record::rtype;
-use std::sync::Arc;
 use crate::client::{Client, judge_signatures};
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
 use gslb_api::{DnssecReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
+use gslb_model::Zone;
+use gslb_model::record::rtype;
 use gslb_model::small_code::CollectMap;
 use gslb_model::{Config, DnsName};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 pub(crate) struct Served {
     pub(crate) config: Config,

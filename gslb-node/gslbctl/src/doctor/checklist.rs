@@ -9,6 +9,7 @@ use crate::print::plural;
 use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus, SecondaryLine};
 use gslb_model::Config;
 use gslb_model::text::abbreviated_list;
+use gslb_state::safety::Rule;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
@@ -29,7 +30,7 @@ struct Item {
 }
 
 /// The items, in the order of the manual.
-const ITEMS: [Item; 13] = [
+const ITEMS: [Item; 14] = [
     Item { name: "checklist/voters", check: voters, advice: "add nodes with gslbctl node invite" },
     Item {
         name: "checklist/sites",
@@ -93,6 +94,11 @@ const ITEMS: [Item; 13] = [
         check: secondaries,
         advice: "repeat its gslbctl secondary add command with --notify and --follow-health",
     },
+    Item {
+        name: "checklist/protect-regions",
+        check: protect_regions,
+        advice: "gslbctl rule add protect-regions protect-regions --reason checklist",
+    },
 ];
 
 type Outcome = Result<String, Gap>;
@@ -105,10 +111,12 @@ enum Gap {
     Unreported(String),
 }
 
-struct Cluster<'c> {
-    config: &'c Config,
-    nodes: &'c [NodeStatus],
-    secondaries: &'c [SecondaryLine],
+pub(super) struct Cluster<'c> {
+    pub(super) config: &'c Config,
+    pub(super) nodes: &'c [NodeStatus],
+    pub(super) secondaries: &'c [SecondaryLine],
+    /// The expressions of the safety rules.
+    pub(super) rules: &'c [String],
 }
 
 /// A node that has reported its settings.
@@ -119,16 +127,10 @@ struct Node<'c> {
     settings: &'c NodeSettings,
 }
 
-pub(super) fn check(
-    config: &Config,
-    nodes: &[NodeStatus],
-    secondaries: &[SecondaryLine],
-    findings: &mut Findings,
-) {
-    let cluster = Cluster { config, nodes, secondaries };
+pub(super) fn check(cluster: &Cluster<'_>, findings: &mut Findings) {
     for item in &ITEMS {
         let mut check = findings.check(item.name);
-        match (item.check)(&cluster) {
+        match (item.check)(cluster) {
             Ok(found) => check.ok(found),
             Err(Gap::Missed(found)) => check.warn(found, item.advice),
             Err(Gap::Unreported(nodes)) => check.warn(
@@ -326,6 +328,13 @@ fn secondaries(cluster: &Cluster<'_>) -> Outcome {
     }
 }
 
+fn protect_regions(cluster: &Cluster<'_>) -> Outcome {
+    if !cluster.rules.iter().any(|it| it.parse() == Ok(Rule::ProtectRegions)) {
+        return Err(Gap::Missed("no safety rule keeps a typo from taking a region out".to_owned()));
+    }
+    Ok("the safety rule protect-regions is on".to_owned())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -358,6 +367,7 @@ mod tests {
         traffic: String,
         nodes: Vec<NodeStatus>,
         follows_health: bool,
+        rules: Vec<String>,
     }
 
     impl Bench {
@@ -383,6 +393,7 @@ mod tests {
                 traffic: traffic_file(),
                 nodes: (1..=4).map(node).collect(),
                 follows_health: true,
+                rules: vec![Rule::ProtectRegions.to_string()],
             }
         }
 
@@ -411,10 +422,9 @@ mod tests {
                 "name": "ns2", "zones": [], "from": [], "notify": [], "without_steered": false, "tls_only": false,
                 "follow_health": self.follows_health,
             });
+            let secondaries = &[serde_json::from_value(secondary).unwrap()];
             check(
-                &config,
-                &self.nodes,
-                &[serde_json::from_value(secondary).unwrap()],
+                &Cluster { config: &config, nodes: &self.nodes, secondaries, rules: &self.rules },
                 &mut findings,
             );
             assert_eq!(findings.0.len(), ITEMS.len());
@@ -426,7 +436,7 @@ mod tests {
     /// The name of an item, a mistake that misses the item, and the end of the resulting warning.
     type Mistake = (&'static str, fn(&mut Bench), &'static str);
 
-    const MISTAKES: [Mistake; 16] = [
+    const MISTAKES: [Mistake; 17] = [
         ("voters", |b| b.nodes[2].node.member = MemberKind::Learner, "stops all changes"),
         ("sites", |b| b.settings(2).site.clear(), "not set on n2"),
         ("sites", |b| b.settings(2).site = "site-1".to_owned(), "with site site-1 (2 of 3 voters)"),
@@ -455,6 +465,7 @@ mod tests {
         ("monitors", |b| b.edit("monitor = \"ping\"", ""), "for pool web"),
         ("ttl", |b| b.edit("ttl = 60", "ttl = 61"), "for www.x.example."),
         ("secondaries", |b| b.follows_health = false, "ns2 keeps failed endpoints in its answers"),
+        ("protect-regions", |b| b.rules.clear(), "from taking a region out"),
     ];
 
     #[test]

@@ -5,7 +5,7 @@ use crate::delegation::{Finding, Findings, Level, Served, server_address, table}
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::SecondariesReply;
+use gslb_api::{RulesReply, SecondariesReply};
 use gslb_model::DnsName;
 use gslb_model::small_code::OrderBy;
 use serde::Serialize;
@@ -60,12 +60,14 @@ impl Doctor {
         session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
         let validity = context.validity()?;
-        let mut secondaries = Vec::new();
+        let (mut secondaries, mut rules) = (Vec::new(), Vec::new());
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => {
                 // Versions before 0.3 lack this route.
                 let reply = client.get::<SecondariesReply>("/v1/secondaries", &()).await;
                 secondaries.extend(reply.into_iter().flat_map(|it| it.secondaries));
+                let reply = client.get::<RulesReply>("/v1/rules", &()).await;
+                rules.extend(reply.into_iter().flat_map(|it| it.rules).map(|it| it.rule));
                 Served::read(&client).await
             }
             None => Err(CtlError::Response("no node is reachable".to_owned())),
@@ -73,7 +75,11 @@ impl Doctor {
         match &served {
             Ok(served) => {
                 reports::check_reports(served, &mut findings);
-                checklist::check(&served.config, &served.status.nodes, &secondaries, &mut findings);
+                let (config, nodes) = (&served.config, &served.status.nodes);
+                checklist::check(
+                    &checklist::Cluster { config, nodes, secondaries: &secondaries, rules: &rules },
+                    &mut findings,
+                );
             }
             Err(error) => findings.check("cluster").unknown(
                 format!("quorum, disks, GeoIP data and certificates: {}", error.summary()),

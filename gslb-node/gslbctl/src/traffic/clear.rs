@@ -13,7 +13,8 @@ use gslb_api::{ChangeRequest, ClearRequest};
 The command ends the overrides of all authors. With --expect, it ends only the one that was set at that revision.
 
 If the region has a runtime weight but no drain or forced state, the command clears that weight, like `set-weight \
---clear`. If there is nothing to clear, the command succeeds and lists any other settings of the target.
+--clear`. Another author's weight stays if your own last change to the region was a drain, `force` or `clear`. If \
+there is nothing to clear, the command succeeds and lists any other settings of the target.
 
 Examples:
   gslbctl clear fra --wait

@@ -7,6 +7,7 @@ use super::Case;
 use crate::context::text::first_and_more;
 use crate::control::changes::Changes;
 use futures::future::join_all;
+use gslb_data_path::compile::signing::key_tag;
 use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
 use gslb_model::digest::sha256;
 use gslb_model::record::rtype;
@@ -47,10 +48,15 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
     case.turn = None;
     let rates = changes.features.capacity.fresh_demand().await.tally.query_rates();
     children.retain(|child, _| rates.name_rate(child) > 0.0);
-    let checks = children.iter().take(CHILDREN_MAX).map(|(child, zone)| examine(changes, &config, zone, child));
+    let checks = children
+        .iter()
+        .take(CHILDREN_MAX)
+        .map(|(child, zone)| examine(changes, &config, zone, child));
     for outcome in join_all(checks).await.into_iter().flatten() {
         match outcome {
-            Outcome::Broken(text) => case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, text, ""),
+            Outcome::Broken(text) => {
+                case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, text, "")
+            }
             Outcome::Doubtful(text) => case.report.notes.push(text),
         }
     }
@@ -60,7 +66,9 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
 fn changed(old: &Config, new: &Config) -> BTreeMap<DnsName, Arc<Zone>> {
     let mut found = BTreeMap::new();
     for (apex, zone) in new.zones.iter() {
-        let Some(before) = old.zones.get(apex).filter(|it| !Arc::ptr_eq(it, zone)) else { continue };
+        let Some(before) = old.zones.get(apex).filter(|it| !Arc::ptr_eq(it, zone)) else {
+            continue;
+        };
         let records = zone.records.missing_in(&before.records);
         for record in records.filter(|it| matches!(it.rtype, rtype::NS | rtype::DS)) {
             let Ok(child) = DnsName::from_wire(record.owner) else { continue };
@@ -73,15 +81,22 @@ fn changed(old: &Config, new: &Config) -> BTreeMap<DnsName, Arc<Zone>> {
     found
 }
 
-async fn examine(changes: &Changes, config: &Config, zone: &Zone, child: &DnsName) -> Option<Outcome> {
+async fn examine(
+    changes: &Changes,
+    config: &Config,
+    zone: &Zone,
+    child: &DnsName,
+) -> Option<Outcome> {
     let ds = Vec::from_iter(zone.rrset(child, rtype::DS).map(|it| it.rdata));
     let hosts = zone.rrset(child, rtype::NS).filter_map(|it| DnsName::from_wire(it.rdata).ok());
     let query_host = async |host: DnsName| {
-        let mut addresses = Vec::from_iter(config.zones.values().flat_map(|it| it.addresses_of(&host)));
+        let mut addresses =
+            Vec::from_iter(config.zones.values().flat_map(|it| it.addresses_of(&host)));
         if addresses.is_empty() {
             addresses = changes.features.host_names.addresses_now(&host).await;
         }
-        let queries = addresses.into_iter().take(ADDRESSES_MAX).map(|at| query(at, child, !ds.is_empty()));
+        let queries =
+            addresses.into_iter().take(ADDRESSES_MAX).map(|at| query(at, child, !ds.is_empty()));
         let mut responses = join_all(queries).await;
         if responses.is_empty() {
             responses.push(Response::Unknown("has no known address".to_owned()));
@@ -110,8 +125,11 @@ async fn query(address: IpAddr, child: &DnsName, wants_keys: bool) -> Response {
     let keys = if wants_keys { send(RecordType::DNSKEY).await.ok() } else { None };
     let keys = keys.filter(|it| it.metadata.authoritative && error_rcode(it).is_none());
     Response::Serves(keys.map(|answer| {
-        let keys = answer.answers.into_iter().filter(|it| u16::from(it.record_type()) == rtype::DNSKEY);
-        let rdata = |data| if let RData::Unknown { rdata, .. } = data { Some(rdata.anything) } else { None };
+        let keys =
+            answer.answers.into_iter().filter(|it| u16::from(it.record_type()) == rtype::DNSKEY);
+        let rdata = |data| {
+            if let RData::Unknown { rdata, .. } = data { Some(rdata.anything) } else { None }
+        };
         keys.filter_map(|it| rdata(it.data)).collect()
     }))
 }
@@ -122,19 +140,28 @@ fn judge(child: &DnsName, ds: &[&[u8]], responses: &[(DnsName, Response)]) -> Op
     for (host, response) in responses {
         match response {
             Response::Serves(keys) => key_sets.extend(keys.as_ref().map(|it| (host, it))),
-            Response::Lacks(text) | Response::Unknown(text) => problems.push(format!("{} {text}", plain(host))),
+            Response::Lacks(text) | Response::Unknown(text) => {
+                problems.push(format!("{} {text}", plain(host)))
+            }
         }
     }
-    let is_lame = responses.iter().map(|(_, it)| matches!(it, Response::Lacks(_))).min() == Some(true);
+    let is_lame =
+        responses.iter().map(|(_, it)| matches!(it, Response::Lacks(_))).min() == Some(true);
     let checked = key_sets.len();
-    key_sets.retain(|(_, keys)| !keys.iter().any(|key| ds.iter().any(|ds| matches_key(ds, child, key))));
-    problems.extend(key_sets.iter().map(|(host, _)| format!("no DS record matches a key of {}", plain(host))));
+    key_sets.retain(|(_, keys)| {
+        !keys.iter().any(|key| ds.iter().any(|ds| matches_key(ds, child, key)))
+    });
+    problems.extend(
+        key_sets.iter().map(|(host, _)| format!("no DS record matches a key of {}", plain(host))),
+    );
     let is_broken = is_lame || (checked > 0 && key_sets.len() == checked);
     problems.dedup();
     let (child, details) = (plain(child), first_and_more(&problems));
     match () {
         () if problems.is_empty() => None,
-        () if is_broken => Some(Outcome::Broken(format!("this breaks the delegation of {child}, which is in use: {details}"))),
+        () if is_broken => Some(Outcome::Broken(format!(
+            "this breaks the delegation of {child}, which is in use: {details}"
+        ))),
         () => Some(Outcome::Doubtful(format!("check the new delegation of {child}: {details}"))),
     }
 }
@@ -142,7 +169,7 @@ fn judge(child: &DnsName, ds: &[&[u8]], responses: &[(DnsName, Response)]) -> Op
 /// Returns whether a DS record refers to a DNSKEY record (RFC 4034 5.1). Only digests of SHA-256 are compared.
 fn matches_key(ds: &[u8], owner: &DnsName, key: &[u8]) -> bool {
     let [high, low, algorithm, digest_type, digest @ ..] = ds else { return false };
-    u16::from_be_bytes([*high, *low]) == gslb_data_path::compile::key_tag(key)
+    u16::from_be_bytes([*high, *low]) == key_tag(key)
         && key.get(3) == Some(algorithm)
         && (*digest_type != DIGEST_SHA256 || sha256(&[owner.wire(), key].concat()) == *digest)
 }
@@ -154,8 +181,9 @@ mod tests {
     #[test]
     fn only_answers_of_all_servers_prove_a_delegation_broken() {
         let (child, key): (DnsName, _) = ("lab.example.".parse().unwrap(), vec![1, 1, 3, 13, 7, 7]);
-        let tag = gslb_data_path::compile::key_tag(&key).to_be_bytes();
-        let right = [&tag[..], &[13, 2], &sha256(&[child.wire(), &key].concat())].concat();
+        let tag = key_tag(&key).to_be_bytes();
+        let right =
+            [&tag[..], &[13, 2][..], &sha256(&[child.wire(), &key[..]].concat())[..]].concat();
         let wrong = [&tag[..], &[13, 2], &[0; 32]].concat();
         let response = |letter| match letter {
             'k' => Response::Serves(Some(vec![key.clone()])),

@@ -90,7 +90,10 @@ impl Case {
     pub(super) fn protect_regions(&mut self, risk: Risk, problem: String) {
         match self.before.rule(&Rule::ProtectRegions) {
             Some(_) => self.flag_by_rule(&Rule::ProtectRegions, risk, problem, ""),
-            None => self.warning = Some(format!("{problem}. The safety rule protect-regions would refuse this")),
+            None => {
+                self.warning =
+                    Some(format!("{problem}. The safety rule protect-regions would refuse this"))
+            }
         }
     }
 

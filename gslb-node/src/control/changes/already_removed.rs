@@ -3,7 +3,6 @@
 //! A repeated removal writes no log entry. To find out whether a name once existed, the node searches the audit trail,
 //! including the records that older software versions wrote.
 
-use gslb_state::Setting;
 use super::Changes;
 use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
@@ -13,6 +12,7 @@ use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settin
 use gslb_consensus::raft::{Cluster, Origin};
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
+use gslb_state::Setting;
 use gslb_state::command::{ClearOverride, OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
@@ -108,9 +108,15 @@ pub(crate) async fn already_removed(
 
 /// Returns a note if a `clear` finds only another author's weight, and the caller's last change to the target was an
 /// override. The caller then means that override, so `gslbctl` must not go on to clear the weight.
-async fn repeated_clear_note(changes: &Changes, state: &State, actor: &str, command: &Command) -> Option<String> {
+async fn repeated_clear_note(
+    changes: &Changes,
+    state: &State,
+    actor: &str,
+    command: &Command,
+) -> Option<String> {
     let Command::ClearOverride(ClearOverride { target, .. }) = command else { return None };
-    let (region, pool) = region_and_pool(target).filter(|_| !state.overrides.contains_key(target))?;
+    let (region, pool) =
+        region_and_pool(target).filter(|_| !state.overrides.contains_key(target))?;
     state.weights.get(&(pool.cloned(), region.clone())).filter(|it| it.actor != actor)?;
     let is_own = |entry: &AuditEntry| entry.actor == actor && entry.setting_of(target).is_some();
     let last = find_newest(&changes.features.audit.trail, &state.audit, is_own).await?;
@@ -119,9 +125,15 @@ async fn repeated_clear_note(changes: &Changes, state: &State, actor: &str, comm
 }
 
 /// Returns the details of a `set-weight --clear` that finds no runtime weight.
-pub(crate) async fn already_declared(changes: &Changes, request: &ChangeRequest, origin: &Origin) -> Option<AlreadyRemoved> {
-    let is_clear = matches!(request, ChangeRequest::Weight(it) if it.weight.is_none() && it.percent.is_none());
-    let proposal = is_clear.then(|| proposal(changes, request).ok())?.filter(|it| it.expect.is_none())?;
+pub(crate) async fn already_declared(
+    changes: &Changes,
+    request: &ChangeRequest,
+    origin: &Origin,
+) -> Option<AlreadyRemoved> {
+    let is_clear =
+        matches!(request, ChangeRequest::Weight(it) if it.weight.is_none() && it.percent.is_none());
+    let proposal =
+        is_clear.then(|| proposal(changes, request).ok())?.filter(|it| it.expect.is_none())?;
     let changes_nothing = |state: &State| {
         state.sessions.cached_reply(origin.client, origin.seq).is_none()
             && state.dry_run(&proposal).is_ok_and(|after| after.weights == state.weights)

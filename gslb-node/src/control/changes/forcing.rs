@@ -11,7 +11,9 @@ const NAMES_MAX: usize = 5;
 /// Returns a note if a change forces something up for good.
 pub(crate) fn permanent_notes(before: &State, after: &State) -> Vec<String> {
     let new = after.overrides.iter().filter(|(target, it)| {
-        it.kind == OverrideKind::ForceUp && it.expires_ms.is_none() && before.overrides.get(*target) != Some(*it)
+        it.kind == OverrideKind::ForceUp
+            && it.expires_ms.is_none()
+            && before.overrides.get(*target) != Some(*it)
     });
     let targets = Vec::from_iter(new.map(|(target, _)| target.to_string()));
     let note = || {

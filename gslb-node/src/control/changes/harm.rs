@@ -33,7 +33,12 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
         (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
     };
     let warning = case.warning.clone();
-    move || warning.into_iter().chain(dead_ends()).reduce(|first, next| format!("{first}. Also, {next}"))
+    move || {
+        warning
+            .into_iter()
+            .chain(dead_ends())
+            .reduce(|first, next| format!("{first}. Also, {next}"))
+    }
 }
 
 /// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.

@@ -1,11 +1,11 @@
 //! Turns a request into a command, and commits it or serves it as an emergency change. The reply describes the effect
 //! and includes notes for the caller.
 
-use super::forcing::{permanent_notes, switched_notes};
 use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{already_cleared, already_declared, already_removed};
 use super::effect::Summary;
+use super::forcing::{permanent_notes, switched_notes};
 use super::harm::{find_harm, lead_with};
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;

@@ -1,7 +1,7 @@
 //! Previews a change by running the real steering code on the measured query demand.
 
-use super::already_removed::already_declared;
 use super::address_overrides::covered_endpoints;
+use super::already_removed::already_declared;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after};
 use super::harm::{find_harm, lead_with};
@@ -83,7 +83,8 @@ async fn preview(
     if let Some(command) = prerequisite {
         case.before = Arc::new(now.dry_run(command)?);
     }
-    (case.params.plan, case.is_emergency) = (true, is_emergency);
+    (case.params.plan, case.is_emergency, case.is_urgent) =
+        (true, is_emergency, request.is_emergency());
     case.admit(changes).await?;
     // The notes and the settings include the effect of the prerequisite.
     case.before = Arc::clone(&now);

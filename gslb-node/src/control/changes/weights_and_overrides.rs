@@ -42,7 +42,8 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
         }));
     }
     let declared = state.config.regions.get(&set.region).map(|it| it.weight);
-    if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared) {
+    if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared)
+    {
         notes.push(format!(
             "pool {pool} now ignores later weights of the whole region. To return it to normal instead: gslbctl \
              set-weight {} --clear --pool {pool}",

@@ -11,11 +11,18 @@ use std::sync::Arc;
 pub(super) fn failover_notes(state: &State, next: &Config) -> Vec<String> {
     let pools = next.pools.values().filter(|it| state.config.pools.get(&it.id) != Some(*it));
     let same = Vec::from_iter(pools.filter_map(|pool| same_servers(state, next, pool)));
-    let zones = next.zones.values().filter(|it| state.config.zones.get(&it.name).is_none_or(|old| !Arc::ptr_eq(old, it)));
-    let owners = Vec::from_iter(zones.flat_map(|it| with_second_spf(state.config.zones.get(&it.name), it)));
+    let zones = next
+        .zones
+        .values()
+        .filter(|it| state.config.zones.get(&it.name).is_none_or(|old| !Arc::ptr_eq(old, it)));
+    let owners =
+        Vec::from_iter(zones.flat_map(|it| with_second_spf(state.config.zones.get(&it.name), it)));
     let mut notes = Vec::new();
     if !same.is_empty() {
-        notes.push(format!("failover cannot work between regions with the same server: {}", first_and_more(&same)));
+        notes.push(format!(
+            "failover cannot work between regions with the same server: {}",
+            first_and_more(&same)
+        ));
     }
     if !owners.is_empty() {
         notes.push(format!(
@@ -49,12 +56,14 @@ fn same_servers(state: &State, next: &Config, pool: &Pool) -> Option<String> {
 /// Returns the owners of several SPF records, of which at least one is new.
 fn with_second_spf(old: Option<&Arc<Zone>>, zone: &Zone) -> BTreeSet<DnsName> {
     let is_spf = |rdata: &[u8]| {
-        rdata.get(1..7).is_some_and(|it| it.eq_ignore_ascii_case(b"v=spf1")) && matches!(rdata.get(7), None | Some(b' '))
+        rdata.get(1..7).is_some_and(|it| it.eq_ignore_ascii_case(b"v=spf1"))
+            && matches!(rdata.get(7), None | Some(b' '))
     };
     let records = zone.records.iter().filter(|it| it.rtype == rtype::TXT && is_spf(it.rdata));
     let doubled = records.filter_map(|record| {
         let owner = DnsName::from_wire(record.owner).ok()?;
-        let is_new = old.is_none_or(|old| old.rrset(&owner, rtype::TXT).all(|it| it.rdata != record.rdata));
+        let is_new =
+            old.is_none_or(|old| old.rrset(&owner, rtype::TXT).all(|it| it.rdata != record.rdata));
         let count = zone.rrset(&owner, rtype::TXT).filter(|it| is_spf(it.rdata)).count();
         (is_new && count > 1).then_some(owner)
     });

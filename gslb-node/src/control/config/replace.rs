@@ -1,9 +1,8 @@
 //! Replaces the configuration, or previews the replacement. Every apply, undo and restore passes through here.
 
-use crate::control::changes::forcing::switched_notes;
-use super::failover_notes::failover_notes;
 use super::diff::diff;
 use super::dynamic_records::{record_notes, remaining_note};
+use super::failover_notes::failover_notes;
 use super::notes::resulting_notes;
 use super::old_meaning::meaning_notes;
 use super::revision::parse_expect;
@@ -14,6 +13,7 @@ use crate::context::consistency::has_lost_quorum;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::control::changes::effect::affected_region;
+use crate::control::changes::forcing::switched_notes;
 use crate::control::changes::harm::{find_harm, lead_with};
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::staying::staying_after;

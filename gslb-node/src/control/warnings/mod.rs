@@ -6,8 +6,8 @@
 
 pub(crate) mod fences;
 pub(super) mod overrides;
-pub(super) mod pool_weights;
-mod pools;
+mod pool_weights;
+pub(super) mod pools;
 pub(crate) mod suspects;
 
 use super::changes::safety_rule;
@@ -213,7 +213,10 @@ impl ClusterView<'_> {
             None => text.into(),
         };
         let kept = pool_weights::kept_by_pool_weights(self.state, !by_choice);
-        StayingNames::with_commands(&Vec::from_iter(stays.cloned())).map(finding).chain(kept).collect()
+        StayingNames::with_commands(&Vec::from_iter(stays.cloned()))
+            .map(finding)
+            .chain(kept)
+            .collect()
     }
 
     fn includes(&self, code: &WarningCode) -> bool {

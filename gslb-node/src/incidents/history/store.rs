@@ -3,11 +3,11 @@
 //! Each kind of record has its own directory and size limit, so that flapping endpoints cannot evict incidents.
 //! `recorded/` lists the periods for which the records are complete.
 
-use crate::age_guard::AgeGuard;
 use super::DAY_MS;
 use super::flapping::{Subject, Summaries};
 use super::record::{Fact, Record};
 use super::spans::{Span, Spans};
+use crate::age_guard::AgeGuard;
 use crate::day_files::DayFiles;
 use gslb_model::small_code::OrderBy;
 use gslb_sync::IgnorePoison;

@@ -32,9 +32,7 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     active_standby(&mut lab);
     nearest_region(&mut lab);
     geo_default(&mut lab);
-    lab.follow("docs/recipes/fixed-split.md");
-    lab.set_down(&["fra"]);
-    lab.expect(&client(GERMANY), IAD);
+    fixed_split(&mut lab);
     canary(&mut lab);
     blue_green(&mut lab);
     internal_clients(&mut lab);
@@ -93,6 +91,16 @@ fn geo_default(lab: &mut Lab) {
     lab.set_down(&["sin"]);
     lab.expect(&client(JAPAN), IAD);
     lab.expect(&client(GERMANY), FRA);
+}
+
+fn fixed_split(lab: &mut Lab) {
+    lab.follow("docs/recipes/fixed-split.md");
+    let to_fra = || (0..1_000).filter(|_| lab.answer(&client(GERMANY)) == [FRA]).count();
+    // The standard deviation of each count is at most 16.
+    wait::until_matches("a split of 70 to 30", to_fra, |count| (640..=760).contains(count));
+    lab.gslbctl("set-weight fra 50% --pool web --wait");
+    wait::until_matches("a split of 35 to 30", to_fra, |count| (478..=598).contains(count));
+    lab.gslbctl("set-weight fra --clear --pool web --wait");
 }
 
 fn canary(lab: &mut Lab) {

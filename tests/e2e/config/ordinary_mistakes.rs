@@ -1,0 +1,101 @@
+//! Tests the ordinary mistakes with weights, health toggles and addresses: each is harmless, refused, or reported.
+
+use crate::traffic;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::endpoint::Endpoint;
+use gslb_tests::operator::Operator;
+
+const DATABASE: &str = r#"
+[[names]]
+name = "db.shop.example."
+pool = "web"
+policy = "first-fra"
+single_site = true
+"#;
+
+#[test]
+fn ordinary_mistakes_are_harmless_refused_or_reported() {
+    let (cluster, servers) = traffic::probed(1);
+    repeated_clear_keeps_the_weight_of_another_author(&cluster);
+    weight_of_a_pool_is_reported_while_it_keeps_clients(&cluster.operator);
+    futile_settings_get_a_note(&cluster, &servers);
+    typo_needs_acceptance_with_the_rule(&cluster, &servers);
+    toggle_switches_a_database_only_if_accepted(&cluster, &servers);
+}
+
+#[track_caller]
+fn assert_prints(operator: &Operator, line: &str, more: &[&str], code: i32, text: &str) {
+    let output = operator.attempt(line, more);
+    let is_printed = output.out.contains(text) || output.err.contains(text);
+    assert!(output.code == code && is_printed, "{line}: no {text:?} in {output:?}");
+}
+
+fn repeated_clear_keeps_the_weight_of_another_author(cluster: &Cluster) {
+    let (on_call, directory) = (&cluster.operator, cluster.directory().join("job"));
+    on_call.run("token add job --role operator --out", &[&directory.display().to_string()]);
+    let job = Operator::new(&directory.join("ctl.toml"));
+    let is_in = |region| traffic::steers_to(region)(&traffic::www().ask(cluster.nodes[0].dns()));
+
+    job.run("drain fra --for 1h --reason patching", &[]);
+    on_call.run("set-weight fra 0", &[]);
+    job.run("clear fra --wait", &[]);
+    assert_prints(&job, "clear fra --wait", &[], 0, "gslbctl set-weight fra --clear");
+    assert!(is_in(1));
+
+    // The job's last change is now a weight, so its `clear` means the weight.
+    job.run("set-weight fra 10", &[]);
+    on_call.run("set-weight fra 0", &[]);
+    job.run("clear fra --wait", &[]);
+    assert!(is_in(0));
+    let history = on_call.json("history")["entries"].clone();
+    assert_prints(&job, "set-weight fra --clear", &[], 0, "no changes");
+    assert!(history.is_array() && on_call.json("history")["entries"] == history);
+}
+
+fn weight_of_a_pool_is_reported_while_it_keeps_clients(operator: &Operator) {
+    let (advice, warning) = ("set-weight fra --clear --pool web", "pool web has its own weight");
+    assert_prints(operator, "set-weight fra 100% --pool web", &[], 0, advice);
+    operator.run("set-weight fra 0 --wait", &[]);
+    operator.wait_for("status", warning);
+    operator.run(advice, &["--wait"]);
+    assert!(!operator.attempt("status", &[]).out.contains(warning));
+    operator.run("set-weight fra --clear --wait", &[]);
+}
+
+fn futile_settings_get_a_note(cluster: &Cluster, servers: &[Endpoint]) {
+    let operator = &cluster.operator;
+    assert_prints(
+        operator,
+        "force fra up --permanent --reason test --plan",
+        &[],
+        0,
+        "turns failover off",
+    );
+    let spf = "@ 300 NS ns1\n@ 300 TXT \"v=spf1 mx -all\"\n@ 300 TXT \"v=spf1 a -all\"";
+    let file = traffic::file(servers).replace("@ 300 NS ns1", spf);
+    let file = file.replace("198.51.100.2", "198.51.100.1").replace("db8::2", "db8::1");
+    let file = cluster.write("futile.toml", file);
+    for note in ["the same server: fra and iad of pool web", "more than one SPF record"] {
+        assert_prints(operator, "apply --plan -f", &[&file], 0, note);
+    }
+}
+
+fn typo_needs_acceptance_with_the_rule(cluster: &Cluster, servers: &[Endpoint]) {
+    let (operator, dead) = (&cluster.operator, gslb_tests::loopback::fresh());
+    let typo =
+        traffic::file(servers).replace(&servers[0].address().to_string(), &format!("{dead}:1"));
+    let (file, problem) = (cluster.write("typo.toml", typo), "fail their probes: fra in pool web");
+    assert_prints(operator, "apply --plan --probe -f", &[&file], 0, problem);
+    operator.run("rule add protect-regions protect-regions --reason test", &[]);
+    assert_prints(operator, "apply -f", &[&file], 1, problem);
+    operator.run("apply --plan --probe --accept failing-endpoints -f", &[&file]);
+}
+
+fn toggle_switches_a_database_only_if_accepted(cluster: &Cluster, servers: &[Endpoint]) {
+    let (operator, toggle) = (&cluster.operator, "force fra down --for 10m --reason drill");
+    cluster.apply(&format!("{}{DATABASE}", traffic::file(servers)));
+    assert_prints(operator, toggle, &[], 1, "db.shop.example from fra to iad");
+    operator.run(toggle, &["--emergency", "--plan"]);
+    operator.run(toggle, &["--accept", "switches-site", "--wait"]);
+    assert_prints(operator, "clear fra", &[], 0, "db.shop.example stays switched to iad");
+}
