@@ -122,3 +122,8 @@ pub use traffic::{
 pub(crate) mod bench;
 #[cfg(test)]
 mod tests;
+
+/// Returns whether there is at least one flag, and all are set.
+pub fn is_nonempty_and_all(flags: impl Iterator<Item = bool>) -> bool {
+    flags.min() == Some(true)
+}

@@ -3,6 +3,7 @@
 //! A node confirms a failure if neither its check nor its own network can have caused it.
 
 use super::brake::HealthChange;
+use crate::is_nonempty_and_all;
 use crate::{EndpointState, Feature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId};
 use std::cell::LazyCell;
@@ -32,7 +33,7 @@ impl State {
             .len()
                 == 1;
         BTreeSet::from_iter(confirming).len() > 1
-            || (is_alone && current.iter().map(|(_, vote)| vote.is_confirmed).min() == Some(true))
+            || (is_alone && is_nonempty_and_all(current.iter().map(|(_, vote)| vote.is_confirmed)))
     }
 
     /// Commits health, and marks new failures until they are confirmed. With these marks, the decision for a name

@@ -2,6 +2,7 @@
 //! change. Later generations use `MoveWatch` in the data path.
 
 use super::UndoneMove;
+use crate::is_nonempty_and_all;
 use crate::{Dial, Feature, State, StateSource};
 use gslb_model::{Endpoint, Filter, Pool, PoolId, RegionId};
 use std::collections::BTreeSet;
@@ -131,7 +132,7 @@ impl State {
             }
             _ => false,
         };
-        self.config.names.index().for_pool(&pool.id).map(passes_over).min() == Some(true)
+        is_nonempty_and_all(self.config.names.index().for_pool(&pool.id).map(passes_over))
     }
 
     /// Returns whether a region lost its clients to slowness, and did so more than `age_ms` ago.

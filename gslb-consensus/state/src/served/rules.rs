@@ -3,6 +3,7 @@
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
+use crate::is_nonempty_and_all;
 use crate::{ActiveSite, Health, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
@@ -155,7 +156,7 @@ impl State {
             verdict(known) == verdict(&vote)
                 && ((voter == node && !known.is_old) || (has_health && vote.is_healthy()))
         };
-        if self.votes_and_abstentions(id).map(is_same).min() == Some(true) {
+        if is_nonempty_and_all(self.votes_and_abstentions(id).map(is_same)) {
             return !has_health && !self.held.contains_key(id);
         }
         Arc::make_mut(&mut self.health)

@@ -8,6 +8,7 @@
 
 use super::LocalChanges;
 use crate::addresses::{AddressVerdict, HostHealth};
+use crate::is_nonempty_and_all;
 use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -214,7 +215,7 @@ impl Survivor {
         let is_down =
             |id: &&EndpointId| matches!(self.changes.health.get(*id), Some(Some(own)) if !own.up);
         let is_wrong =
-            |pool: &&PoolId| base.held_by_brake(pool).iter().map(is_down).min() == Some(true);
+            |pool: &&PoolId| is_nonempty_and_all(base.held_by_brake(pool).iter().map(is_down));
         base.brakes.pools.keys().filter(is_wrong).collect()
     }
 }

@@ -24,6 +24,7 @@ pub use uplinks::ReportUplink;
 pub use voting::MarkSilent;
 
 use crate::State;
+use crate::is_nonempty_and_all;
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
@@ -65,7 +66,7 @@ impl State {
         let is_gone = |id| {
             self.is_silent(id) || self.is_lost(id) || self.lone_voter.is_some_and(|own| own != id)
         };
-        here.map(|(id, _)| is_gone(*id)).min() == Some(true)
+        is_nonempty_and_all(here.map(|(id, _)| is_gone(*id)))
     }
 
     fn is_silent(&self, node: u64) -> bool {

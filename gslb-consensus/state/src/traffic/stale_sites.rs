@@ -1,6 +1,7 @@
 //! Keeps the clients of names with `single_site` from sites that may have stale data.
 
 use super::linked_pools::LinkedPools;
+use crate::is_nonempty_and_all;
 use crate::{Degradation, Feature, State};
 use gslb_model::{DnsName, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -111,10 +112,6 @@ impl LinkedPools<'_> {
         });
         is_nonempty_and_all(causes)
     }
-}
-
-fn is_nonempty_and_all(flags: impl Iterator<Item = bool>) -> bool {
-    flags.min() == Some(true)
 }
 
 #[cfg(test)]

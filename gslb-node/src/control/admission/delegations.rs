@@ -12,6 +12,7 @@ use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
 use gslb_model::digest::sha256;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName, Zone};
+use gslb_state::is_nonempty_and_all;
 use gslb_state::safety::{Risk, Rule};
 use hickory_proto::rr::{Name, RData, RecordType};
 use std::collections::BTreeMap;
@@ -146,7 +147,7 @@ fn judge(child: &DnsName, ds: &[&[u8]], responses: &[(DnsName, Response)]) -> Op
         }
     }
     let is_lame =
-        responses.iter().map(|(_, it)| matches!(it, Response::Lacks(_))).min() == Some(true);
+        is_nonempty_and_all(responses.iter().map(|(_, it)| matches!(it, Response::Lacks(_))));
     let checked = key_sets.len();
     key_sets.retain(|(_, keys)| {
         !keys.iter().any(|key| ds.iter().any(|ds| matches_key(ds, child, key)))

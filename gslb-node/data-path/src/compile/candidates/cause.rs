@@ -1,6 +1,6 @@
 //! The reason why a name passes over a candidate. `status`, `explain`, incidents and the history all report it.
 
-use super::facts::{Candidate, Doubt, Role};
+use super::facts::{Candidate, Role, UnconfirmedFailure};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use geo::Continent;
@@ -154,7 +154,7 @@ impl<'s> Candidate<'s> {
             || state.health.agreed.get(&self.origin.id).is_some_and(|it| {
                 it.degraded.is_some()
                     || self.path > Some(PathState::Doubtful)
-                    || (!it.up && self.doubt.is_some())
+                    || (!it.up && self.unconfirmed.is_some())
             });
         let ((pool, region), endpoint) = match is_own {
             true => (self.home, &self.origin.id),
@@ -163,9 +163,9 @@ impl<'s> Candidate<'s> {
         let has_removing_setting = self.setting.is_some_and(|it| it.reason <= Reason::ZeroWeight);
         let has_failed =
             !state.health.is_up(endpoint) && !state.awaiting_verdict.contains(endpoint);
-        let judged = match (self.grade.state, self.doubt) {
+        let judged = match (self.grade.state, self.unconfirmed) {
             // The brake of an outer name has revived the candidate, but its own name has given it up.
-            (EndpointState::Up, Some(Doubt::Brake(_))) if has_failed => {
+            (EndpointState::Up, Some(UnconfirmedFailure::Brake(_))) if has_failed => {
                 Some((Reason::Failed, region))
             }
             (EndpointState::Up, _) if self.path >= Some(PathState::JustBroken) => {
@@ -176,7 +176,7 @@ impl<'s> Candidate<'s> {
                 Some((Reason::PathCooldown(from?), region))
             }
             (EndpointState::Up, _) => Some((Reason::Degraded, region)),
-            (_, Some(Doubt::Uplink)) => self
+            (_, Some(UnconfirmedFailure::Uplink)) => self
                 .origin
                 .regions()
                 .find(|it| state.offline_regions.contains(*it))

@@ -23,9 +23,12 @@ pub(super) enum Role {
 
 /// A failure that counts only if the name has an alternative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum UnconfirmedFailure {
+    /// The node in the endpoint's site has lost its uplink.
     Uplink,
+    /// The candidate has failed, but removing it could switch a name or select `all_down` by mistake.
     Guarded(Guard),
+    /// So many endpoints failed at once that the check may be broken.
     Brake(HeldFailure),
 }
 
@@ -36,6 +39,7 @@ pub(super) enum Guard {
     Failure,
     /// Like `Failure`, but without any reply, so it must not select `all_down` either.
     Silence,
+    /// No server of an election passes, so the last leader stays in the answers.
     LastLeader,
 }
 
@@ -47,6 +51,7 @@ pub(super) struct Candidate<'s> {
     pub(super) entry: &'s Endpoint,
     /// The state of `entry` itself, without its addresses and nested names.
     pub(super) entry_state: EndpointState,
+    /// The pool and region of the final endpoint.
     pub(super) home: (&'s PoolId, &'s RegionId),
     pub(super) origin: &'s Endpoint,
     /// The setting that takes the most clients from the candidate. It is collected only for reports.
@@ -61,19 +66,19 @@ pub(super) struct Candidate<'s> {
     pub(super) hides_failure: bool,
     /// A failure that the brake of the pool does not hold, but that a broken check could explain.
     pub(super) unbraked_failure: Option<&'s Health>,
-    pub(super) doubt: Option<Doubt>,
+    pub(super) unconfirmed: Option<UnconfirmedFailure>,
     /// A reason to move clients away from a working endpoint, with the share that it leaves in per mille.
     pub(super) withdrawal: Option<(StateSource, u16)>,
     /// The avoidance that the endpoint's degradation calls for.
     pub(super) degraded: Avoidance,
     pub(super) severity: Option<Severity>,
-    /// The path from the continent for which the name is decided, unless that path works.
+    /// The state of the network path from the clients' continent. `None` if the path works.
     pub(super) path: Option<PathState>,
     /// Whether the candidate takes the clients of worse ones, although it is degraded.
     pub(super) stands_in: bool,
     pub(super) is_canary: bool,
     /// Whether the candidate must not gain clients, because its path or the rest of its frozen pool fails.
-    pub(super) is_no_refuge: bool,
+    pub(super) must_not_gain_clients: bool,
     /// Whether a region on the way to the candidate has the runtime weight 0.
     pub(super) is_turned_off: bool,
     /// Whether every nested name on the way gives the candidate to some client.
@@ -87,12 +92,13 @@ impl Candidate<'_> {
     }
 
     pub(super) fn works(&self) -> bool {
-        self.grade.state == EndpointState::Up && self.doubt.is_none()
+        self.grade.state == EndpointState::Up && self.unconfirmed.is_none()
     }
 
     /// Returns whether the brake keeps the failed candidate in the answers.
     pub(super) fn is_held(&self) -> bool {
-        self.grade.state == EndpointState::Up && matches!(self.doubt, Some(Doubt::Brake(_)))
+        self.grade.state == EndpointState::Up
+            && matches!(self.unconfirmed, Some(UnconfirmedFailure::Brake(_)))
     }
 
     /// Drops the drains, drills and weights of a candidate at a single site.
@@ -106,7 +112,7 @@ impl Candidate<'_> {
         self.setting
             .take_if(|_| self.entry_state <= EndpointState::Sick && self.withdrawal.is_none());
         if state.is_forced(pool, entry, OverrideKind::ForceUp) {
-            (self.doubt, self.hides_failure) = (None, !state.health.is_up(&entry.id));
+            (self.unconfirmed, self.hides_failure) = (None, !state.health.is_up(&entry.id));
         }
     }
 
@@ -119,7 +125,8 @@ impl Candidate<'_> {
         self.grade = Grade { state: self.entry_state, cause, ..Grade::UP };
         (self.role, self.is_turned_off, self.withdrawal, self.setting) =
             (Role::Regular, false, None, None);
-        self.doubt = (is_leader && has_failed).then_some(Doubt::Guarded(Guard::LastLeader));
+        self.unconfirmed =
+            (is_leader && has_failed).then_some(UnconfirmedFailure::Guarded(Guard::LastLeader));
     }
 
     /// Returns whether the candidate can take the clients of another one.
@@ -129,7 +136,7 @@ impl Candidate<'_> {
 }
 
 /// Returns whether any endpoint of a pool could be treated differently from its state.
-pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
+pub(super) fn needs_judging(state: &State, pool: &Pool) -> bool {
     pool.expects_one()
         || pool.endpoints.iter().any(|it| {
             state.steered_target(it).is_some()
@@ -137,7 +144,7 @@ pub(super) fn has_doubts(state: &State, pool: &Pool) -> bool {
                     health.degraded.is_some() || health.avoided_paths().next().is_some()
                 })
                 || state.degraded_addresses.contains_key(&it.id)
-                || doubt(state, it).is_some()
+                || unconfirmed(state, it).is_some()
                 || state.is_held_back(&pool.id, &it.region)
                 || withdrawal(state, pool, it).is_some()
         })
@@ -151,18 +158,18 @@ pub(super) fn avoidance_for(state: &State, pool: &Pool, cause: Option<Degradatio
     }
 }
 
-fn doubt(state: &State, endpoint: &Endpoint) -> Option<Doubt> {
+fn unconfirmed(state: &State, endpoint: &Endpoint) -> Option<UnconfirmedFailure> {
     let guard = || {
         let cause =
             state.is_guarded(&endpoint.id).then(|| state.degradation_of(&(&endpoint.id).into()))?;
-        Some(Doubt::Guarded(if cause == Some(Degradation::GuardedFailure) {
+        Some(UnconfirmedFailure::Guarded(if cause == Some(Degradation::GuardedFailure) {
             Guard::Failure
         } else {
             Guard::Silence
         }))
     };
-    let held = || state.held.get(&endpoint.id).copied().map(Doubt::Brake);
-    state.is_offline(endpoint).then_some(Doubt::Uplink).or_else(held).or_else(guard)
+    let held = || state.held.get(&endpoint.id).copied().map(UnconfirmedFailure::Brake);
+    state.is_offline(endpoint).then_some(UnconfirmedFailure::Uplink).or_else(held).or_else(guard)
 }
 
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(StateSource, u16)> {
@@ -231,12 +238,12 @@ pub(super) fn endpoints<'s>(
             hides_failure: is_forced_up && health.is_some_and(|it| !it.up),
             unbraked_failure: health.filter(|it| has_brake && may_be_broken(it)),
             severity: cause.map(Degradation::severity),
-            doubt: doubt(state, entry).filter(|_| !is_forced_up),
+            unconfirmed: unconfirmed(state, entry).filter(|_| !is_forced_up),
             withdrawal,
             degraded,
             is_canary,
             is_turned_off: region.is_some_and(|it| it.dial == Dial::ZERO),
-            is_no_refuge: false,
+            must_not_gain_clients: false,
             stands_in: false,
             path: None,
             is_offered: true,

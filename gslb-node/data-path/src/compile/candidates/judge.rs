@@ -1,6 +1,6 @@
 //! Decides which doubtful candidates a name can do without.
 
-use super::facts::{Candidate, Doubt, Guard, Role};
+use super::facts::{Candidate, Guard, Role, UnconfirmedFailure};
 use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
@@ -21,6 +21,15 @@ fn permits(audience: Audience<'_>, candidate: &Candidate<'_>) -> bool {
 }
 
 /// Sets the grade of every candidate of a name. Each address family is judged on its own.
+///
+/// A pass removes a candidate only if another one can take its clients, so the passes run from the strongest reason to
+/// the weakest. Otherwise a drill could remove the last working candidate, and leave the clients with a failed one.
+///
+/// 1. The brake is extended first, because it restores failed candidates that the next pass may remove again.
+/// 2. Failures follow. Guarded failures come last among them, because they need to know what is left.
+/// 3. Planned withdrawals may rely only on the candidates that have survived these passes.
+/// 4. Broken paths set the severities from which the least degraded candidates are chosen.
+/// 5. Degraded candidates are avoided last, once it is known how many healthy ones remain.
 pub(super) fn judge(
     candidates: &mut [Candidate<'_>],
     policy: Option<&Policy>,
@@ -39,7 +48,7 @@ pub(super) fn judge(
         remove_failures(&mut family, policy);
         // While IPv4 works, AAAA queries get NODATA instead of `all_down`.
         remove_guarded(&mut family, policy, &audiences, is_ipv6 && has_ipv4, is_nested);
-        exclude_frozen_refuges(&mut family);
+        keep_clients_from_frozen_pools(&mut family);
         withdraw(&mut family, &audiences, may_fall_back);
         let (mut fallback, mut own): (Vec<_>, Vec<_>) =
             family.into_iter().partition(|it| it.role == Role::Fallback);
@@ -77,8 +86,8 @@ fn extend_brake(candidates: &mut [Candidate<'_>], state: &State) {
         return;
     }
     let own = || candidates.iter().filter(|it| it.role != Role::Fallback);
-    let frozen = BTreeMap::from_iter(own().filter_map(|it| match it.doubt {
-        Some(Doubt::Brake(held)) if it.role == Role::Regular => Some((it.check, held)),
+    let frozen = BTreeMap::from_iter(own().filter_map(|it| match it.unconfirmed {
+        Some(UnconfirmedFailure::Brake(held)) if it.role == Role::Regular => Some((it.check, held)),
         _ => None,
     }));
     let last_ms = last_failure_ms(own(), state);
@@ -88,15 +97,17 @@ fn extend_brake(candidates: &mut [Candidate<'_>], state: &State) {
     let (pools, regions): (BTreeSet<_>, BTreeSet<_>) =
         own().filter(|it| is_recent(it)).map(|it| it.home).unzip();
     let is_everywhere = frozen.is_empty() && pools.len() > 1 && regions.len() > 1;
-    for it in candidates.iter_mut().filter(|it| it.role != Role::Fallback && it.doubt.is_none()) {
+    for it in
+        candidates.iter_mut().filter(|it| it.role != Role::Fallback && it.unconfirmed.is_none())
+    {
         let Some(failure) = it.unbraked_failure else { continue };
         if let Some(held) =
             frozen.get(&it.check).filter(|held| failure.since_ms >= held.window_start_ms)
         {
             let is_confirmed = held.is_confirmed && failure.unconfirmed_until_ms.is_none();
-            it.keep_despite(Doubt::Brake(HeldFailure { is_confirmed, ..*held }));
+            it.keep_despite(UnconfirmedFailure::Brake(HeldFailure { is_confirmed, ..*held }));
         } else if is_everywhere && is_recent(it) {
-            it.keep_despite(Doubt::Brake(HeldFailure {
+            it.keep_despite(UnconfirmedFailure::Brake(HeldFailure {
                 window_start_ms: failure.since_ms,
                 is_confirmed: false,
             }));
@@ -122,9 +133,9 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
     let passing = || working().filter(|it| it.passes);
     let checks = BTreeSet::from_iter(passing().map(|it| it.check));
     let homes = BTreeSet::from_iter(passing().map(|it| it.home));
-    let overrules_brake = |it: &Candidate<'_>| match it.doubt {
-        Some(Doubt::Brake(held)) if held.is_confirmed => has_other || has_addresses,
-        Some(Doubt::Brake(_)) => {
+    let overrules_brake = |it: &Candidate<'_>| match it.unconfirmed {
+        Some(UnconfirmedFailure::Brake(held)) if held.is_confirmed => has_other || has_addresses,
+        Some(UnconfirmedFailure::Brake(_)) => {
             has_other && checks.contains(&it.check) && !homes.contains(&it.home)
         }
         _ => false,
@@ -135,10 +146,12 @@ fn remove_failures(family: &mut [&mut Candidate<'_>], policy: Option<&Policy>) {
             it.role != Role::Fallback && (it.works() || (it.is_held() && !overrules_brake(it)))
         });
     for it in family.iter_mut().filter(|it| it.grade.state == EndpointState::Up) {
-        let (is_removed, cause) = match it.doubt {
-            None | Some(Doubt::Guarded(_)) => continue,
-            Some(Doubt::Uplink) => (has_other || has_addresses, StateSource::Uplink),
-            Some(Doubt::Brake(_)) => (overrules_brake(it) && !would_switch, StateSource::Probes),
+        let (is_removed, cause) = match it.unconfirmed {
+            None | Some(UnconfirmedFailure::Guarded(_)) => continue,
+            Some(UnconfirmedFailure::Uplink) => (has_other || has_addresses, StateSource::Uplink),
+            Some(UnconfirmedFailure::Brake(_)) => {
+                (overrules_brake(it) && !would_switch, StateSource::Probes)
+            }
         };
         if is_removed {
             it.grade = Grade { state: EndpointState::Sick, cause: Some(cause), ..it.grade };
@@ -154,8 +167,10 @@ fn remove_guarded(
     has_other_family: bool,
     is_nested: bool,
 ) {
-    let guard = |it: &Candidate<'_>| match it.doubt {
-        Some(Doubt::Guarded(guard)) if it.grade.state == EndpointState::Up => Some(guard),
+    let guard = |it: &Candidate<'_>| match it.unconfirmed {
+        Some(UnconfirmedFailure::Guarded(guard)) if it.grade.state == EndpointState::Up => {
+            Some(guard)
+        }
         _ => None,
     };
     if family.iter().all(|it| guard(it).is_none())
@@ -189,10 +204,10 @@ fn remove_guarded(
 }
 
 /// Keeps the clients of degraded candidates from the pools whose failed endpoints the brake leaves in the answers.
-fn exclude_frozen_refuges(family: &mut [&mut Candidate<'_>]) {
+fn keep_clients_from_frozen_pools(family: &mut [&mut Candidate<'_>]) {
     let pools = BTreeSet::from_iter(family.iter().filter(|it| it.is_held()).map(|it| it.home.0));
     for it in family.iter_mut() {
-        it.is_no_refuge = pools.contains(it.home.0);
+        it.must_not_gain_clients = pools.contains(it.home.0);
     }
 }
 
@@ -239,14 +254,14 @@ fn avoid_broken_paths(family: &mut [&mut Candidate<'_>]) {
             && it.passes
             && it.role != Role::Short
             && !it.is_turned_off
-            && !it.is_no_refuge
+            && !it.must_not_gain_clients
     };
     let Some(best) = working().filter(is_reached).map(|it| it.path).min() else { return };
     if working().all(|it| it.path <= best.max(Some(PathState::Doubtful))) {
         return;
     }
     for it in family.iter_mut() {
-        it.is_no_refuge |= it.path == Some(PathState::Doubtful);
+        it.must_not_gain_clients |= it.path == Some(PathState::Doubtful);
         let severity = match it.path.filter(|_| it.path > best) {
             Some(PathState::JustBroken | PathState::Broken) => Severity::Unreachable,
             Some(PathState::Recovering) => Severity::Errors,
@@ -266,7 +281,7 @@ fn prefer_least_degraded(family: &mut [&mut Candidate<'_>]) {
         usable
             .filter(|it| {
                 (it.passes || it.severity.is_some())
-                    && !(it.is_no_refuge && it.path == Some(PathState::Doubtful))
+                    && !(it.must_not_gain_clients && it.path == Some(PathState::Doubtful))
             })
             .map(|it| it.severity),
     );
@@ -286,7 +301,7 @@ fn avoid_degraded(family: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
             (it.degraded == Avoidance::None || it.stands_in)
                 && it.role != Role::Short
                 && !it.is_turned_off
-                && !it.is_no_refuge
+                && !it.must_not_gain_clients
         })
     };
     if healthy().count() * 3 < working().filter(|it| it.severity < Some(Severity::Unknown)).count()
@@ -343,14 +358,14 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
 
 impl Candidate<'_> {
     /// Returns a failed candidate to the answers.
-    fn keep_despite(&mut self, doubt: Doubt) {
+    fn keep_despite(&mut self, unconfirmed: UnconfirmedFailure) {
         self.grade = Grade {
             state: EndpointState::Up,
             cause: Some(StateSource::Probes),
             is_reserve: false,
             ..self.grade
         };
-        (self.doubt, self.role) = (Some(doubt), Role::Regular);
+        (self.unconfirmed, self.role) = (Some(unconfirmed), Role::Regular);
     }
 
     fn final_grade(&self) -> Grade {
@@ -359,8 +374,8 @@ impl Candidate<'_> {
             && self.check.is_some()
             && (self.degraded == Avoidance::None || self.stands_in);
         let state = if is_reserve { EndpointState::Sick } else { self.grade.state };
-        let service = match self.doubt {
-            Some(Doubt::Brake(_) | Doubt::Guarded(_)) => Service::Failing,
+        let service = match self.unconfirmed {
+            Some(UnconfirmedFailure::Brake(_) | UnconfirmedFailure::Guarded(_)) => Service::Failing,
             _ if self.hides_failure && matches!(self.entry.target, Target::Alias(_)) => {
                 Service::Failing
             }
@@ -378,7 +393,7 @@ impl Candidate<'_> {
             service,
             is_refuge: self.grade.is_refuge
                 && is_healthy
-                && !self.is_no_refuge
+                && !self.must_not_gain_clients
                 && self.grade.dial != Dial::ZERO,
             ..self.grade
         }

@@ -204,7 +204,7 @@ impl<'s, 'v> Decision<'s, 'v> {
                 .filter(|(pool, ..)| pools.len() > 1 && self.state.is_down_unconfirmed(pool))
                 .count()
                 > 1
-            || pools.iter().any(|(pool, ..)| facts::has_doubts(self.state, pool))
+            || pools.iter().any(|(pool, ..)| facts::needs_judging(self.state, pool))
         {
             for &(pool, role, is_canary) in pools {
                 for mut own in facts::endpoints(self.state, pool, role, is_canary) {

@@ -150,7 +150,7 @@ impl<'s> Decision<'s, '_> {
             role: Role::Fallback,
             check: None,
             passes: false,
-            doubt: None,
+            unconfirmed: None,
             ..*alias
         };
         candidates.extend(fallback.into_iter().map(|it| Candidate { address: Some(it), ..fixed }));
@@ -192,7 +192,7 @@ impl<'s> Candidate<'s> {
             role: self.role.max(alias.role),
             check: self.check.or(alias.check),
             unbraked_failure: self.unbraked_failure.filter(|_| own == EndpointState::Up),
-            doubt: self.doubt.or(alias.doubt.filter(|_| !is_unprobed)),
+            unconfirmed: self.unconfirmed.or(alias.unconfirmed.filter(|_| !is_unprobed)),
             withdrawal: self.withdrawal.or(alias.withdrawal),
             degraded: self.degraded.max(alias.degraded),
             severity: self.severity.max(alias.severity),
