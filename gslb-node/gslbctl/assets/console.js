@@ -199,6 +199,27 @@ document.addEventListener("click", async (event) => {
   setTimeout(() => { button.textContent = "Copy"; }, 1500);
 });
 
+// Shows the rates and events of the chart's minute under the pointer.
+const tooltip = Object.assign(document.createElement("div"), { id: "tooltip", hidden: true });
+document.body.append(tooltip);
+function showMinute(event) {
+  const minute = event.target.closest(".minute")?.dataset;
+  tooltip.hidden = !minute;
+  if (!minute) return;
+  const element = (tag, ...content) => { const it = document.createElement(tag); it.append(...content); return it; };
+  const rates = minute.rates.split("|");
+  const bands = [...document.querySelectorAll("[data-band]")].map((band, index) =>
+    element("p", band.firstChild.cloneNode(), band.dataset.band, element("b", rates[index])));
+  tooltip.replaceChildren(element("h3", `${minute.time} UTC`),
+    ...(minute.rates ? bands.reverse() : [element("p", "Not recorded")]), element("p", minute.events ?? ""));
+  const { offsetWidth: width, offsetHeight: height } = tooltip, GAP = 16;
+  const left = event.clientX + GAP + width < innerWidth ? event.clientX + GAP : event.clientX - GAP - width;
+  tooltip.style.left = `${Math.max(0, left)}px`;
+  tooltip.style.top = `${Math.max(0, Math.min(event.clientY, innerHeight - height))}px`;
+}
+for (const type of ["pointermove", "pointerdown"]) document.addEventListener(type, showMinute);
+document.addEventListener("scroll", () => { tooltip.hidden = true; });
+
 // Keyboard shortcuts: "g" and a letter opens a page, "/" goes to the search field, "f" to the filter, and "u" to the
 // newest undo link. No shortcut changes the cluster by itself.
 let before = "";

@@ -80,11 +80,11 @@ export class LabelSpace {
   }
 
   // Reserves a box near `marker`. Returns the box, its side (-1, 0 or 1) and the end of its leader line if it needs
-  // one. Returns undefined if there is no room.
-  reserve(marker, width, height) {
+  // one. Returns undefined if there is no room. A label that `isAdjacent` gets no leader line.
+  reserve(marker, width, height, isAdjacent = false) {
     const others = this.markers.filter((other) => other !== marker);
     let best;
-    for (const extra of LABEL_DISTANCES) {
+    for (const extra of isAdjacent ? [0] : LABEL_DISTANCES) {
       for (const [side, level] of DIRECTIONS) {
         const offset = marker.r + LABEL_GAP + 2 + extra / Math.hypot(side, level);
         const x = marker.x + side * offset + (side - 1) * width / 2;

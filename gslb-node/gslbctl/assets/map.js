@@ -10,6 +10,8 @@ const MATCHES_LABELLED_MAX = 8;
 // An area gets its own view if it has at least this many regions.
 const AREA_REGIONS_MIN = 3;
 const GROUP_NAMES_MAX = 6;
+// A larger group of healthy regions shows only their number.
+const CALM_NAMES_MAX = 2;
 const RADIUS = { problem: 9, group: 10, healthy: 4.5 };
 
 const plain = document.getElementById("plain-map"), map = document.getElementById("map");
@@ -129,17 +131,29 @@ function drawLabel(marker, members, space, font) {
   return [];
 }
 
-// Draws the label of the pointed-at marker last, so that pointing moves no other label.
+// Draws the names of healthy regions, if there is room beside their marker.
+function drawCalmLabel(marker, space, font) {
+  const text = ids(marker).join(" ");
+  ruler.font = `${font.size}px ${font.family}`;
+  const found = marker.members.length <= CALM_NAMES_MAX
+    && space.reserve(marker, ruler.measureText(text).width + 2, Math.ceil(1.25 * font.size), true);
+  if (!found) return [];
+  const { x, y, width, height } = found.box;
+  return svg("text", { class: "map-label calm", "text-anchor": "middle", x: x + width / 2, y: y + height / 2 }, text);
+}
+
+// Draws the labels in the order of their importance, so that pointing moves no label of a problem.
 function drawLabels(markers, origins, size) {
   const style = getComputedStyle(map), font = { size: parseFloat(style.fontSize), family: style.fontFamily };
   const space = new LabelSpace(markers, origins, size);
   const labels = markers.filter((marker) => marker.hasLabel).flatMap((marker) => drawLabel(marker, marker.members, space, font));
   const isPointed = (region) => pointed.split(",").includes(region.id);
   const target = markers.find((marker) => marker.members.some(isPointed));
-  if (!target) return labels;
-  return labels.concat(
+  const ofTarget = !target ? [] : [
     svg("circle", { class: "pointed", cx: target.x, cy: target.y, r: target.r + 2 }),
-    target.hasLabel ? [] : drawLabel(target, target.members.filter(isPointed), space, font));
+    target.hasLabel ? [] : drawLabel(target, target.members.filter(isPointed), space, font)].flat();
+  const calm = markers.filter((marker) => !marker.hasLabel && marker !== target);
+  return labels.concat(ofTarget, calm.flatMap((marker) => drawCalmLabel(marker, space, font)));
 }
 
 // Returns the markers for the visible regions. The `opened` regions are never grouped, even if they share a location.

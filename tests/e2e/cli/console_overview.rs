@@ -52,7 +52,8 @@ fn sixty_regions_stay_readable_during_an_incident() {
     browser.resize(1440, 1196);
     scene.wait_for_queries();
     wait_for_texts(browser, "h1", &["All 60 regions are up."]);
-    assert!(browser.texts("#map .map-label, #map .arc, #problems li").is_empty());
+    assert!(browser.texts("#map .name, #map .arc, #problems li").is_empty());
+    assert!(browser.texts("#map .calm").len() > 10);
     let grouped: usize =
         browser.texts("#map .count").iter().map(|n| n.parse::<usize>().unwrap()).sum();
     assert!(grouped > 20, "{grouped}");
@@ -104,7 +105,8 @@ fn sixty_regions_stay_readable_during_an_incident() {
     scene.open("/names/www.shop.example");
     browser.wait_for("#hour-gru", "failed probes at");
     assert_eq!(browser.texts("#last-hour tbody a").len(), 8);
-    browser.wait_for("#last-hour", "Use the filter for 52 other regions");
+    browser.wait_for("#queries", "Use the filter for 52 other regions");
+    assert_eq!(browser.texts("#queries [data-band]").len(), 9);
     check_region_lists(&scene);
 }
 
@@ -148,6 +150,7 @@ fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
     let fitted_px = y("fra") - y("arn");
     assert!(fitted_px > 70.0, "{fitted_px}");
     assert_eq!(browser.texts("#map .marker:not(.group)").len(), 3);
+    assert_eq!(browser.texts("#map .calm").len(), 3);
     browser.click("#views [data-view=World]");
     assert!(y("fra") - y("arn") < fitted_px / 2.0);
     browser.click("#views a");
@@ -163,6 +166,8 @@ fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
     let fra = || browser.text("#hour-fra td");
     wait::until_matches("no queries in fra", fra, |text| text.starts_with("0 queries/s now"));
     assert!(!browser.text("#hour-ams td").starts_with("0 queries/s"));
+
+    chart_shows_values_and_events(&scene);
 
     scene.open("/nodes");
     browser.click("#state a");
@@ -238,6 +243,32 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     );
 }
 
+fn chart_shows_values_and_events(scene: &Scene) {
+    let (browser, operator) = (&scene.browser, &scene.cluster.operator);
+    operator.retry("drain arn --for 1h --reason CHG-3", &[]);
+    scene.open("/");
+    wait::until_true("both markers", || {
+        number(
+            browser,
+            "new Set([...document.querySelectorAll('#queries .event use')].map((it) => it.href.baseVal)).size",
+        ) >= 2.0
+    });
+    browser.run("document.getElementById('queries').scrollIntoView()");
+    let tooltip = || {
+        browser.hover("#queries .minute[data-events*='drain']");
+        browser.text("#tooltip")
+    };
+    wait::until_matches("the tooltip", tooltip, |text| {
+        ["ams", "arn", "fra", "drain"].iter().all(|it| text.contains(it))
+    });
+
+    let can_undo_drain =
+        || browser.texts("#events li:has(a.undo)").iter().any(|it| it.contains("CHG-3"));
+    wait::until_true("a link to undo the drain", can_undo_drain);
+    operator.retry("clear arn", &[]);
+    wait::until_true("the link to disappear", || !can_undo_drain());
+}
+
 fn dead_node_is_one_problem(scene: &Scene) {
     let browser = &scene.browser;
     scene.open("/");
@@ -269,7 +300,7 @@ fn layout_fits_every_screen(browser: &Browser) {
     let top = |id| number(browser, &format!("document.getElementById('{id}').offsetTop"));
     assert!(top("problems") < top("map-panel"));
     let height = number(browser, "document.documentElement.scrollHeight");
-    assert!(height < 3_400.0, "the phone page is {height} px long");
+    assert!(height < 3_900.0, "the phone page is {height} px long");
 }
 
 fn group_opens_on_click(browser: &Browser) {

@@ -143,6 +143,24 @@ impl State {
         inverse: &Inverse,
         revert: &Revert,
     ) -> Result<Proposal, Reply> {
+        let command = self.undoing(inverse)?;
+        let Revert { reason, overrules, .. } = revert.clone();
+        if reason.len() > REASON_LEN_MAX {
+            refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
+        }
+        let command = match command {
+            Command::RestoreOverrides(_) => command,
+            other => RestoreOverrides::upgrade(other, self, &inverse.actor)?,
+        };
+        Ok(Proposal { override_safety: overrules.then_some(reason), ..Proposal::from(command) })
+    }
+
+    /// Returns whether a weight or an override has expired, or has been changed since, so that it cannot be undone.
+    pub fn has_ended(&self, inverse: &Inverse) -> bool {
+        self.is_traffic_change(inverse.revision) && self.undoing(inverse).is_err()
+    }
+
+    fn undoing(&self, inverse: &Inverse) -> Result<Command, Reply> {
         let command = match inverse.command() {
             Ok(Command::RestoreOverrides(all)) => Command::RestoreOverrides(all.in_state(self)),
             Ok(command) => command.later_by(self.time_ms.saturating_sub(inverse.at_ms)),
@@ -174,14 +192,6 @@ impl State {
                 "what {revision} ({change}) ended would be over by now"
             );
         }
-        let Revert { reason, overrules, .. } = revert.clone();
-        if reason.len() > REASON_LEN_MAX {
-            refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
-        }
-        let command = match command {
-            Command::RestoreOverrides(_) => command,
-            other => RestoreOverrides::upgrade(other, self, &inverse.actor)?,
-        };
-        Ok(Proposal { override_safety: overrules.then_some(reason), ..Proposal::from(command) })
+        Ok(command)
     }
 }

@@ -62,6 +62,9 @@ pub struct ChangeLine {
     /// The reason given for the change. Absent if none was given.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
+    /// Whether the weight or override has expired or been changed since, so that an undo would be refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_ended: bool,
 }
 
 /// A configuration change in the history.

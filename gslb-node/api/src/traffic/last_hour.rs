@@ -4,7 +4,8 @@ use gslb_model::{AppId, DnsName, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The parameters of `GET /v1/last-hour`. Exactly one of them is required.
+/// The parameters of `GET /v1/last-hour`. At most one is allowed. Without any, the response has the queries of all
+/// steered names, and no probes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct LastHourParams {

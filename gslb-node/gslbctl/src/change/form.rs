@@ -36,6 +36,9 @@ pub(crate) struct ChangeForm {
     pub(crate) pool: String,
     #[serde(rename = "for", default)]
     pub(crate) lasts: String,
+    /// The duration of a weight. Empty means no expiry.
+    #[serde(default)]
+    pub(crate) weight_for: String,
     /// Ramp time over which a drill moves traffic away. Empty means immediately.
     #[serde(default)]
     pub(crate) ramp: String,
@@ -134,6 +137,11 @@ impl ChangeForm {
         }))
     }
 
+    /// Returns the duration of a weight. An emergency change always has one.
+    fn weight_duration(&self) -> Option<String> {
+        non_blank(&self.weight_for).or(non_blank(&self.lasts).filter(|_| self.is_emergency()))
+    }
+
     fn weight_request(&self, region: RegionId) -> Result<ChangeRequest, String> {
         let weight = (self.action == "weight").then(|| self.parse_weight()).transpose()?;
         Ok(ChangeRequest::Weight(WeightRequest {
@@ -142,7 +150,7 @@ impl ChangeForm {
             app: self.limited_to("app")?,
             weight,
             percent: None,
-            lasts: non_blank(&self.lasts).filter(|_| self.is_emergency() && weight.is_some()),
+            lasts: self.weight_duration().filter(|_| weight.is_some()),
             reason: self.reason.trim().to_owned(),
             expect: None,
             override_safety: self.override_safety.is_some(),
@@ -256,10 +264,11 @@ impl ChangeForm {
         let region = self.limit().map(|(kind, id)| format!("{kind} {id} in ")).unwrap_or_default()
             + &self.target();
         match self.action.as_str() {
-            "weight" if self.is_emergency() => {
-                format!("Set the weight of {region} to {} for {}", self.weight, self.lasts)
+            "weight" => {
+                let duration =
+                    self.weight_duration().map(|it| format!(" for {it}")).unwrap_or_default();
+                format!("Set the weight of {region} to {}{duration}", self.weight)
             }
-            "weight" => format!("Set the weight of {region} to {}", self.weight),
             SHIFT => match non_blank(&self.weight) {
                 Some(percent) => format!("Give {} {percent} % of {}", self.pool, self.name),
                 None => format!("Clear the shift of {} in {}", self.pool, self.name),
@@ -304,14 +313,14 @@ impl ChangeForm {
             reason => quoted(reason),
         };
         let arguments = match self.action.as_str() {
-            "weight" if self.is_emergency() => {
+            "weight" => {
+                let duration = self.weight_duration().map(|it| format!(" --for {}", quoted(&it)));
                 format!(
-                    "set-weight {region} {} --for {}",
+                    "set-weight {region} {}{}",
                     quoted(&self.weight),
-                    quoted(&self.lasts)
+                    duration.unwrap_or_default()
                 )
             }
-            "weight" => format!("set-weight {region} {}", quoted(&self.weight)),
             "down" | "up" => {
                 format!("force {region} {} --for {}", self.action, quoted(&self.lasts))
             }
@@ -425,7 +434,10 @@ mod tests {
             assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
             assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
         }
-        for (form, lasts) in [(checked("weight"), Some("2h")), (form("weight"), None)] {
+        let timed = ChangeForm { weight_for: "2h".into(), lasts: "1h".into(), ..form("weight") };
+        for (form, lasts) in
+            [(checked("weight"), Some("2h")), (timed, Some("2h")), (form("weight"), None)]
+        {
             let ChangeRequest::Weight(weight) = form.request().unwrap() else { panic!() };
             assert_eq!(weight.lasts.as_deref(), lasts);
             assert_eq!(form.command().contains(" --for 2h "), lasts.is_some());

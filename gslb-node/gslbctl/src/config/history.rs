@@ -155,6 +155,7 @@ mod tests {
             ..line.clone()
         };
         let weight = ChangeLine {
+            has_ended: false,
             revision: "1.41".parse().unwrap(),
             at_ms: 0,
             actor: "bob".into(),
@@ -173,6 +174,7 @@ REVISION  WHEN      WHO  WHAT                                     CHANGED    WHY
     #[test]
     fn history_table_shows_a_freeze_with_dates() {
         let freeze = ChangeLine {
+            has_ended: false,
             revision: "1.41".parse().unwrap(),
             at_ms: 0,
             actor: "bob".into(),
@@ -186,6 +188,7 @@ REVISION  WHEN      WHO  WHAT                                     CHANGED    WHY
     #[test]
     fn long_change_keeps_the_columns_aligned() {
         let line = |change: String| ChangeLine {
+            has_ended: false,
             revision: "1.41".parse().unwrap(),
             at_ms: 0,
             actor: "bob".into(),

@@ -19,14 +19,16 @@ use tokio::task::spawn_blocking;
 /// Path at which a member serves its own records to other members.
 pub(crate) const PEER_PATH: &str = "/v1/recorded-hour";
 
-/// `GET /v1/last-hour`: returns the queries and response times of a name or an app, by region and minute.
+/// `GET /v1/last-hour`: returns the queries and response times of a name or an app, or the queries of all names, by
+/// region and minute.
 pub(crate) async fn last_hour(
     capacity: Arc<Capacity>,
     uri: Uri,
     Params(params): Params<LastHourParams>,
 ) -> Result<Json<LastHourReply>> {
     let path = format!("{PEER_PATH}?{}", uri.query().unwrap_or_default());
-    let members = capacity.context.other_serving_members();
+    let mut members = capacity.context.other_serving_members();
+    members.retain(|id| !capacity.context.heartbeats.is_silent(*id));
     let theirs = join_all(members.into_iter().map(|id| capacity.context.get_from_peer(id, &path)));
     let own = async { own_records(&capacity, params, Some(capacity.demand().await.tally)).await };
     let (own, theirs) = tokio::join!(own, theirs);
@@ -73,7 +75,8 @@ fn selection<'s>(
             let names = state.apps.owners.names.iter().filter(|(_, owner)| *owner == app);
             Ok((names.map(|(name, _)| name).collect(), state.apps.pools_of(app).collect()))
         }
-        _ => Err(ApiError::bad_request("pass either `name` or `app`")),
+        (None, None) => Ok((state.config.names.keys().collect(), BTreeSet::new())),
+        (Some(_), Some(_)) => Err(ApiError::bad_request("pass either `name` or `app`")),
     }
 }
 

@@ -56,7 +56,7 @@ fn change_line(state: &State, inverse: &Inverse) -> ChangeLine {
     let Inverse { revision, at_ms, .. } = *inverse;
     let (actor, change) = (inverse.actor.clone(), inverse.change.clone());
     let reason = state.audit.at(revision).map_or_else(String::new, |entry| entry.reason.clone());
-    ChangeLine { revision, at_ms, actor, change, reason }
+    ChangeLine { revision, at_ms, actor, change, reason, has_ended: state.has_ended(inverse) }
 }
 
 pub(super) fn applied_line(state: &State, applied: &AppliedConfig) -> AppliedLine {

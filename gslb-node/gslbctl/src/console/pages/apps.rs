@@ -6,7 +6,7 @@ use super::names::table;
 use crate::client::Client;
 use crate::console::filter::encode_query;
 use crate::console::frame::{Frame, Page, Visit, render};
-use crate::console::widgets::last_hour::LastHour;
+use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
@@ -100,7 +100,7 @@ pub(in crate::console) async fn app(
         client.get::<HealthReply>("/v1/health", &of_app),
         client.get::<SettingsReply>("/v1/settings", &of_app),
         client.get::<HistoryReply>("/v1/history", &of_app),
-        LastHour::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) }),
+        Records::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) }),
         stored(client, PeriodParams { app: Some(id.clone()), ..PeriodParams::default() })
     );
     // A new team signs in before its first apply.
@@ -137,7 +137,7 @@ pub(in crate::console) async fn app(
         settings: Paged::new(settings?.settings, "settings", filter),
         history: &history,
         applies: history.applied.iter().zip(diffs).collect(),
-        last_hour,
+        last_hour: last_hour.draw(filter, timeline.as_ref().map_or(&[], |it| &it.events)),
         timeline,
     })
 }

@@ -39,7 +39,7 @@ pub(in crate::console) struct EventLine {
 
 impl EventLine {
     /// Iterates over this event and its earlier steps.
-    pub(super) fn steps(&self) -> impl Iterator<Item = &Self> {
+    pub(in crate::console) fn steps(&self) -> impl Iterator<Item = &Self> {
         std::iter::once(self).chain(&self.earlier)
     }
 
@@ -62,8 +62,9 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
     let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
     let applied =
         history.applied.iter().filter(|apply| apply.undone.is_none()).map(|apply| apply.revision);
-    let undoable: BTreeSet<Revision> =
-        applied.chain(history.changes.iter().map(|line| line.revision)).collect();
+    let undoable: BTreeSet<Revision> = applied
+        .chain(history.changes.iter().filter(|line| !line.has_ended).map(|line| line.revision))
+        .collect();
     let may_change = console.may_change();
     let changes = audit
         .iter()

@@ -9,7 +9,7 @@ pub(super) mod change;
 pub(super) mod clients;
 pub(super) mod drills;
 pub(super) mod emergency;
-mod events;
+pub(super) mod events;
 pub(super) mod explain;
 pub(super) mod names;
 pub(super) mod nodes;

@@ -1,14 +1,17 @@
-//! Charts of the last hour of a name or an app: for each region, its queries and its response times.
+//! The last hour of a name, an app or the cluster: the chart of its queries, and each region's response times.
 //!
 //! A chart is one unit wide for each minute, and draws each minute as a step.
 
 use super::figures::{rate, response_time};
+use super::query_chart::QueryChart;
 use crate::console::filter::Filter;
 use crate::console::frame::Visit;
+use crate::console::pages::events::EventLine;
 use crate::print::{minute, plural};
-use gslb_api::{LastHourParams, LastHourReply, ProbeDigest, RegionHour};
+use gslb_api::{ErrorCode, LastHourParams, LastHourReply, ProbeDigest, RegionHour};
 use gslb_model::RegionId;
 use gslb_model::small_code::OrderBy;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a response is cached. Each request involves all members.
@@ -22,6 +25,7 @@ const JUMP_MIN: f64 = 0.3;
 
 #[derive(Default)]
 pub(in crate::console) struct LastHour {
+    pub(in crate::console) chart: QueryChart,
     /// The sum of all regions, if there are several, followed by the regions that are shown.
     pub(in crate::console) rows: Vec<Row>,
     /// The times of day at the start of each quarter of an hour in the charts.
@@ -32,7 +36,8 @@ pub(in crate::console) struct LastHour {
 pub(in crate::console) struct Row {
     /// `None` for the sum of all regions.
     pub(in crate::console) region: Option<RegionId>,
-    pub(in crate::console) queries: Curve,
+    /// The queries in words.
+    pub(in crate::console) queries: String,
     /// `None` without probes.
     pub(in crate::console) times: Option<Times>,
 }
@@ -57,23 +62,32 @@ pub(in crate::console) struct Minutes {
     pub(in crate::console) label: String,
 }
 
-impl LastHour {
+/// The records of the last hour, or a note on why there are none.
+pub(in crate::console) struct Records(Result<Arc<LastHourReply>, String>);
+
+impl Records {
     pub(in crate::console) async fn fetch(visit: &Visit, params: LastHourParams) -> Self {
-        let cache = &visit.console.last_hours;
-        match cache.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await {
-            Ok(reply) => Self::new(&reply, &visit.filter),
-            Err(error) => {
-                // The page reports an unknown name or app by itself, so only the route can be missing.
-                let note = match error.is_not_found() {
-                    true => "These charts need version 0.7 on the contacted node.".to_owned(),
-                    false => format!("The contacted node sent no charts: {}", error.summary()),
-                };
-                Self { notes: vec![note], ..Self::default() }
+        let reply =
+            visit.console.last_hours.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await;
+        // The page reports an unknown name or app by itself, so only the route or a parameter can be unknown.
+        Self(reply.map_err(|error| match error.body().code {
+            ErrorCode::NotFound | ErrorCode::BadRequest => {
+                "The contacted node is too old for this chart.".to_owned()
             }
-        }
+            _ => format!("The contacted node sent no charts: {}", error.summary()),
+        }))
     }
 
-    fn new(reply: &LastHourReply, filter: &Filter) -> Self {
+    pub(in crate::console) fn draw(self, filter: &Filter, events: &[EventLine]) -> LastHour {
+        match self.0 {
+            Ok(reply) => LastHour::new(&reply, filter, events),
+            Err(note) => LastHour { notes: vec![note], ..LastHour::default() },
+        }
+    }
+}
+
+impl LastHour {
+    fn new(reply: &LastHourReply, filter: &Filter, events: &[EventLine]) -> Self {
         let mut shown = Vec::from_iter(&reply.regions);
         // A filter that selects the page by another field than a region keeps all regions.
         if filter.matches(reply.regions.keys().map(RegionId::as_str)) {
@@ -95,11 +109,10 @@ impl LastHour {
         for hour in reply.regions.values() {
             sum.iter_mut().zip(&hour.queries).for_each(|(sum, rate)| *sum += rate);
         }
-        let all = Row { region: None, queries: queries(reply, &sum, peak(&sum)), times: None };
-        let top = shown.iter().map(|(_, hour)| peak(&hour.queries)).fold(0.0, f32::max);
+        let all = Row { region: None, queries: queries(reply, &sum), times: None };
         let row = |(region, hour): (&RegionId, &RegionHour)| Row {
             region: Some(region.clone()),
-            queries: queries(reply, &hour.queries, top),
+            queries: queries(reply, &hour.queries),
             times: times(reply.from_s, &hour.probes),
         };
         let notes = [
@@ -114,6 +127,7 @@ impl LastHour {
         ];
         let all = (reply.regions.len() > 1).then_some(all);
         Self {
+            chart: QueryChart::new(reply, &Vec::from_iter(shown.iter().map(|(id, _)| *id)), events),
             rows: all.into_iter().chain(shown.into_iter().map(row)).collect(),
             ticks: [0, 15, 30, 45].map(|step| time_of(reply.from_s, step)),
             notes: notes.into_iter().flatten().collect(),
@@ -135,7 +149,7 @@ fn recorded(reply: &LastHourReply, rates: &[f32]) -> impl Iterator<Item = Option
     rates.iter().zip(&reply.recorded).map(|(rate, is_recorded)| is_recorded.then_some(*rate))
 }
 
-fn queries(reply: &LastHourReply, rates: &[f32], top: f32) -> Curve {
+fn queries(reply: &LastHourReply, rates: &[f32]) -> String {
     let (now, peak) = (rates.last().copied().unwrap_or_default(), peak(rates));
     let mut label = format!("{} queries/s now, at most {}", rate(now.into()), rate(peak.into()));
     let values = Vec::from_iter(recorded(reply, rates).map(|it| it.map(f64::from)));
@@ -147,8 +161,7 @@ fn queries(reply: &LastHourReply, rates: &[f32], top: f32) -> Curve {
         })
     });
     label.extend(jump);
-    let (line, area) = steps(values.into_iter(), f64::from(top) * HEADROOM);
-    Curve { line, area, label }
+    label
 }
 
 fn times(from_s: u64, probes: &[Option<ProbeDigest>]) -> Option<Times> {
@@ -256,15 +269,15 @@ mod tests {
         let (regions, recorded) = ((0..10).map(region).collect(), vec![false, true, true]);
         let reply = LastHourReply { from_s: 0, complete: true, recorded, regions };
         let shown = |filter| {
-            let hour = LastHour::new(&reply, &Filter::new(filter));
-            assert_eq!(hour.rows[0].queries.label, "44 queries/s now, at most 45");
+            let hour = LastHour::new(&reply, &Filter::new(filter), &[]);
+            assert_eq!(hour.rows[0].queries, "44 queries/s now, at most 45");
             let ids = hour.rows.iter().flat_map(|row| row.region.as_ref().map(RegionId::as_str));
             (Vec::from_iter(ids).join(" "), hour.notes.concat().contains("2 other regions"))
         };
         assert_eq!(shown(""), ("r1 r2 r3 r4 r5 r6 r7 r8".to_owned(), true));
         assert_eq!(shown("www"), shown(""));
         assert_eq!(shown("r2 r3"), ("r2 r3".to_owned(), false));
-        let drained = &LastHour::new(&reply, &Filter::new("r1")).rows[1];
-        assert_eq!(drained.queries.label, "0 queries/s now, at most 1.0; fell to 0 at 00:02");
+        let drained = &LastHour::new(&reply, &Filter::new("r1"), &[]).rows[1];
+        assert_eq!(drained.queries, "0 queries/s now, at most 1.0; fell to 0 at 00:02");
     }
 }

@@ -12,3 +12,4 @@ pub(super) mod load;
 pub(super) mod map;
 pub(super) mod mark;
 pub(super) mod paged;
+pub(super) mod query_chart;

@@ -4,7 +4,7 @@ use super::band::Band;
 use super::table::{self, Share};
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::pages::events::{Timeline, stored};
-use crate::console::widgets::last_hour::LastHour;
+use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
 use crate::show::names::{fetch_names, format_rate, format_rcodes};
@@ -40,7 +40,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
             visit.client(),
             PeriodParams { name: Some(name.clone()), ..PeriodParams::default() }
         ),
-        LastHour::fetch(&visit, of_name)
+        Records::fetch(&visit, of_name)
     );
     let (status, reply) = (status?, reply?);
     let Some(line) = reply.names.iter().find(|line| line.name == name) else {
@@ -61,7 +61,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
         example_client: example_client(line),
         history: history.as_ref(),
         band: history.as_ref().and_then(|it| Band::new(it, status.now_ms)),
-        last_hour,
+        last_hour: last_hour.draw(filter, history.as_ref().map_or(&[], |it| &it.events)),
     })
 }
 

@@ -15,11 +15,14 @@ use super::events::{EventLine, latest};
 use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
+use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::map::{self, Flow, Position};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::{EmergencyDelivery, ErrorCode, StatusParams, StatusReply, TrafficReply};
+use gslb_api::{
+    EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply, TrafficReply,
+};
 use gslb_sync::IgnorePoison;
 use headline::Headline;
 use key_figures::Figure;
@@ -49,6 +52,7 @@ struct Overview<'s> {
     /// The name that a click on a country explains.
     busiest_name: &'s str,
     regions: Regions<'s>,
+    last_hour: LastHour,
     /// Notes on the settings that keep their old meaning.
     notes: Vec<String>,
     events: Vec<EventLine>,
@@ -76,11 +80,18 @@ async fn app_status(visit: &Visit) -> Option<StatusReply> {
     visit.client().get("/v1/status", &params).await.ok()
 }
 
+/// Returns the status of the app that the filter names, and the last hour of that app or else of the cluster.
+async fn selection(visit: &Visit) -> (Option<StatusReply>, Records) {
+    let status = app_status(visit).await;
+    let app = visit.filter.text().parse().ok().filter(|_| status.is_some());
+    (status, Records::fetch(visit, LastHourParams { name: None, app }).await)
+}
+
 pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Params>) -> Page {
     let filter = &visit.filter;
-    let (status, of_app, traffic, events) = tokio::join!(
+    let (status, (of_app, records), traffic, events) = tokio::join!(
         visit.status(),
-        app_status(&visit),
+        selection(&visit),
         visit.client().get::<TrafficReply>("/v1/traffic", &()),
         latest(&visit.console),
     );
@@ -101,6 +112,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
             .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
         Notice { what, can_undo: event.is_some(), revision }
     });
+    let last_hour = records.draw(filter, &events);
     events.retain(|event| filter.matches(event.steps().flat_map(|it| [&it.what, &it.detail])));
     events.truncate(EVENTS_MAX);
     let mut regions = Regions::new(shown, traffic, filter_of_shown);
@@ -120,6 +132,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         clients: traffic.map(|traffic| map::main_clients(&traffic.flows)).unwrap_or_default(),
         busiest_name: traffic.and_then(|traffic| traffic.busiest_name.as_deref()).unwrap_or(""),
         regions,
+        last_hour,
         notes: status.notes(LISTED_MAX),
         events,
     })
