@@ -113,6 +113,19 @@ fn assert_same_ttl(pair: &Pair, name: &str, client: &str) {
     wait::until_matches(&format!("the same TTL of {name}"), ttls, |[old, new]| old == new);
 }
 
+/// Waits until both servers have detected exactly the `failed` addresses.
+fn wait_for_verdicts(pair: &Pair, failed: &BTreeSet<String>) {
+    wait::until_true("a verdict in every pool", || {
+        let health = pair.cluster.operator.json("health");
+        let mut probed = list(&health["endpoints"]).iter().filter(|it| it["why"] != "no monitor");
+        probed.all(|it| (it["state"] == "up") != failed.contains(it["target"].as_str().unwrap()))
+    });
+    // The node returns at most 8 addresses.
+    for (server, limit) in pair.servers().into_iter().zip([9, 8]) {
+        query("all", "A").until(server, |it| it.data().len() == limit.min(9 - failed.len()));
+    }
+}
+
 fn compare(
     format: &str,
     command: &str,
@@ -134,18 +147,7 @@ fn compare(
             pair.set_down(down);
             let failed =
                 BTreeSet::from_iter(down.iter().map(|it| pair.endpoints[it].0.to_string()));
-            wait::until_true("a verdict in every pool", || {
-                let health = pair.cluster.operator.json("health");
-                let mut probed =
-                    list(&health["endpoints"]).iter().filter(|it| it["why"] != "no monitor");
-                probed.all(|it| {
-                    (it["state"] == "up") != failed.contains(it["target"].as_str().unwrap())
-                })
-            });
-            // The node returns at most 8 addresses.
-            for (server, limit) in pair.servers().into_iter().zip([9, 8]) {
-                query("all", "A").until(server, |it| it.data().len() == limit.min(9 - down.len()));
-            }
+            wait_for_verdicts(&pair, &failed);
             for (name, client) in
                 (0..names).flat_map(|it| CLIENTS.map(|client| (format!("n{it}"), client)))
             {
