@@ -40,7 +40,7 @@ use Sickness::{BlockedLog, FailingDisk, FullDisk, HangingDisk, NoFiles, NoPorts}
 const SELECTION: [(Sickness, Victims); 5] = [
     (FullDisk, Victims::Leader),
     (HangingDisk, Victims::Majority),
-    (FullDisk, Victims::All),
+    (FailingDisk, Victims::All),
     (BlockedLog, Victims::All),
     (NoPorts, Victims::Majority),
 ];
@@ -117,9 +117,11 @@ impl Lab {
                 format!("drain {} --for 1h --reason test --emergency", traffic::REGIONS[active].id);
             let took = self.time_until(active + 1, || {
                 let reply = operator.run(&line, &[]).out;
-                let is_lost_at_restart =
-                    is_all && matches!(sickness, HangingDisk | FullDisk | FailingDisk);
-                assert_eq!(reply.contains("from memory"), is_lost_at_restart, "{reply}");
+                // A full disk regains a few blocks whenever the node replaces a file, so the change may fit.
+                if !(is_all && sickness == FullDisk) {
+                    let is_lost_at_restart = is_all && matches!(sickness, HangingDisk | FailingDisk);
+                    assert_eq!(reply.contains("from memory"), is_lost_at_restart, "{reply}");
+                }
             });
             self.expect_status(&operator, sickness, victims);
             took

@@ -47,9 +47,9 @@ fn repeated_clear_keeps_the_weight_of_another_author(cluster: &Cluster) {
     on_call.run("set-weight fra 0", &[]);
     job.run("clear fra --wait", &[]);
     assert!(is_in(0));
-    let history = on_call.json("history")["entries"].clone();
+    let history = on_call.json("history")["changes"].clone();
     assert_prints(&job, "set-weight fra --clear", &[], 0, "no changes");
-    assert!(history.is_array() && on_call.json("history")["entries"] == history);
+    assert!(history.is_array() && on_call.json("history")["changes"] == history);
 }
 
 fn weight_of_a_pool_is_reported_while_it_keeps_clients(operator: &Operator) {

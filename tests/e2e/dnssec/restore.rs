@@ -41,7 +41,7 @@ fn signed_zone_survives_the_loss_of_all_members_after_key_rotations() {
     old.nodes[0]
         .edit_config(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1d\"\n"));
     old.start();
-    let secret = "\n[[monitors]]\nid = \"secret\"\nkind = \"http\"\nheaders = { Authorization = \"Bearer x\" }\n";
+    let secret = "\n[[monitors]]\nid = \"secret\"\nkind = \"http\"\nheaders = [\"Authorization: Bearer x\"]\n";
     old.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names() + secret));
     let signed = old.operator.json("dnssec enable shop.example --wait --reason CHG-1");
     let index = signed["revision"].as_str().unwrap().split_once('.').unwrap().1.parse().unwrap();

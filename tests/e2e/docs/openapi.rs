@@ -11,11 +11,12 @@ use syn::{
 };
 
 /// The source paths that define the types of bodies and parameters.
-const SOURCES: [&str; 9] = [
+const SOURCES: [&str; 10] = [
     "gslb-consensus/state/src/revision.rs",
     "gslb-consensus/state/src/nodes/budget.rs",
     "gslb-consensus/state/src/nodes/disk.rs",
     "gslb-consensus/state/src/nodes/record.rs",
+    "gslb-consensus/state/src/nodes/shortage.rs",
     "gslb-consensus/state/src/trail.rs",
     "gslb-node/api/src",
     "geo/src/location/place.rs",

@@ -216,11 +216,11 @@ fn with_timing(monitor: Monitor, record: &Record) -> Monitor {
 /// and any certificate.
 fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
     let settings = record.data.get("octodns.healthcheck").cloned().unwrap_or(Node::NULL);
-    let port = settings.text("port").and_then(|text| text.parse::<u16>().ok()).unwrap_or(443);
+    let port = settings.text("port").and_then(|text| text.parse::<i64>().ok()).unwrap_or(443);
     let monitor = match settings.text("protocol").unwrap_or("HTTPS").to_uppercase().as_str() {
         "HTTPS" => Monitor::new("https").with("verify", false),
         "HTTP" => Monitor::new("http"),
-        "TCP" => return Monitor::new("tcp").with("port", i64::from(port)),
+        "TCP" => return Monitor::new("tcp").with("port", port),
         "ICMP" => return Monitor::new("icmp"),
         other => {
             draft.guess(
@@ -238,8 +238,8 @@ fn monitor(record: &Record, draft: &mut Draft) -> Monitor {
     };
     let path = settings.text("path").unwrap_or("/_dns");
     monitor
-        .with("port", i64::from(port))
+        .with("port", port)
         .with("path", path)
-        .with_authority(host, Some(port))
+        .with_some("host", host)
         .with("status", vec!["200-399"])
 }

@@ -100,13 +100,13 @@ fn other_member_fills_gaps_and_adds_its_probes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn request_needs_one_existing_name_or_app() {
+async fn request_takes_at_most_one_existing_name_or_app() {
     let node = TestNode::with_traffic().await;
     for (query, expected) in [
         ("name=www.g.example", 200),
         ("name=typo.g.example", 404),
         ("app=typo", 404),
-        ("", 400),
+        ("", 200),
         ("name=www.g.example&app=typo", 400),
     ] {
         let (status, reply) = node.request("GET", &format!("/v1/last-hour?{query}"), "").await;

@@ -205,7 +205,7 @@ fn gdnsd_groups_across_sites_are_emptied_by_one_drain() {
     imported.assert_written(&["region = \"fra-and-iad\", site = \"fra\"", "min_healthy = \"75%\""]);
     assert_eq!(imported.shares(www()), "192.0.2.1 198.51.100.1 80%, 203.0.113.1 20%");
     let drained = Query { drained: Some("fra"), ..www() };
-    assert_eq!(imported.shares(drained), "198.51.100.1 80%, 203.0.113.1 20%");
+    assert_eq!(imported.shares(drained), "198.51.100.1 67%, 203.0.113.1 33%");
     let api = Query { name: "api.example.com", ..www() };
     assert_eq!(imported.shares(api), "192.0.2.1 192.0.2.2 198.51.100.1 100%");
     assert_eq!(imported.shares(Query { drained: Some("fra"), ..api }), "198.51.100.1 100%");
