@@ -119,7 +119,8 @@ impl Lab {
                 let reply = operator.run(&line, &[]).out;
                 // A full disk regains a few blocks whenever the node replaces a file, so the change may fit.
                 if !(is_all && sickness == FullDisk) {
-                    let is_lost_at_restart = is_all && matches!(sickness, HangingDisk | FailingDisk);
+                    let is_lost_at_restart =
+                        is_all && matches!(sickness, HangingDisk | FailingDisk);
                     assert_eq!(reply.contains("from memory"), is_lost_at_restart, "{reply}");
                 }
             });

@@ -1,6 +1,8 @@
 //! The error of a query, and the errors of the kernel that concern only this machine.
 
 use gslb_state::nodes::Shortage;
+#[cfg(unix)]
+use rustix::io::Errno;
 use std::io::{self, ErrorKind};
 
 /// The reason why a server provided no usable answer.
@@ -29,16 +31,11 @@ impl From<String> for QueryError {
 /// Returns the resource that this machine lacked for an outgoing socket, if that is the cause of the error.
 pub fn shortage(error: &io::Error) -> Option<Shortage> {
     #[cfg(unix)]
-    {
-        use rustix::io::Errno;
-        match Errno::from_io_error(error) {
-            Some(Errno::MFILE | Errno::NFILE) => return Some(Shortage::Descriptors),
-            Some(Errno::NOBUFS) => return Some(Shortage::Memory),
-            Some(Errno::AFNOSUPPORT | Errno::PROTONOSUPPORT) => {
-                return Some(Shortage::AddressFamily);
-            }
-            _ => {}
-        }
+    match Errno::from_io_error(error) {
+        Some(Errno::MFILE | Errno::NFILE) => return Some(Shortage::Descriptors),
+        Some(Errno::NOBUFS) => return Some(Shortage::Memory),
+        Some(Errno::AFNOSUPPORT | Errno::PROTONOSUPPORT) => return Some(Shortage::AddressFamily),
+        _ => {}
     }
     match error.kind() {
         // Without a free port, `connect` fails with the first error for TCP and the last for UDP, and `bind` with the

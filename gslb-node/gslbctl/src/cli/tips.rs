@@ -50,7 +50,7 @@ const TIPS: &[(&[&str], &str)] = &[
     (&["traffic show", "traffic get"], "to print the traffic file of the cluster: gslbctl export"),
     (
         HEALTH_TOGGLES,
-        "to set the health by hand: gslbctl force TARGET down --for 30m --reason TEXT, or with `up`",
+        "to set the health to `up` or `down` by hand: gslbctl force TARGET down --for 30m --reason TEXT",
     ),
     (HEALTH_TOGGLES, RETURN_TO_CHECKS),
     (&["health"], "to show the endpoints of one region: gslbctl health --region REGION"),

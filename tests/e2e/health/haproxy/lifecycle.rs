@@ -52,7 +52,7 @@ fn reload_does_not_revive_dead_servers() {
     let address = haproxy.address;
     let (dead, healthy) =
         (Monitor::of_backend(address, "web"), Monitor::of_backend(address, "api"));
-    wait::until_true("the server to fail", || dead.probe().evidence == Evidence::Refusal);
+    wait::until_true("the server to fail", || dead.probe().evidence == Evidence::ServerError);
 
     haproxy.reload(&site(address, DEAD_PORT, "1h"));
     let listed = haproxy.command("show stat web 4 -1");

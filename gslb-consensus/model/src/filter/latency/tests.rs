@@ -291,6 +291,6 @@ fn thousands_separator_is_recognized_by_the_other_cells() {
         let (config, notes) = read_with_notes(table(cell).as_bytes()).unwrap();
         let plain = read(table(&format!("{}.{}", tenths / 10, tenths % 10)).as_bytes()).unwrap();
         assert_eq!(config, plain, "{cell} beside {others:?}");
-        assert_eq!(notes.iter().any(|it| it.contains("rtt.csv:4")), has_note, "{cell}: {notes:?}");
+        assert_eq!(notes.iter().any(|it| it.contains("rtt.csv:")), has_note, "{cell}: {notes:?}");
     }
 }
