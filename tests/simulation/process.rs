@@ -39,10 +39,15 @@ pub(crate) fn passes(index: usize, case: Case, options: &Options, tally: &Tally)
 
 /// Returns whether two runs of a case have the same events at the same times, and another variant does not.
 pub(crate) fn runs_repeat() -> bool {
-    let [first, second, other] = ["0", "0", "1"].map(|variant| {
-        child(0).args(["--seed", "1", "--trace", "--variant", variant]).output().unwrap()
-    });
-    first == second && first != other
+    let run = |variant: u8| {
+        child(0)
+            .args(["--seed", "1", "--trace", "--variant", &variant.to_string()])
+            .output()
+            .unwrap()
+    };
+    let first = run(0);
+    // Two variants can have the same events, if no election timeout decides anything.
+    first == run(0) && (1..10).any(|variant| first != run(variant))
 }
 
 fn child(index: usize) -> Command {

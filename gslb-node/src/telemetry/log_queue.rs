@@ -29,6 +29,7 @@ impl LogQueue {
         let queue = Arc::new(Self::default());
         let (shared, mut reported) = (Arc::clone(&queue), 0);
         std::thread::Builder::new().name("gslb-stderr".to_owned()).spawn(move || {
+            gslb_serve::leave_real_time_class();
             loop {
                 // One write per line keeps the lines whole, if other processes share the pipe.
                 for line in shared.take().split_inclusive(|byte| *byte == b'\n') {
