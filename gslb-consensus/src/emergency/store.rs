@@ -54,6 +54,11 @@ impl EmergencyStore {
         self.held.subscribe()
     }
 
+    /// Returns whether there are no changes to expire, and no failed write to repeat.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.held().is_empty() && self.write_error.lock().ignore_poison().is_none()
+    }
+
     /// Describes a failed write or a damaged file.
     pub(crate) fn file_error(&self) -> Option<String> {
         let (path, damaged) = (self.file.path(), self.file.damaged_path());

@@ -22,23 +22,10 @@ pub enum Setting {
     Weight,
 }
 
-impl AuditEntry {
-    /// Returns the removal that this record describes, if any. Recognizes the wording of every format generation.
-    pub fn removal(&self) -> Option<Removal<'_>> {
-        let change = &self.change;
-        if let Some(id) = change.strip_prefix("node remove ") {
-            let name = self.before.split([' ', ',']).nth(2)?;
-            return Some(Removal::Node { id: id.parse().ok()?, name });
-        }
-        let expired = change.strip_suffix(" has expired");
-        let expired = expired.or_else(|| change.strip_suffix(" has ended by time"))?;
-        let token = expired.strip_prefix("token ").map(Removal::ExpiredToken);
-        token.or_else(|| expired.strip_prefix("invite of node ").map(Removal::ExpiredInvite))
-    }
-
-    /// Returns the setting of exactly this region or pool that the record changes, directly or as part of an undo.
-    pub fn setting_of(&self, target: &OverrideTarget) -> Option<Setting> {
-        let change = self.change.rsplit(": ").next()?;
+impl Setting {
+    /// Returns the setting of exactly this region or pool that the text of a change names, directly or as part of an undo.
+    pub fn of(change: &str, target: &OverrideTarget) -> Option<Self> {
+        let change = change.rsplit(": ").next()?;
         // Flags such as `--for 1h` or `(emergency)` may follow.
         let ends_with = |end: &str| {
             change.split_once(end).is_some_and(|(_, rest)| {
@@ -57,10 +44,25 @@ impl AuditEntry {
             let is_for_all = !change.contains(" for pool ") && !change.contains(" for app ");
             return pool
                 .map_or(is_for_all, |it| ends_with(&format!(" for pool {it}")))
-                .then_some(Setting::Weight);
+                .then_some(Self::Weight);
         }
         (ends_with(&format!(" {target}")) && pool.is_some() == change.contains(" in region "))
-            .then_some(Setting::Override)
+            .then_some(Self::Override)
+    }
+}
+
+impl AuditEntry {
+    /// Returns the removal that this record describes, if any. Recognizes the wording of every format generation.
+    pub fn removal(&self) -> Option<Removal<'_>> {
+        let change = &self.change;
+        if let Some(id) = change.strip_prefix("node remove ") {
+            let name = self.before.split([' ', ',']).nth(2)?;
+            return Some(Removal::Node { id: id.parse().ok()?, name });
+        }
+        let expired = change.strip_suffix(" has expired");
+        let expired = expired.or_else(|| change.strip_suffix(" has ended by time"))?;
+        let token = expired.strip_prefix("token ").map(Removal::ExpiredToken);
+        token.or_else(|| expired.strip_prefix("invite of node ").map(Removal::ExpiredInvite))
     }
 
     /// Returns whether this record describes the command with the given summary, directly or as part of an undo.
@@ -114,11 +116,7 @@ mod tests {
             ("set-weight fra --clear for pool web", [None, weighted]),
             ("set-weight fra 5 for pool web-2", [None, None]),
         ] {
-            assert_eq!(
-                [&region, &pool].map(|it| entry(change, "").setting_of(it)),
-                expected,
-                "{change}"
-            );
+            assert_eq!([&region, &pool].map(|it| Setting::of(change, it)), expected, "{change}");
         }
     }
 }

@@ -153,6 +153,18 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     Ok(ParentView { ns, glue, ds: key_tags, ds_ttl, has_child })
 }
 
+/// Queries a server of `zone` for the RDATA of its DNSKEY records.
+pub async fn keys(server: SocketAddr, zone: &Name) -> Result<Vec<Vec<u8>>, QueryError> {
+    let answer = lookup(server, zone, RecordType::DNSKEY, QueryMode::Authoritative).await?;
+    if !answer.metadata.authoritative || error_rcode(&answer).is_some() {
+        return Err(format!("it does not answer for {zone}").into());
+    }
+    let keys = answer.answers.into_iter().filter(|it| it.record_type() == RecordType::DNSKEY);
+    let rdata =
+        |data| if let RData::Unknown { rdata, .. } = data { Some(rdata.anything) } else { None };
+    Ok(keys.filter_map(|it| rdata(it.data)).collect())
+}
+
 pub fn ns_host(record: &Record) -> Option<Name> {
     match &record.data {
         RData::NS(ns) => Some(ns.0.to_lowercase()),

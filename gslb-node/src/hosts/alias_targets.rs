@@ -3,7 +3,6 @@
 //! The results move no clients. A name that this node has never found may be private, so only its loss is reported.
 
 use super::HostNames;
-use super::lookup::LOOKUP_DURATION_MAX;
 use crate::config::Family;
 use crate::context::text::first_and_more;
 use futures::StreamExt as _;
@@ -19,6 +18,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(30);
+/// An apply may wait for a lookup.
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 const CONCURRENT_LOOKUPS: usize = 8;
 const WARNINGS_MAX: usize = 20;
 
@@ -68,7 +69,7 @@ impl HostNames {
     }
 
     async fn answer_now(&self, name: &DnsName, family: Family) -> Option<Answer> {
-        let deadline = Instant::now() + LOOKUP_DURATION_MAX;
+        let deadline = Instant::now() + LOOKUP_TIMEOUT;
         Some(self.resolver.get()?.look_up_family(name, family, deadline).await.ok()?.0)
     }
 

@@ -13,7 +13,7 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
 /// Upper bound on the duration of one lookup, with all its servers, attempts and CNAMEs.
-pub(super) const LOOKUP_DURATION_MAX: Duration = Duration::from_secs(120);
+const LOOKUP_DURATION_MAX: Duration = Duration::from_secs(120);
 
 /// The host names in use, cached for as long as their inputs stay the same.
 #[derive(Default)]

@@ -134,12 +134,27 @@ impl Plan {
     /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does.
     pub(super) fn lost_regions(&self, observed: &Observed) -> Vec<String> {
         let (before, config) = (&self.before, &self.next.config);
-        let in_use =
-            BTreeSet::from_iter(self.dependents.iter().flat_map(|it| it.new.pools(config)));
+        // The pools of the same names stand in for a pool that is new or renamed.
+        let mut in_use: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for names in &self.dependents {
+            for id in names.new.pools(config) {
+                let is_known = before.config.pools.contains_key(id);
+                let olds = names
+                    .old
+                    .pools(&before.config)
+                    .filter(|old| !is_known && !config.pools.contains_key(*old));
+                in_use.entry(id).or_default().extend(olds.chain([id]));
+            }
+        }
         let mut lost = Vec::new();
-        for pool in in_use.into_iter().filter_map(|id| config.pools.get(id)) {
-            let Some(old) = before.config.pools.get(&pool.id) else { continue };
-            for region in pool.regions().into_iter().filter(|it| before.site(old, it).is_up()) {
+        for (id, olds) in in_use {
+            let Some(pool) = config.pools.get(id) else { continue };
+            let olds = || olds.iter().filter_map(|id| before.config.pools.get(*id));
+            for region in pool
+                .regions()
+                .into_iter()
+                .filter(|it| olds().any(|old| before.site(old, it).is_up()))
+            {
                 let mut endpoints = pool.endpoints.iter().filter(|it| it.region == *region);
                 let is_changed =
                     endpoints.clone().any(|it| observed.endpoints.contains_key(&it.id));

@@ -6,10 +6,21 @@ use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::Operator;
 
 const DATABASE: &str = r#"
+[[pools]]
+id = "db"
+endpoints = [
+    { id = "db-fra", region = "fra", address = "192.0.2.1" },
+    { id = "db-iad", region = "iad", address = "192.0.2.2" },
+]
+
+[[policies]]
+id = "manual"
+filters = [{ kind = "failover", order = ["fra", "iad"], resume = "manual" }]
+
 [[names]]
 name = "db.shop.example."
-pool = "web"
-policy = "first-fra"
+pool = "db"
+policy = "manual"
 single_site = true
 "#;
 
@@ -23,6 +34,32 @@ fn ordinary_mistakes_are_harmless_refused_or_reported() {
     toggle_switches_a_database_only_if_accepted(&cluster, &servers);
 }
 
+#[test]
+fn repeated_clear_keeps_the_weight_of_another_author_without_a_quorum() {
+    let mut cluster = traffic::cluster(2);
+    let (on_call, job) = (cluster.operator.clone(), job_of(&cluster));
+    job.retry("drain fra --for 1h --reason patching", &[]);
+    on_call.run("set-weight fra 0 --wait", &[]);
+    cluster.nodes[1].kill();
+    job.retry("clear fra --reason done --emergency", &[]);
+    assert_prints(
+        &job,
+        "clear fra --reason done --emergency",
+        &[],
+        0,
+        "another author's weight stays",
+    );
+    assert!(traffic::steers_to(1)(&traffic::www().ask(cluster.nodes[0].dns())));
+}
+
+fn job_of(cluster: &Cluster) -> Operator {
+    let directory = cluster.directory().join("job");
+    cluster
+        .operator
+        .run("token add job --role operator --out", &[&directory.display().to_string()]);
+    Operator::new(&directory.join("ctl.toml"))
+}
+
 #[track_caller]
 fn assert_prints(operator: &Operator, line: &str, more: &[&str], code: i32, text: &str) {
     let output = operator.attempt(line, more);
@@ -31,9 +68,7 @@ fn assert_prints(operator: &Operator, line: &str, more: &[&str], code: i32, text
 }
 
 fn repeated_clear_keeps_the_weight_of_another_author(cluster: &Cluster) {
-    let (on_call, directory) = (&cluster.operator, cluster.directory().join("job"));
-    on_call.run("token add job --role operator --out", &[&directory.display().to_string()]);
-    let job = Operator::new(&directory.join("ctl.toml"));
+    let (on_call, job) = (&cluster.operator, job_of(cluster));
     let is_in = |region| traffic::steers_to(region)(&traffic::www().ask(cluster.nodes[0].dns()));
 
     job.run("drain fra --for 1h --reason patching", &[]);
@@ -88,6 +123,14 @@ fn typo_needs_acceptance_with_the_rule(cluster: &Cluster, servers: &[Endpoint]) 
     assert_prints(operator, "apply --plan --probe -f", &[&file], 0, problem);
     operator.run("rule add protect-regions protect-regions --reason test", &[]);
     assert_prints(operator, "apply -f", &[&file], 1, problem);
+    let renamed = std::fs::read_to_string(&file).unwrap().replace("\"web\"", "\"web2\"");
+    assert_prints(
+        operator,
+        "apply -f",
+        &[&cluster.write("renamed.toml", renamed)],
+        1,
+        "fra in pool web2",
+    );
     operator.run("apply --plan --probe --accept failing-endpoints -f", &[&file]);
 }
 
@@ -97,5 +140,14 @@ fn toggle_switches_a_database_only_if_accepted(cluster: &Cluster, servers: &[End
     assert_prints(operator, toggle, &[], 1, "db.shop.example from fra to iad");
     operator.run(toggle, &["--emergency", "--plan"]);
     operator.run(toggle, &["--accept", "switches-site", "--wait"]);
-    assert_prints(operator, "clear fra", &[], 0, "db.shop.example stays switched to iad");
+    let cleared = operator.json("clear fra");
+    let advice = "failback fra --pool db";
+    assert!(
+        ["stays switched to iad", advice]
+            .iter()
+            .all(|it| cleared["notes"].to_string().contains(it)),
+        "{cleared}"
+    );
+    operator.run(advice, &["--reason", "test"]);
+    assert_prints(operator, "undo", &[cleared["revision"].as_str().unwrap()], 1, "from fra to iad");
 }

@@ -58,10 +58,10 @@ struct LastOffer {
 }
 
 impl Core {
-    /// Waits until the held changes are replaced or, if there are any, for one tick.
+    /// Waits until the held changes are replaced or, unless the store is idle, for one tick.
     async fn next_emergency_tick(&self) {
         let mut held = self.emergency.store.watch();
-        let is_idle = held.borrow().is_empty();
+        let is_idle = self.emergency.store.is_idle();
         tokio::select! {
             biased;
             _ = held.changed() => {}

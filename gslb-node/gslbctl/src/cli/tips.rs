@@ -76,20 +76,35 @@ pub(super) fn add_to(mut error: clap::Error, root: &Command, args: &[OsString]) 
         Some(ContextValue::String(arg)) => arg.as_str(),
         _ => "",
     };
+    let value_of = |option: &str| {
+        let values = args.iter().filter_map(|it| it.to_str()).flat_map(|it| it.split('='));
+        values.skip_while(|it| *it != option).nth(1)
+    };
+    // Without these options, a pasted tip would change the whole region.
+    let scope =
+        ["--pool", "--app", "--for"].map(|option| Some(format!(" {option} {}", value_of(option)?)));
+    let [pool, app, duration] = scope.map(Option::unwrap_or_default);
+    let scope = pool + &app;
     let tips = match (error.kind(), words.as_slice()) {
         (ErrorKind::InvalidSubcommand, ["help", words @ ..] | words) => for_command(root, words),
         (ErrorKind::UnknownArgument, [command @ ("apply" | "validate"), file]) => {
             vec![format!("to name the traffic file, use -f: gslbctl {command} -f {file}")]
         }
-        (ErrorKind::InvalidValue, ["force", target, ..]) if invalid.contains("TO") => {
-            vec![RETURN_TO_CHECKS.replace("TARGET", target)]
+        (ErrorKind::InvalidValue, ["force", state @ ("up" | "down"), target]) => {
+            vec![format!("the target comes first: gslbctl force {target} {state}{scope}{duration}")]
+        }
+        (
+            ErrorKind::InvalidValue,
+            ["force", target, "auto" | "clear" | "default" | "none" | "normal"],
+        ) => {
+            vec![RETURN_TO_CHECKS.replace("TARGET", target) + &scope]
         }
         (ErrorKind::UnknownArgument, ["set-weight", words @ ..]) if invalid == "--weight" => {
-            let mut values = args.iter().filter_map(|it| it.to_str()).flat_map(|it| it.split('='));
-            let weight =
-                values.find(|it| *it == invalid).and_then(|_| values.next()).unwrap_or("WEIGHT");
+            let weight = value_of(invalid).unwrap_or("WEIGHT");
             let region = words.first().unwrap_or(&"REGION");
-            vec![format!("the weight follows the region: gslbctl set-weight {region} {weight}")]
+            vec![format!(
+                "the weight follows the region: gslbctl set-weight {region} {weight}{scope}{duration}"
+            )]
         }
         (ErrorKind::UnknownArgument, ["geo", "rollback"])
             if matches!(invalid, "--plan" | "--dry-run") =>
@@ -172,6 +187,12 @@ mod tests {
             ("force fra auto", "gslbctl clear fra"),
             ("set-weight fra --weight 25", "gslbctl set-weight fra 25"),
             ("set-weight fra --weight=25%", "gslbctl set-weight fra 25%"),
+            (
+                "set-weight fra --weight 5 --pool=web --for 1h",
+                "gslbctl set-weight fra 5 --pool web --for 1h",
+            ),
+            ("force fra auto --app shop", "gslbctl clear fra --app shop"),
+            ("force down fra", "gslbctl force fra down"),
             ("ls", "gslbctl names"),
             ("get policies", "gslbctl export"),
             ("delete", "'delete' is a subcommand of: node, "),

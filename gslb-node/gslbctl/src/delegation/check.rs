@@ -1,7 +1,7 @@
 //! The `gslbctl zone check-delegation` command, which queries the servers involved and prints the findings.
 
 use super::evidence::{ChildView, Evidence};
-use super::findings::{Finding, Level, table};
+use super::findings::{Finding, Findings, Level, table};
 use super::judge::evaluate;
 use super::served::Served;
 use super::signatures::Signature;
@@ -11,6 +11,7 @@ use clap::Args;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
+use gslb_data_path::compile::signing::key_tag;
 use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
 use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
@@ -68,14 +69,11 @@ impl CheckDelegation {
         let usage = |error| CtlError::Usage(format!("{}: {error}", self.zone));
         let zone: DnsName = self.zone.parse().map_err(usage)?;
         let served = Served::read(&client).await?;
-        let findings = match served.delegates(&zone) {
-            true => {
-                let nodes =
-                    served.status.serving_nodes().filter(|it| it.heard).flat_map(dns_addresses);
-                let parents =
-                    if self.parent.is_empty() { nodes.take(1).collect() } else { self.parent };
-                examine_with(&zone, None, &parents, true, self.port).await?
-            }
+        let nodes = served.status.serving_nodes().filter(|it| it.heard).flat_map(dns_addresses);
+        let own =
+            if self.parent.is_empty() { nodes.take(1).collect() } else { self.parent.clone() };
+        let findings = match served.delegates(&client, &zone).await {
+            true => examine_with(&zone, None, &own, true, self.port).await?,
             false => examine(&zone, Some(&served), &self.parent, self.port).await?,
         };
         let verdict = findings.iter().map(|finding| finding.level).max().unwrap_or(Level::Ok);
@@ -117,13 +115,31 @@ async fn examine_with(
         let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
         let without_addresses = |host: &Name| (host.clone(), BTreeSet::new());
         evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect_map();
-        return Ok(evaluate(&zone, &evidence)
-            .into_iter()
-            .filter(|finding| finding.what != "ds")
-            .collect());
+        let mut findings = Findings(evaluate(&zone, &evidence));
+        findings.0.retain(|finding| finding.what != "ds");
+        compare_ds_with_keys(&zone, &evidence, &mut findings).await;
+        return Ok(findings.0);
     };
     query_nodes(&zone, &served.status, &mut evidence).await;
     Ok(evaluate(&zone, &evidence))
+}
+
+/// Checks the DS records of a zone whose keys only its servers know.
+async fn compare_ds_with_keys(zone: &Name, evidence: &Evidence, findings: &mut Findings) {
+    let ds = BTreeSet::from_iter(evidence.parents.values().flatten().flat_map(|view| &view.ds));
+    let servers =
+        evidence.servers.iter().filter(|(_, view)| view.serial.is_some() && !ds.is_empty());
+    for (server, _) in servers {
+        let Ok(keys) = parent::keys(*server, zone).await else { continue };
+        let mut check = findings.check("ds");
+        match keys.iter().map(|key| key_tag(key)).find(|tag| ds.contains(tag)) {
+            Some(tag) => check.ok(format!("the parent has a DS record for key {tag} of {server}")),
+            None => check.fault(
+                format!("no DS record of the parent matches a key of {server}"),
+                "validating resolvers reject the zone: replace or remove the DS record",
+            ),
+        }
+    }
 }
 
 async fn gather(

@@ -3,7 +3,9 @@
 use crate::client::{Client, judge_signatures};
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
-use gslb_api::{DnssecReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply};
+use gslb_api::{
+    DnssecReply, RecordLine, RecordsReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply,
+};
 use gslb_model::Zone;
 use gslb_model::record::rtype;
 use gslb_model::small_code::CollectMap;
@@ -51,9 +53,16 @@ impl Served {
     }
 
     /// Returns whether a zone of the cluster delegates `name` to other servers.
-    pub(super) fn delegates(&self, name: &DnsName) -> bool {
+    pub(super) async fn delegates(&self, client: &Client, name: &DnsName) -> bool {
         let has_cut = |zone: &Arc<Zone>| zone.rrset(name, rtype::NS).next().is_some();
-        !self.config.zones.contains_key(name) && self.config.zones.values().any(has_cut)
+        let is_dynamic = async || {
+            let reply = client.get::<RecordsReply>("/v1/records", &()).await;
+            let is_cut =
+                |it: &RecordLine| it.rtype == "NS" && it.name.parse().ok().as_ref() == Some(name);
+            reply.is_ok_and(|it| it.records.iter().any(is_cut))
+        };
+        !self.config.zones.contains_key(name)
+            && (self.config.zones.values().any(has_cut) || is_dynamic().await)
     }
 
     pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {

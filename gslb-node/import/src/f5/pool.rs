@@ -174,6 +174,12 @@ impl<'r> Reader<'r> {
             (self.gtm.virtual_server(name), format!("member {}", short_name(name)));
         let datacenter = found.and_then(|entry| entry.server.text("datacenter")).map(short_name);
         if pool.kind == "cname" {
+            let is_target = |it: &Declared<'_>| {
+                base_name(it.name).eq_ignore_ascii_case(base_name(name).trim_end_matches('.'))
+            };
+            if settings.is_on("static-target") && self.gtm.wide_ips.iter().any(is_target) {
+                self.guess("a static CNAME target is a wide IP: clients now leave it while that wide IP is down");
+            }
             return Some((self.host(base_name(name))?, candidate));
         }
         let destination =

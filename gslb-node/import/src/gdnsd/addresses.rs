@@ -179,14 +179,15 @@ impl<'c> Addresses<'_, 'c> {
                 tier.push(region.clone());
                 region
             });
-            if group.iter().any(|(_, weight)| weight * group.len() as u64 != total) {
+            let is_uneven = group.iter().any(|(_, weight)| weight * group.len() as u64 != total);
+            if is_uneven {
                 self.resolved
                     .guess("an answer contains all addresses of its group, including those with a lower weight");
             }
             self.resolved.partial_weight |= group.len() > 1 && family.service.monitor.is_some();
-            group
-                .into_iter()
-                .for_each(|(target, _)| self.resolved.add(&region, target, None, &family.service));
+            group.into_iter().for_each(|(target, weight)| {
+                self.resolved.add(&region, target, is_uneven.then_some(weight), &family.service)
+            });
             self.resolved.weights.insert(region, total);
         }
     }

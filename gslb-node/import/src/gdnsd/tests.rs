@@ -216,6 +216,18 @@ fn clients_without_a_location_follow_the_default_order() {
 }
 
 #[test]
+fn group_counts_by_the_weights_of_its_healthy_addresses() {
+    let config = "service_types => { web => { plugin => tcp_connect, port => 80 } }
+        plugins => { weighted => { w => { service_types => web,
+          x => { a => [192.0.2.1, 90], b => [192.0.2.2, 10] }, y => { a => [198.51.100.1, 100] } } } }";
+    let imported = import(config, &format!("{HEAD}w DYNA weighted!w"), &[]).unwrap();
+    assert_eq!(
+        imported.answer("w.example.com", "DE", &["192.0.2.1"]),
+        "192.0.2.2 9%, 198.51.100.1 91%"
+    );
+}
+
+#[test]
 fn differences_after_partial_failures_are_reported() {
     let config = "service_types => { web => { plugin => tcp_connect, port => 80 } }
         plugins => {

@@ -17,6 +17,9 @@ const KNOWN_OPTIONS: [&str; 8] = [
     "failOnIncompleteCheck",
 ];
 
+const REDIRECTS_NOTE: &str = "its probes follow five redirects on the same host. Unlike in PowerDNS, any other redirect \
+     fails the check: make sure that they pass with gslbctl apply --plan --probe";
+
 const SOURCE_ADVICE: &str = "probes come from the nodes' addresses. If a firewall blocks those, working servers count \
      as down and clients can get failed ones";
 
@@ -43,6 +46,7 @@ pub(super) fn monitor(
     let monitor = match check.kind.as_str() {
         "tcp" => Monitor::new("tcp"),
         kind => {
+            draft.harmless_guess(origin, REDIRECTS_NOTE);
             let agent = option("useragent").map(|agent| format!("user-agent: {agent}"));
             let headers: Vec<String> = check.headers.iter().cloned().chain(agent).collect();
             // Turn certificate verification off, because PowerDNS accepts any certificate.

@@ -9,13 +9,16 @@ use crate::control::changes::Changes;
 use futures::future::join_all;
 use gslb_data_path::compile::signing::key_tag;
 use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
+use gslb_dns_client::parent;
 use gslb_model::digest::sha256;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName, Zone};
+use gslb_state::Command;
 use gslb_state::is_nonempty_and_all;
+use gslb_state::records::Edit;
 use gslb_state::safety::{Risk, Rule};
-use hickory_proto::rr::{Name, RData, RecordType};
-use std::collections::BTreeMap;
+use hickory_proto::rr::{Name, RecordType};
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -39,8 +42,10 @@ enum Outcome {
 
 pub(super) async fn check(changes: &Changes, case: &mut Case) {
     let sends_probes = !case.params.no_probe && (case.params.probe || !case.is_preview());
-    let Some(put) = case.put().filter(|_| sends_probes && !case.is_revert()) else { return };
-    let (old, new) = (Arc::clone(&case.before.config), Arc::clone(&put.config));
+    let Some([old, new]) = configurations(case).filter(|_| sends_probes && !case.is_revert())
+    else {
+        return;
+    };
     let config = Arc::clone(&new);
     let mut children = case.compute(move || changed(&old, &new)).await.unwrap_or_default();
     if children.is_empty() {
@@ -63,21 +68,43 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
     }
 }
 
-/// Returns the existing delegations to other servers that get new NS or DS records, each with its new parent zone.
+/// Returns the records before and after a change that may affect a delegation. DNS updates never wait for queries.
+fn configurations(case: &Case) -> Option<[Arc<Config>; 2]> {
+    let delegates = |edit: &Edit| matches!(edit, Edit::Add { rtype: rtype::NS | rtype::DS, .. });
+    match &case.command {
+        Command::PutConfig(put) => Some([&case.before.config, &put.config].map(Arc::clone)),
+        Command::UpdateRecords(update)
+            if !update.is_dns_update && update.edits.iter().any(delegates) =>
+        {
+            Some([case.before.served_config(), case.after.as_ref()?.served_config()])
+        }
+        _ => None,
+    }
+}
+
+/// Returns the delegations to other servers that get new NS, DS or glue records, each with its new parent zone.
 fn changed(old: &Config, new: &Config) -> BTreeMap<DnsName, Arc<Zone>> {
     let mut found = BTreeMap::new();
     for (apex, zone) in new.zones.iter() {
         let Some(before) = old.zones.get(apex).filter(|it| !Arc::ptr_eq(it, zone)) else {
             continue;
         };
-        let records = zone.records.missing_in(&before.records);
-        for record in records.filter(|it| matches!(it.rtype, rtype::NS | rtype::DS)) {
-            let Ok(child) = DnsName::from_wire(record.owner) else { continue };
-            let is_new = before.rrset(&child, record.rtype).all(|it| it.rdata != record.rdata);
-            if is_new && !new.zones.contains_key(&child) {
-                found.insert(child, Arc::clone(zone));
+        let (mut children, mut hosts) = (Vec::new(), BTreeSet::new());
+        for record in zone.records.missing_in(&before.records) {
+            let is_new = || {
+                before.rrset(&record.owner_name(), record.rtype).all(|it| it.rdata != record.rdata)
+            };
+            match record.rtype {
+                rtype::NS | rtype::DS if is_new() => children.push(record.owner_name()),
+                rtype::A | rtype::AAAA => hosts.extend([record.owner]),
+                _ => {}
             }
         }
+        let with_new_glue =
+            zone.records.iter().filter(|it| it.rtype == rtype::NS && hosts.contains(it.rdata));
+        children.extend(with_new_glue.map(|it| it.owner_name()));
+        children.retain(|it| !new.zones.contains_key(it));
+        found.extend(children.into_iter().map(|it| (it, Arc::clone(zone))));
     }
     found
 }
@@ -113,8 +140,8 @@ async fn query(address: IpAddr, child: &DnsName, wants_keys: bool) -> Response {
     let Ok(name) = Name::from_ascii(child.to_string()) else {
         return Response::Unknown("cannot be queried".to_owned());
     };
-    let send = |rtype| lookup((address, 53).into(), &name, rtype, QueryMode::Authoritative);
-    let answer = match send(RecordType::SOA).await {
+    let server = (address, 53).into();
+    let answer = match lookup(server, &name, RecordType::SOA, QueryMode::Authoritative).await {
         Ok(answer) => answer,
         Err(error) => return Response::Unknown(format!("does not answer at {address} ({error})")),
     };
@@ -123,16 +150,7 @@ async fn query(address: IpAddr, child: &DnsName, wants_keys: bool) -> Response {
         let code = error_rcode(&answer).unwrap_or_else(|| "without the zone".to_owned());
         return Response::Lacks(format!("answers {code} at {address}"));
     }
-    let keys = if wants_keys { send(RecordType::DNSKEY).await.ok() } else { None };
-    let keys = keys.filter(|it| it.metadata.authoritative && error_rcode(it).is_none());
-    Response::Serves(keys.map(|answer| {
-        let keys =
-            answer.answers.into_iter().filter(|it| u16::from(it.record_type()) == rtype::DNSKEY);
-        let rdata = |data| {
-            if let RData::Unknown { rdata, .. } = data { Some(rdata.anything) } else { None }
-        };
-        keys.filter_map(|it| rdata(it.data)).collect()
-    }))
+    Response::Serves(if wants_keys { parent::keys(server, &name).await.ok() } else { None })
 }
 
 fn judge(child: &DnsName, ds: &[&[u8]], responses: &[(DnsName, Response)]) -> Option<Outcome> {

@@ -52,7 +52,7 @@ pub(super) fn check(case: &mut Case) {
 
 /// Describes the names with `single_site` that an ordinary `force down` takes away from a working site.
 fn forced_switches(case: &Case) -> Option<String> {
-    let is_ordinary = !(case.is_emergency || case.is_urgent || case.is_revert());
+    let is_ordinary = !(case.is_emergency || case.is_urgent);
     let before = &case.before;
     let after = case.after.as_ref().filter(|_| is_ordinary && case.command.changes_overrides())?;
     let switches = before.config.names.values().filter(|it| it.single_site).filter_map(|name| {

@@ -9,7 +9,7 @@ use super::make::{notes, proposal};
 use super::weights_and_overrides::region_and_pool;
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
-use gslb_consensus::raft::{Cluster, Origin};
+use gslb_consensus::raft::Origin;
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::Setting;
@@ -46,18 +46,23 @@ impl AlreadyRemoved {
 }
 
 /// Returns the details of an emergency `clear` that has nothing to clear, and whether it cancels an unconfirmed change.
-pub(crate) fn already_cleared(
-    cluster: &Cluster,
+pub(crate) async fn already_cleared(
+    changes: &Changes,
+    actor: &str,
     proposal: &Proposal,
 ) -> Option<(AlreadyRemoved, bool)> {
+    let cluster = &changes.context.cluster;
     let state = cluster.served_state();
+    let note = async |state: &State| {
+        repeated_clear_note(changes, state, actor, &proposal.command)
+            .await
+            .or_else(|| already_ended_note(state, proposal))
+    };
     let unseen = "there is no quorum: unreachable nodes may have an override that this node has not seen, and this \
                   command does not clear it";
-    let mut notes =
-        [vec![already_ended_note(&state, proposal)?], notes(&state, None, &proposal.command)]
-            .concat();
+    let mut notes = [vec![note(&state).await?], notes(&state, None, &proposal.command)].concat();
     notes.push(unseen.to_owned());
-    let cancels = already_ended_note(&cluster.state_with_unconfirmed(), proposal).is_none();
+    let cancels = note(&cluster.state_with_unconfirmed()).await.is_none();
     Some((
         AlreadyRemoved { proposal: proposal.clone(), revision: state.revision(), notes },
         cancels,
@@ -118,9 +123,20 @@ async fn repeated_clear_note(
     let (region, pool) =
         region_and_pool(target).filter(|_| !state.overrides.contains_key(target))?;
     state.weights.get(&(pool.cloned(), region.clone())).filter(|it| it.actor != actor)?;
-    let is_own = |entry: &AuditEntry| entry.actor == actor && entry.setting_of(target).is_some();
-    let last = find_newest(&changes.features.audit.trail, &state.audit, is_own).await?;
-    (last.setting_of(target) == Some(Setting::Override))
+    let own = |author: &str, change: &str| Setting::of(change, target).filter(|_| author == actor);
+    let emergencies = changes.context.cluster.emergency_view();
+    let mut pending = emergencies.changes.iter().rev().map(|it| &it.change);
+    let last = match pending.find_map(|it| own(&it.author, &it.summary())) {
+        Some(setting) => setting,
+        None => {
+            let is_own = |entry: &AuditEntry| own(&entry.actor, &entry.change).is_some();
+            own(
+                actor,
+                &find_newest(&changes.features.audit.trail, &state.audit, is_own).await?.change,
+            )?
+        }
+    };
+    (last == Setting::Override)
         .then(|| format!("there is no override on {target}, and another author's weight stays"))
 }
 

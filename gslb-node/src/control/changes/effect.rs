@@ -386,8 +386,10 @@ fn no_effect_reason(
 ) -> String {
     let app = before.app_of(command);
     let targets = command.override_targets(before);
+    let weighted = if let Command::SetWeight(set) = command { set.pool.as_ref() } else { None };
     let is_concerned = |pool: &Pool| {
         (targets.is_empty() || targets.iter().any(|it| is_target(pool, it)))
+            && weighted.is_none_or(|id| *id == pool.id)
             && (app.is_none() || before.apps.owner_of_pool(&pool.id) == app.as_ref())
     };
     let pools =

@@ -1,7 +1,6 @@
 //! Notes on the effects of a forced state that outlast what its author may expect.
 
 use crate::context::text::first_and_more;
-use gslb_api::shell::quoted;
 use gslb_state::{OverrideKind, State};
 use std::sync::Arc;
 
@@ -43,8 +42,8 @@ pub(crate) fn switched_notes(before: &State, after: &State) -> Vec<String> {
         let name = name.trim_end_matches('.');
         Some(format!(
             "{name} stays switched to {active}, because it has single_site. Once {left} has the current data: \
-             gslbctl switchover {} {left} --reason \"...\"",
-            quoted(name)
+             gslbctl failback {left} --pool {} --reason \"...\"",
+            pool.id
         ))
     });
     notes.take(NAMES_MAX).collect()

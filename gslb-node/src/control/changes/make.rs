@@ -76,7 +76,9 @@ pub(crate) async fn emergency_change(
     let mut case = Case::new(cluster.served_state(), proposal, operator);
     case.is_emergency = true;
     case.admit(changes).await?;
-    if let Some((cleared, false)) = already_cleared(cluster, &case.proposal) {
+    if let Some((cleared, false)) =
+        already_cleared(changes, &case.operator.principal.name, &case.proposal).await
+    {
         return Ok(cleared.into_applied());
     }
     // A change that cannot be applied may still repeat or cancel an earlier emergency change.

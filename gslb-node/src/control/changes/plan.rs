@@ -55,7 +55,7 @@ pub(crate) async fn emergency_plan(
     request: &ChangeRequest,
 ) -> Result<PlanReply> {
     let proposal = make::proposal(changes, request)?;
-    let mut plan = match already_cleared(&changes.context.cluster, &proposal) {
+    let mut plan = match already_cleared(changes, &operator.principal.name, &proposal).await {
         None => preview(changes, operator, request, true).await?,
         Some((cleared, false)) => cleared.into_plan(),
         Some((cleared, true)) => PlanReply {

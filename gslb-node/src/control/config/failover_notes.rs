@@ -1,16 +1,18 @@
 //! Notes on valid configurations that defeat their purpose: regions with the same server, and a second SPF record.
 
 use crate::context::text::first_and_more;
+use gslb_model::host_name::HostName;
 use gslb_model::record::rtype;
-use gslb_model::{Config, DnsName, Pool, RegionId, Target, Zone};
+use gslb_model::{DnsName, Pool, RegionId, Target, Zone};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns the notes on the pools and zones that `next` changes.
-pub(super) fn failover_notes(state: &State, next: &Config) -> Vec<String> {
+/// Returns the notes on the pools and zones that differ in `after`.
+pub(super) fn failover_notes(state: &State, after: &State) -> Vec<String> {
+    let next = &after.config;
     let pools = next.pools.values().filter(|it| state.config.pools.get(&it.id) != Some(*it));
-    let same = Vec::from_iter(pools.filter_map(|pool| same_servers(state, next, pool)));
+    let same = Vec::from_iter(pools.filter_map(|pool| same_servers(after, pool)));
     let zones = next
         .zones
         .values()
@@ -34,16 +36,21 @@ pub(super) fn failover_notes(state: &State, next: &Config) -> Vec<String> {
 }
 
 /// Describes two regions of a pool whose clients get the same addresses, as far as these are known.
-fn same_servers(state: &State, next: &Config, pool: &Pool) -> Option<String> {
+fn same_servers(state: &State, pool: &Pool) -> Option<String> {
     let mut by_region: BTreeMap<&RegionId, BTreeSet<String>> = BTreeMap::new();
     for endpoint in &pool.endpoints {
-        let mut addresses = Vec::new();
-        if let Target::Alias(host) = &endpoint.target {
-            addresses.extend(state.hosts.get(host).into_iter().flatten().copied());
-            addresses.extend(next.zones.values().flat_map(|zone| zone.addresses_of(host)));
-        }
+        let (addresses, name) = match &endpoint.target {
+            Target::Address(address) => (vec![*address], None),
+            Target::Alias(host) => match state.host_name(host) {
+                HostName::Own(addresses) => (Vec::from_iter(addresses), Some(host.clone())),
+                HostName::Foreign(name) | HostName::Steered(name) => (
+                    Vec::from_iter(state.hosts.get(&name).into_iter().flatten().copied()),
+                    Some(name),
+                ),
+            },
+        };
         let servers = by_region.entry(&endpoint.region).or_default();
-        servers.extend(addresses.is_empty().then(|| endpoint.target.to_string()));
+        servers.extend(name.filter(|_| addresses.is_empty()).map(|it| it.to_string()));
         servers.extend(addresses.iter().map(ToString::to_string));
     }
     let mut seen = BTreeMap::new();

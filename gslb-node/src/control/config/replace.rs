@@ -272,7 +272,6 @@ async fn describe(case: &mut Case) -> Result<()> {
             memory_notes(&state, next),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
-            failover_notes(&state, next),
             untested_notes(&state, &put),
         ];
         ([apps::adoptions(&state, &put), diff(&state.config, next)].concat(), notes.concat())
@@ -295,6 +294,7 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
     move || {
         let after = after.or_else(|| before.dry_run_as(&actor, &command).ok());
         let after = after.as_ref().unwrap_or(&before);
+        reply.notes.extend(failover_notes(&before, after));
         if !matches!(command, Command::PutConfig(_)) {
             let (old, new) = command.before_and_after(&before, after);
             let (path, lines) = (command.summary(), vec![format!("- {old}"), format!("+ {new}")]);

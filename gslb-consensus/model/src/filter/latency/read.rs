@@ -66,6 +66,7 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
         start.columns.map_err(|message| (header.as_ref().map_or(1, line_of), message));
     while let (Ok(layout), Some(record)) = (&columns, records.next()) {
         let line = line_of(&record);
+        let record = with_joined_rtt(record, layout, header.as_ref().filter(|_| delimiter == b','));
         if let Err(message) =
             row(&record, layout, line as u32, &mut rows, &mut unknown, &mut separators)
         {
@@ -94,8 +95,11 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
         let message = "the table has no rows with an RTT: it needs clients, region and ms";
         add_error(&mut errors, 1, message.to_owned());
     }
-    let separator_note =
-        separators.resolve(|at, ms| rows.get_mut(at).into_iter().for_each(|row| row.2 = ms * 10));
+    let separator_note = separators.resolve(|at, ms| {
+        rows.get_mut(at)
+            .into_iter()
+            .for_each(|row| row.2 = (f64::from(ms) * 10.0).min(TENTHS_MAX) as u16)
+    });
     let table = table(rows, &mut errors);
     let notes = [
         separator_note,
@@ -106,6 +110,25 @@ pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults>
         totals.note("a total row", "it names no clients or no region"),
     ];
     errors.or((table, notes.into_iter().flatten().collect()))
+}
+
+/// Rejoins an RTT in the last column whose comma was not quoted, as in `AU,fra,1,150`.
+fn with_joined_rtt(
+    record: StringRecord,
+    columns: &Columns,
+    header: Option<&StringRecord>,
+) -> StringRecord {
+    let Rtts::Long { ms, .. } = columns.rtts else { return record };
+    let is_number = |at| record.get(at).is_some_and(|it| it.parse::<u16>().is_ok());
+    if header.is_none_or(|it| it.len() != ms + 1)
+        || record.len() != ms + 2
+        || !is_number(ms)
+        || !is_number(ms + 1)
+    {
+        return record;
+    }
+    let rtt = Vec::from_iter(record.iter().skip(ms)).join(",");
+    record.iter().take(ms).chain([rtt.as_str()]).collect()
 }
 
 fn add_error(errors: &mut Faults, line: u64, message: String) {
@@ -224,6 +247,7 @@ pub(super) fn parse_rtt(text: &str) -> Result<u16, String> {
         [_, b',', _, _, _, b'.', ..] | [_, b'.', _, _, _, b',', ..] => {
             number.replacen(['.', ','], "", 1)
         }
+        [_, b' ', _, _, _] | [_, b' ', _, _, _, b'.' | b',', ..] => number.replacen(' ', "", 1),
         _ => number.replacen(['\'', '\u{2019}', '\u{a0}', '\u{202f}'], "", 1),
     };
     let tenths = number.replace(',', ".").parse::<f64>().map(|ms| (ms * 10.0).round());

@@ -2,23 +2,26 @@
 
 use crate::error::Fault;
 
-/// The slowest RTT that can have a thousands separator, in ms.
-const GROUPED_MAX: u16 = 6_000;
-
 /// A cell with both readings.
 struct Ambiguous {
     row: usize,
     line: u32,
     text: String,
     is_comma: bool,
-    grouped_ms: u16,
+    grouped_ms: u32,
+}
+
+/// The numbers of cells with one separator.
+#[derive(Clone, Copy, Default)]
+struct Uses {
+    decimal: usize,
+    ambiguous: usize,
 }
 
 #[derive(Default)]
 pub(super) struct Separators {
-    /// The numbers of cells that certainly have a decimal point, a decimal comma, or no decimals.
-    points: usize,
-    commas: usize,
+    points: Uses,
+    commas: Uses,
     integers: usize,
     ambiguous: Vec<Ambiguous>,
 }
@@ -31,34 +34,29 @@ impl Separators {
             return self.integers += 1;
         };
         let is_comma = number.get(whole.len()..).is_some_and(|it| it.starts_with(','));
+        let uses = if is_comma { &mut self.commas } else { &mut self.points };
         let grouped = (fraction.len() == 3).then(|| format!("{whole}{fraction}").parse().ok());
-        match grouped.flatten().filter(|ms| (1_000..=GROUPED_MAX).contains(ms)) {
-            Some(grouped_ms) => {
-                self.ambiguous.push(Ambiguous {
-                    row,
-                    line,
-                    text: text.to_owned(),
-                    is_comma,
-                    grouped_ms,
-                });
-            }
-            None if is_comma => self.commas += 1,
-            None => self.points += 1,
-        }
+        let Some(grouped_ms) = grouped.flatten().filter(|ms| (1_000..1_000_000).contains(ms))
+        else {
+            return uses.decimal += 1;
+        };
+        uses.ambiguous += 1;
+        self.ambiguous.push(Ambiguous { row, line, text: text.to_owned(), is_comma, grouped_ms });
     }
 
     /// Calls `correct` with the row and the RTT in ms of each cell that has a thousands separator. Returns a note,
     /// unless the other cells show that all separators are decimal.
-    pub(super) fn resolve(self, mut correct: impl FnMut(usize, u16)) -> Option<Fault> {
+    pub(super) fn resolve(self, mut correct: impl FnMut(usize, u32)) -> Option<Fault> {
         let mut notes = Vec::new();
         for Ambiguous { row, line, text, is_comma, grouped_ms } in &self.ambiguous {
             let (same, other) =
                 if *is_comma { (self.commas, self.points) } else { (self.points, self.commas) };
-            let is_grouped = other > same || (same == 0 && self.integers >= self.ambiguous.len());
+            let is_grouped = other.decimal > same.decimal
+                || (same.decimal == 0 && other.ambiguous + self.integers >= same.ambiguous);
             if is_grouped {
                 correct(*row, *grouped_ms);
             }
-            if is_grouped || same == 0 {
+            if is_grouped || other.decimal > 0 {
                 notes.push((
                     *line,
                     text,

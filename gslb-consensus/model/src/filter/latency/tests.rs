@@ -278,7 +278,10 @@ fn thousands_separator_is_recognized_by_the_other_cells() {
         (["12.345", "95.125"], "1,150", 11_500, true),
         (["12,5", "95"], "1,150", 12, false),
         (["12.345", "95.125"], "1.150", 12, false),
-        (["2.345", "5.125"], "1.150", 12, true),
+        (["2.345", "5.125"], "1.150", 12, false),
+        (["12.5", "95"], "12,000", 60_000, true),
+        (["12.5", "95,5"], "1,150", 12, true),
+        (["12", "95"], "1 150", 11_500, false),
         (["12", "95"], "0,150", 2, false),
         (["12.5", "95"], "1,150.5", 11_505, false),
         (["12,5", "95"], "1.150,5", 11_505, false),
@@ -293,4 +296,11 @@ fn thousands_separator_is_recognized_by_the_other_cells() {
         assert_eq!(config, plain, "{cell} beside {others:?}");
         assert_eq!(notes.iter().any(|it| it.contains("rtt.csv:")), has_note, "{cell}: {notes:?}");
     }
+}
+
+#[test]
+fn unquoted_comma_in_the_last_column_belongs_to_the_rtt() {
+    let table =
+        |rtt: &str| read(format!("clients,region,ms\nDE,fra,12.5\nAU,fra,{rtt}\n").as_bytes());
+    assert_eq!(table("1,150").unwrap(), table("1150").unwrap());
 }

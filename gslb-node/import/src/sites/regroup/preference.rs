@@ -138,7 +138,7 @@ fn tier(shape: &Shape, members: &[Ranked<'_>], size: usize) -> Tier {
     let mut tier = Tier::default();
     for group in groups.values() {
         let servers: BTreeSet<usize> = group.iter().map(|entry| entry.1.server).collect();
-        let own = |member: &Member| match servers.len() > size {
+        let own = |member: &Member| match servers.len() > size || shape.partial_weight {
             true => member.weight.unwrap_or(100).max(1) as f64,
             false => 1.0,
         };
