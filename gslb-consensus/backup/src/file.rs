@@ -59,8 +59,11 @@ impl Backup {
 
     /// Moves the secrets out of the state and encrypts them with the cluster key.
     pub fn seal(mut self, key: &ClusterKey) -> Result<Self, BackupError> {
-        if let Some(secrets) = secrets::take(&mut self.state) {
-            self.about.key_id = Some(key.id());
+        let secrets = secrets::take(&mut self.state);
+        // The state holds DNSSEC and TSIG keys already encrypted.
+        let has_keys = !(self.state.dnssec.is_empty() && self.state.tsig_keys.is_empty());
+        self.about.key_id = (secrets.is_some() || has_keys).then(|| key.id());
+        if let Some(secrets) = secrets {
             let sealed = key.seal(PURPOSE, &secrets.encode());
             self.sealed = Some(sealed.map_err(|error| BackupError::Sealed(error.to_string()))?);
         }

@@ -139,6 +139,16 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn backup_with_only_a_tsig_key_names_the_cluster_key() {
+        let (algorithm, sealed, may, by, at_ms) = Default::default();
+        let tsig = gslb_state::tsig::TsigKey { algorithm, sealed, may, by, at_ms };
+        let (mut state, key) = (State::default(), ClusterKey::create().unwrap());
+        Arc::make_mut(&mut state.tsig_keys).insert("acme.".parse().unwrap(), tsig);
+        let sealed = backup(state).seal(&key).unwrap();
+        assert_eq!((sealed.format(), sealed.about.key_id), (1, Some(key.id())));
+    }
+
+    #[test]
     fn backup_without_secrets_uses_format_1() {
         let key = ClusterKey::create().unwrap();
         let plain = backup(State { history: 1, index: 7, ..State::default() });

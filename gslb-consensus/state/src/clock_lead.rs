@@ -57,6 +57,16 @@ mod tests {
     const TODAY_MS: u64 = 20_000 * DAY_MS;
 
     #[test]
+    fn restored_cluster_dates_its_first_records_by_the_clock() {
+        let (generation, lead_ms) = (Generation::NINETEENTH, 365 * DAY_MS);
+        let time_ms = TODAY_MS + lead_ms;
+        let saved = State { generation, time_ms, clock_lead_ms: lead_ms, ..State::default() };
+        let details = crate::RestoreDetails { at_ms: TODAY_MS + DAY_MS, ..Default::default() };
+        let restored = saved.restored(2, 1, crate::bench::record("n1"), details);
+        assert_eq!(restored.record_ms(restored.time_ms), TODAY_MS + DAY_MS);
+    }
+
+    #[test]
     fn records_and_retention_return_to_the_true_date_once_the_upgrade_is_finished() {
         let limits = Limits { max_records: None, max_age_ms: Some(400 * DAY_MS) };
         let set =

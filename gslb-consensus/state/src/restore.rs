@@ -42,7 +42,12 @@ impl State {
             self.record_former_node(*member, details.at_ms.max(self.time_ms));
         }
         self.nodes = Arc::new(BTreeMap::from([(id, record)]));
+        let lead_ms = self.clock_lead_ms.min(self.time_ms.saturating_sub(details.at_ms));
         self.reset_for_restore();
+        // Without the rest of the lead, records would get a future date until the leader has measured it again.
+        if self.has(Feature::CalendarRecords) {
+            self.clock_lead_ms = lead_ms;
+        }
         // Drop all invites, because one may have been used since the backup and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();

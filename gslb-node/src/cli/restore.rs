@@ -93,7 +93,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_active_sites(&active_sites, o);
         print_next_steps(&others, done.new_cluster, o);
         o.line("If the nodes have new addresses, then change the address records of the name servers with");
-        o.line("gslbctl apply, and the glue in the parent zones. gslbctl check-delegation compares them.");
+        o.line("gslbctl apply, and the glue in the parent zones. gslbctl zone check-delegation ZONE compares them.");
     })
 }
 

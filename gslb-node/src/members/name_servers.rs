@@ -98,7 +98,8 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Fi
     let (servers, zones, name) = (first_and_more(servers), first_and_more(zones), node.name);
     let problem = match node.cause {
         Cause::Removed { ms_ago } => format!(
-            "was removed {} ago: resolvers that try that server get outdated answers or none. Remove",
+            "was removed {} ago: resolvers that try that server get outdated answers or none. If another node \
+             replaces it, give the name server that node's addresses. Otherwise remove",
             format_span(ms_ago / 1_000)
         ),
         Cause::Witness => "is a witness and answers no queries. Remove".to_owned(),

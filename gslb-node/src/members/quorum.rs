@@ -118,7 +118,8 @@ impl Members<'_> {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
         if voters == 0 {
             return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
-                    that its address in [raft] is the one that `gslbctl node add` was given".to_owned().into();
+                    that its address in [raft] is the one that `gslbctl node add` was given. If all \
+                    members have lost their data, restore a backup (docs/backup-and-upgrade.md)".to_owned().into();
         }
         if !self.other_side.is_empty() {
             return Finding::with_command(

@@ -102,7 +102,7 @@ pub(super) fn print_contents(file: &BackupFile, output: Output) -> Result<()> {
         if !summary.geoip_files.is_empty() {
             row("GeoIP files", summary.geoip_files.join(", "));
         }
-        if summary.sealed {
+        if summary.sealed || summary.key_id.is_some() {
             let id = summary.key_id.as_ref().map(|id| format!(", with the ID {id}")).unwrap_or_default();
             row("secrets", format!("encrypted: to restore them you need the cluster.key of this cluster{id}"));
         }
