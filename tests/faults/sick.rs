@@ -152,6 +152,9 @@ impl Lab {
         let status = operator.until(cause, "status", |it| it.to_string().contains(cause));
         let nodes = gslb_tests::operator::list(&status["nodes"]);
         assert!(nodes.iter().all(|it| it["member"] == "voter"), "{status}");
+        if (sickness, victims) == (NoPorts, Victims::All) {
+            operator.wait_for("status", "! no node can send all of its probes");
+        }
         if (sickness, victims) == (HangingDisk, Victims::Majority) {
             operator.wait_for("status", "cannot write to disk");
             let refused = operator.attempt("cluster take-over --plan", &[]);

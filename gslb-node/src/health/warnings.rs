@@ -2,6 +2,7 @@
 
 use super::routes::frozen;
 use crate::context::finding::Finding;
+use crate::context::reports::reachable_reports;
 use crate::context::text::{attribution, first_and_more, format_span, node_name};
 use gslb_api::{FrozenPool, NodeStatus, ProbeTiming};
 use gslb_api::{NodeReport, Shortage};
@@ -72,7 +73,9 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
     }
     let is_ignored = |node: &&NodeStatus| {
         let probing_node = state.health.probing_nodes.get(&node.node.id);
-        node.heard && probing_node.is_some_and(|probing_node| !probing_node.live)
+        // A node that cannot write has its own warning, and its references are not the cause.
+        let can_vote = node.heard && !node.report.as_ref().is_some_and(NodeReport::cannot_write);
+        can_vote && probing_node.is_some_and(|probing_node| !probing_node.live)
     };
     let warnings = nodes.iter().filter(is_ignored).map(|node| {
         Finding::of_node(&node.node.name, format!(
@@ -95,6 +98,17 @@ pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
  Finding::of_node(&report.name, format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
              Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name)) });
     notes.collect()
+}
+
+/// Returns a warning if every reachable probing node is short of sockets, because failures can then go unnoticed.
+pub(crate) fn shortage_warning(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+    let probing =
+        reachable_reports(nodes).filter(|it| state.health.probing_nodes.contains_key(&it.id));
+    let is_short = |it: &NodeReport| it.shortage.is_some_and(|it| it != Shortage::AddressFamily);
+    let mut probing = probing.peekable();
+    let text = "no node can send all of its probes, so a failed endpoint may keep its clients. The notes name what \
+                each node lacks";
+    Vec::from_iter((probing.peek().is_some() && probing.all(is_short)).then(|| text.to_owned()))
 }
 
 /// Returns a note for each node that cannot open the sockets for some probes.
@@ -189,10 +203,35 @@ Finding::about(pool, None, text)
 mod tests {
     use super::*;
     use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::members::alarms::tests::node;
     use gslb_state::{NodeRecord, ProbingNode, Vote};
     use std::sync::Arc;
 
     const MINUTE: u64 = 60_000;
+
+    #[test]
+    fn shortage_is_a_warning_only_if_no_node_can_probe() {
+        let warns = |shortages: [Option<Shortage>; 3]| {
+            let mut nodes = [1, 2, 3].map(|id| node(id, BTreeMap::new()));
+            for (node, shortage) in nodes.iter_mut().zip(shortages) {
+                node.report.as_mut().unwrap().shortage = shortage;
+            }
+            !shortage_warning(&disputed(), &nodes).is_empty()
+        };
+        let (ports, files) = (Some(Shortage::Ports), Some(Shortage::Descriptors));
+        assert!(warns([ports, files, ports]));
+        assert!(!warns([ports, files, None]));
+        assert!(!warns([Some(Shortage::AddressFamily); 3]));
+    }
+
+    #[test]
+    fn node_that_cannot_write_is_not_sent_to_its_references() {
+        let (mut state, mut nodes) = (disputed(), [node(1, BTreeMap::new())]);
+        Arc::make_mut(&mut state.health).probing_nodes.get_mut(&1).unwrap().live = false;
+        assert_eq!(probing_node_warnings(&state, &nodes).len(), 1);
+        nodes[0].report.as_mut().unwrap().disk.waiting_ms = MINUTE;
+        assert!(probing_node_warnings(&state, &nodes).is_empty());
+    }
 
     /// Builds a state with a pool of two endpoints. Nodes 1 and 2 vote both endpoints up. Node 3 has voted one endpoint
     /// down since minute 5, and the other since minute 6.

@@ -329,6 +329,18 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn repair_of_a_disk_is_promised_to_help_only_if_it_restores_the_quorum() {
+        let mut cluster = TestCluster::new(3).with_unreachable(2, Miss::Refused);
+        cluster.raft.leader = None;
+        cluster.report(1).disk.waiting_ms = 60_000;
+        let advice = "n1 cannot write to disk. Repair the disks, and the nodes continue";
+        assert!(cluster.alarms()[0].contains(advice), "{:#?}", cluster.alarms());
+        let alarms = cluster.with_unreachable(3, Miss::Refused).alarms();
+        let advice = "n1 cannot write to disk, and n2, n3 cannot be reached. Start";
+        assert!(alarms[0].contains(advice), "{alarms:#?}");
+    }
+
+    #[test]
     fn leader_behind_a_broken_link_is_not_reported_as_an_election() {
         let mut cluster = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);
         cluster.raft.quorum_age_ms = Some(45_000);

@@ -105,9 +105,18 @@ impl Members<'_> {
                 0 => EMERGENCY_ONLY.to_owned().into(),
                 _ => Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan"),
             };
+            let remedy = if reachable + unwritable.len() >= needed {
+                ". Repair the disks, and the nodes continue by themselves".to_owned()
+            } else {
+                let others =
+                    Vec::from_iter(lost.iter().copied().filter(|id| !unwritable.contains(id)));
+                format!(
+                    ", and {} cannot be reached. Start the nodes, and repair the disks",
+                    self.names(&others)
+                )
+            };
             return Some(step.after(format!(
-                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk. Repair the disks, and the \
-                 nodes continue by themselves.",
+                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk{remedy}.",
                 self.names(&unwritable)
             )));
         }

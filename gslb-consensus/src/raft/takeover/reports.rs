@@ -114,7 +114,7 @@ pub enum TakeoverError {
     /// The outcome is unknown, or a node could not stop Raft or write its data directory.
     #[error("{reason}; check the status before you try again")]
     Failed { reason: String },
-    #[error("the disk of {node} hangs: send the request to another member")]
+    #[error("the disk of {node} hangs: send the request to a member whose disk works")]
     DiskHangs { node: String },
     /// The reachable nodes would be a majority, if the disks of `nodes` returned.
     #[error(

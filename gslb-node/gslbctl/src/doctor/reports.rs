@@ -134,7 +134,7 @@ fn check_disks(reports: &[&NodeReport], mut check: Check<'_>) {
         }
         // Add no finding for a slow or failing disk, because the status warnings already report it.
         let has_room = space.level == SpaceLevel::Roomy && space.free_bytes.is_some();
-        is_healthy &= has_room && !disk.is_slow() && halted.is_none();
+        is_healthy &= has_room && !disk.is_slow() && !disk.hangs() && halted.is_none();
     }
     let least =
         reports.iter().filter_map(|report| Some((report.space.free_bytes?, &report.name))).min();

@@ -321,6 +321,7 @@ impl ClusterView<'_> {
             group(WarningCode::OldWeight, overrides::old_weight_warnings(state)),
             group(WarningCode::SecretHeaders, health::secret_headers::withheld_warnings(state)),
             group(WarningCode::VantageOut, health::warnings::probing_node_warnings(state, nodes)),
+            group(WarningCode::VantageOut, health::warnings::shortage_warning(state, nodes)),
             group(WarningCode::ProbesDiffer, health::warnings::dispute_warnings(state, now_ms)),
             group(
                 WarningCode::PlacesMissing,
