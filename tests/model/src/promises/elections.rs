@@ -113,3 +113,20 @@ fn clients_follow_the_one_server_that_passes() {
         }
     }
 }
+
+#[test]
+fn leader_that_is_forced_down_loses_its_clients() {
+    let (_, plan) = read(&format!("== elections{FILE}--\n")).unwrap().remove(0);
+    let mut run = Run::new(&plan).unwrap();
+    let mut gets_after = |events: &[&str]| {
+        events.iter().for_each(|event| run.world.play(&event.parse().unwrap()));
+        let question = ("guarded.z.example".parse().unwrap(), Client::European, true);
+        let state = run.world.served();
+        let leader = state.leader(&state.config.pools["a"]).map(|it| it.id.to_string());
+        (leader, Vec::from_iter(run.answers_in(&state)[&question].keys().copied()))
+    };
+    let led_by = |server| (Some(format!("e{server}")), vec![Some(address(server))]);
+    assert_eq!(gets_after(&["missing endpoint=e2", "missing endpoint=e3"]), led_by(1));
+    assert_eq!(gets_after(&["force-down endpoint=e1"]), (None, vec![Some(address(9))]));
+    assert_eq!(gets_after(&["healthy endpoint=e3"]), led_by(3));
+}
