@@ -28,8 +28,8 @@ pub(crate) fn check_or_write(file: &str, text: &str) {
         return;
     }
     let committed = std::fs::read_to_string(&path).unwrap_or_default();
-    let differs = committed.lines().zip(text.lines()).position(|(one, other)| one != other);
-    assert!(committed == text, "{file} is outdated from line {differs:?}: cargo fixup");
+    let equal = committed.lines().zip(text.lines()).take_while(|(one, other)| one == other).count();
+    assert!(committed == text, "{file} is outdated from line {}: run `cargo fixup`", equal + 1);
 }
 
 #[test]

@@ -96,7 +96,7 @@ fn main() -> ExitCode {
     let (mut runner, mut line) = (Runner::default(), Vec::from_iter(std::env::args()));
     if Arguments::parse().failed {
         let Some(failures) = Failures::load() else {
-            println!("there are no failures to repeat");
+            println!("no test was run: the last run without a TEST argument left no failures");
             return ExitCode::SUCCESS;
         };
         (line, runner.only) = (failures.arguments.clone(), Some(failures));
