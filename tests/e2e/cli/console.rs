@@ -305,6 +305,11 @@ fn region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
     browser.click("#verdict button.main");
     browser.wait_for(".notice.hand", "fra");
     assert_eq!(cluster.operator.json("overrides")[0]["target"], "fra");
+    browser.wait_for("#done", "Undo");
+    cluster.operator.run("clear fra", &[]);
+    browser.wait_for("#done", "is committed");
+    assert!(browser.texts("#done a").is_empty());
+    cluster.operator.run("drain fra --for 1h --reason INC-1", &[]);
 }
 
 /// Checks that HTML in a reason or client name is displayed as text and never executed.

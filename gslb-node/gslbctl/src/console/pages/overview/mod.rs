@@ -108,8 +108,10 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
     let traffic = traffic.as_ref();
     let notice = params.done.map(|revision| {
         let event = events.iter().find(|event| event.undo.as_ref() == Some(&revision));
-        let what = event
-            .map_or_else(|| format!("Revision {revision} is in force"), |event| event.what.clone());
+        let what = event.map_or_else(
+            || format!("Revision {revision} is committed"),
+            |event| event.what.clone(),
+        );
         Notice { what, can_undo: event.is_some(), revision }
     });
     let last_hour = records.draw(filter, &events);
