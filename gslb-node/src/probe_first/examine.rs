@@ -134,7 +134,7 @@ impl Plan {
     /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does.
     pub(super) fn lost_regions(&self, observed: &Observed) -> Vec<String> {
         let (before, config) = (&self.before, &self.next.config);
-        // The pools of the same names stand in for a pool that is new or renamed.
+        // A new or renamed pool is compared with the removed pools that its names used before.
         let mut in_use: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for names in &self.dependents {
             for id in names.new.pools(config) {

@@ -1,4 +1,4 @@
-//! Notes on the effects of a forced state that outlast what its author may expect.
+//! Tells the author of a `force` command about effects that do not end by themselves.
 
 use crate::context::text::first_and_more;
 use gslb_state::{OverrideKind, State};
