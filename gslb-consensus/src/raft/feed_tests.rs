@@ -152,21 +152,23 @@ async fn until_refused(observer: &Cluster, reason: &str) -> FeedStatus {
 async fn observer_returns_to_its_restarted_relay() {
     let lab = TestCluster::new().await;
     let (near, far) = (lab.observer("near").await, lab.observer("far").await);
-    let near = lab.start_observer("near", near, &lab.one);
+    let address = format!("127.0.0.1:{}", gslb_test_loopback::fresh_port());
+    let start_near = |identity| {
+        let upstreams = vec![lab.one.raft_address().to_string()];
+        let feed = FeedConfig { upstreams, ..FeedConfig::default() };
+        start_at(&address, lab.dir.path(), "near", identity, feed)
+    };
+    let near = start_near(near);
     near.wait_until_fed().await;
     let far = lab.start_observer("far", far, &near);
     let follows = |name: &'static str| {
         move |status: &FeedStatus| status.path.last().is_some_and(|hop| hop.name == name)
     };
     until_feed(&far, follows("near")).await;
-    let address = near.raft_address().to_string();
     near.shutdown().await;
     until_feed(&far, follows("n1")).await;
 
-    let near = Identity::load(&lab.dir.path().join("id-near")).unwrap();
-    let upstreams = vec![lab.one.raft_address().to_string()];
-    let feed = FeedConfig { upstreams, ..FeedConfig::default() };
-    let _near = start_at(&address, lab.dir.path(), "near", near, feed);
+    let _near = start_near(Identity::load(&lab.dir.path().join("id-near")).unwrap());
     assert_eq!(until_feed(&far, follows("near")).await.resyncs, 0);
     wait_for_state(&far, &lab.put("eu").await).await;
 }

@@ -1,9 +1,9 @@
 //! A test cluster of up to four in-process nodes that communicate over real sockets with mutual TLS.
 
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use axum::routing::get;
@@ -25,7 +25,7 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) struct TestCluster {
     pub(super) dir: TempDir,
     pub(super) authority: Authority,
-    host: Ipv4Addr,
+    host: IpAddr,
     pub(super) ports: Vec<u16>,
     /// The port at which other nodes reach each node. Defaults to the node's listening port.
     pub(super) advertised: Vec<u16>,
@@ -43,9 +43,7 @@ impl TestCluster {
         let authority = Authority::create("lab").unwrap();
         // Give each cluster its own loopback address. The test releases each port before the node binds it, and another
         // test could otherwise take the port in between.
-        static LABS: AtomicU8 = AtomicU8::new(1);
-        let [_, _, high, low] = std::process::id().to_be_bytes();
-        let host = Ipv4Addr::new(127, 1 + high % 128, low, LABS.fetch_add(1, Ordering::Relaxed));
+        let host = gslb_test_loopback::fresh();
         let listeners: Vec<TcpListener> =
             (0..5).map(|_| TcpListener::bind((host, 0)).unwrap()).collect();
         let ports: Vec<u16> =

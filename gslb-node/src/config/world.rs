@@ -268,7 +268,7 @@ mod tests {
     #[test]
     fn advertised_address_must_match_listener() {
         let dir = dir_with_identity();
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = gslb_test_loopback::fresh_port();
         let text = |api: &str, raft: &str| {
             format!(
                 "[dns]\nlisten = [\"127.0.0.1:0\"]\n[api]\nlisten = \"127.0.0.1:0\"\nadvertise = \"{api}\"\n\
@@ -310,8 +310,7 @@ mod tests {
     #[test]
     fn environment_errors_include_line_numbers() {
         let dir = dir_with_identity();
-        // DNS also needs the TCP port, which the connections of other tests can occupy on 127.0.0.1.
-        let udp = UdpSocket::bind("127.53.0.1:0").unwrap();
+        let udp = UdpSocket::bind(gslb_test_loopback::fresh_socket_address()).unwrap();
         let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
         let (udp, tcp_address) = (udp.local_addr().unwrap(), tcp.local_addr().unwrap());
         fs::write(dir.path().join("file"), "").unwrap();

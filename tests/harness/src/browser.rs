@@ -1,11 +1,10 @@
 //! Controls Chromium through WebDriver, to test pages as a user sees them.
 
 use crate::process::Process;
-use crate::wait;
+use crate::{loopback, wait};
 use gslb_slowdown::scaled_count;
 use serde_json::{Value, json};
 use std::io::Write;
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -22,8 +21,7 @@ pub struct Browser {
 impl Browser {
     /// Starts a browser with an empty profile.
     pub fn start(directory: &Path) -> Self {
-        let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-        let port = free.expect("loopback has a free port").port();
+        let port = loopback::fresh_port();
         let mut command = Command::new("chromedriver");
         let driver = Process::start(
             "chromedriver",

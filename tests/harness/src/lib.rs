@@ -43,7 +43,6 @@ pub mod history;
 pub mod hosts;
 pub mod injection;
 pub mod load;
-pub mod loopback;
 pub mod machine;
 pub mod name_server;
 pub mod node;
@@ -57,4 +56,5 @@ pub mod traffic;
 pub mod wait;
 pub mod wire;
 
+pub use gslb_test_loopback as loopback;
 pub use gslb_tools::{old, programs, tree};

@@ -5,6 +5,7 @@ use crate::client::{connect, receive, send, start, udp};
 use crate::world;
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::{Running, ServeConfig, ServeError};
+use gslb_test_loopback::fresh_socket_address;
 use hickory_proto::op::ResponseCode::{self, FormErr, NoError, NotImp, Refused};
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -176,8 +177,8 @@ fn pinned_workers_with_cpu_steering_answer_all_queries() {
 
 #[test]
 fn bind_errors_are_specific() {
-    let (running, publication) = start(|_| {});
-    let taken = running.addresses()[0];
+    let taken = fresh_socket_address();
+    let (running, publication) = start(|config| config.addresses = vec![taken]);
     let try_start = |address: SocketAddr| {
         let config = ServeConfig::new(vec![address]);
         Running::start(config, Arc::clone(&publication)).unwrap_err()
@@ -188,7 +189,7 @@ fn bind_errors_are_specific() {
         "{error}"
     );
     assert!(error.to_string().contains("used by another program"), "{error}");
-    let alone = UdpSocket::bind("127.0.0.1:0").unwrap();
+    let alone = UdpSocket::bind(fresh_socket_address()).unwrap();
     let error = try_start(alone.local_addr().unwrap());
     assert!(matches!(error, ServeError::AddressInUse(_, "UDP")), "{error}");
     let error = try_start("192.0.2.1:5300".parse().unwrap());

@@ -76,8 +76,8 @@ async fn rcode_and_answer_data_must_match() {
 
 #[tokio::test]
 async fn truncated_answer_is_retried_over_tcp() {
-    let tcp = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = tcp.local_addr().unwrap();
+    let address = gslb_test_loopback::fresh_socket_address();
+    let tcp = TcpListener::bind(address).await.unwrap();
     let udp = UdpSocket::bind(address).await.unwrap();
     let prober = prober(address, check(0, Some("192.0.2.7"), false));
     let serve = async {

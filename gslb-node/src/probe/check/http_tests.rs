@@ -317,8 +317,8 @@ async fn invert_swaps_pass_and_failure() {
 
 #[tokio::test]
 async fn closed_port_fails_as_refused() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap();
+    let address = gslb_test_loopback::fresh_socket_address();
+    let listener = TcpListener::bind(address).await.unwrap();
     let tcp = || Check::Tcp(TcpCheck { port: 1, send: None, expect: None, steps: Vec::new() });
     assert_eq!(prober(address, tcp()).probe().await.reason, "connected");
     drop(listener);

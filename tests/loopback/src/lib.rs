@@ -1,7 +1,12 @@
 //! Allocates addresses in 127.0.0.0/8 that no other test uses. With its own address, each node can use the default
 //! ports.
+//!
+//! Binding port 0 is safe only while a test keeps that one socket. The connections of other tests use the same ports,
+//! so the port may be taken for the other protocol, or as soon as the socket is closed.
 
-use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+#![allow(clippy::expect_used, reason = "this is test code: a panic fails the test")]
+
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
@@ -27,6 +32,11 @@ static PROCESS: LazyLock<(u32, UdpSocket)> = LazyLock::new(|| {
 pub fn fresh() -> IpAddr {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     nth(PROCESS.0, COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
+/// Returns an address whose port is free for both TCP and UDP, and stays free while the test has no socket on it.
+pub fn fresh_socket_address() -> SocketAddr {
+    SocketAddr::new(fresh(), 5_354)
 }
 
 /// Returns a free port on 127.0.0.1, below the kernel's ephemeral port range.
