@@ -13,6 +13,8 @@ use gslb_tests::operator::Operator;
 use gslb_tests::registers::only;
 use gslb_tests::traffic::{self, steers_to, www};
 use gslb_tests::wait;
+use serde_json::Value;
+use std::ops::Range;
 use std::process::Command;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -29,9 +31,24 @@ enum Sickness {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Victims {
-    Leader = 1,
-    Majority = 2,
-    All = 3,
+    Leader,
+    /// The leader and one follower.
+    Majority,
+    /// Both followers, which keep answering the heartbeats of a healthy leader.
+    Followers,
+    All,
+}
+
+impl Victims {
+    /// Returns the places of the sick nodes, counted from the leader, and that of the node that gets the commands.
+    fn places(self) -> (Range<usize>, usize) {
+        match self {
+            Self::Leader => (0..1, 2),
+            Self::Majority => (0..2, 2),
+            Self::Followers => (1..3, 0),
+            Self::All => (0..3, 2),
+        }
+    }
 }
 
 use Sickness::{BlockedLog, FailingDisk, FullDisk, HangingDisk, NoFiles, NoPorts};
@@ -39,7 +56,7 @@ use Sickness::{BlockedLog, FailingDisk, FullDisk, HangingDisk, NoFiles, NoPorts}
 /// The scenarios that the name `sick` selects.
 const SELECTION: [(Sickness, Victims); 5] = [
     (FullDisk, Victims::Leader),
-    (HangingDisk, Victims::Majority),
+    (HangingDisk, Victims::Followers),
     (FailingDisk, Victims::All),
     (BlockedLog, Victims::All),
     (NoPorts, Victims::Majority),
@@ -49,9 +66,10 @@ const LIMIT: Duration = Duration::from_secs(30);
 
 /// Returns the scenarios that a name selects, such as `sick`, `sick-` or `sick-fulldisk-all`.
 fn select(name: &str) -> Vec<(Sickness, Victims)> {
+    let victims = [Victims::Leader, Victims::Majority, Victims::Followers, Victims::All];
     let all = [HangingDisk, FullDisk, FailingDisk, BlockedLog, NoPorts, NoFiles]
         .into_iter()
-        .flat_map(|it| [Victims::Leader, Victims::Majority, Victims::All].map(|who| (it, who)));
+        .flat_map(|it| victims.map(|who| (it, who)));
     let is_named = |it: &(Sickness, Victims)| match name {
         "sick" => SELECTION.contains(it),
         _ => format!("sick-{:?}-{:?}", it.0, it.1).to_lowercase().starts_with(name),
@@ -96,8 +114,9 @@ impl Lab {
     /// Returns the times that the failover and the drain took, if they were possible.
     fn play(&mut self, sickness: Sickness, victims: Victims) -> [Option<Duration>; 2] {
         let leader = self.cluster.leader();
-        let sick = Vec::from_iter((0..victims as usize).map(|it| (leader + it) % 3));
-        let operator = only(&self.cluster, (leader + 2) % 3);
+        let (sick, contact) = victims.places();
+        let sick = Vec::from_iter(sick.map(|it| (leader + it) % 3));
+        let operator = only(&self.cluster, (leader + contact) % 3);
         let injections = Vec::from_iter(sick.iter().map(|it| self.infect(*it, sickness)));
         let is_all = victims == Victims::All;
         let can_probe = !(is_all && matches!(sickness, NoPorts | NoFiles));
@@ -155,7 +174,12 @@ impl Lab {
         if (sickness, victims) == (NoPorts, Victims::All) {
             operator.wait_for("status", "! no node can send all of its probes");
         }
-        if (sickness, victims) == (HangingDisk, Victims::Majority) {
+        if sickness == HangingDisk && matches!(victims, Victims::Majority | Victims::Followers) {
+            operator.until("every node to report the lost quorum", "status", |it| {
+                let has_lost =
+                    |node: &Value| node["report"]["quorum_age_ms"].as_u64() > Some(10_000);
+                gslb_tests::operator::list(&it["nodes"]).iter().all(has_lost)
+            });
             operator.wait_for("status", "cannot write to disk");
             let refused = operator.attempt("cluster take-over --plan", &[]);
             assert!(refused.err.contains("A takeover is possible in"), "{refused:?}");
