@@ -72,14 +72,23 @@ pub(super) fn about_cluster(cluster: &str, event: Event, text: &str, now_ms: u64
     body(cluster, event, text, now_ms, None)
 }
 
-pub(super) fn about_incident(cluster: &str, announcement: Announcement, now_ms: u64) -> String {
+/// Returns the body of a message about an incident. Its dates are those of the calendar, which is `lead_ms` behind
+/// cluster time.
+pub(super) fn about_incident(
+    cluster: &str,
+    announcement: Announcement,
+    now_ms: u64,
+    lead_ms: u64,
+) -> String {
     let Announcement { phase, id, started_ms, text, mut line } = announcement;
+    let [started_ms, now_ms] = [started_ms, now_ms].map(|ms| ms.saturating_sub(lead_ms));
     let (event, label) = match phase {
         Phase::Opened => (Event::Opened, "Incident"),
         Phase::Updated => (Event::Updated, "Update of incident"),
         Phase::Resolved => (Event::Resolved, "End of incident"),
     };
     if let Some(line) = &mut line {
+        line.since_ms = started_ms;
         line.regions.truncate(LISTED_MAX);
         line.apps.truncate(LISTED_MAX);
         line.pools.truncate(LISTED_MAX);

@@ -39,7 +39,8 @@ pub(crate) async fn run(context: Arc<Context>, incidents: Arc<Incidents>) {
         let work = move || {
             let due = state.webhooks.iter().map(|(name, webhook)| {
                 let outbox = state.outboxes.get(name).cloned().unwrap_or_default();
-                let source = Source { cluster: &cluster, sightings: &seen, now_ms: now_ms(&state) };
+                let (now_ms, lead_ms) = (now_ms(&state), state.clock_lead_ms);
+                let source = Source { cluster: &cluster, sightings: &seen, now_ms, lead_ms };
                 (
                     name.clone(),
                     source.due(name, webhook.app.as_ref(), &outbox, known.get(name).copied()),
@@ -93,6 +94,8 @@ struct Source<'s> {
     cluster: &'s str,
     sightings: &'s Sightings,
     now_ms: u64,
+    /// How far cluster time is ahead of the calendar, in ms.
+    lead_ms: u64,
 }
 
 impl Source<'_> {
@@ -153,7 +156,7 @@ impl Source<'_> {
                     name.replace('.', "_")
                 ),
                 at_ms: self.now_ms,
-                body: about_incident(self.cluster, announcement, self.now_ms),
+                body: about_incident(self.cluster, announcement, self.now_ms, self.lead_ms),
             });
         let messages = Vec::from_iter(messages);
         (!messages.is_empty() || open != outbox.open).then(|| QueueMessages {
@@ -181,7 +184,8 @@ mod tests {
             scene.set(apps, "fra", up);
             sightings.note(scene.0.revision(), &scene.incidents().into());
         }
-        let source = Source { cluster: "prod", sightings: &sightings, now_ms: scene.0.time_ms };
+        let source =
+            Source { cluster: "prod", sightings: &sightings, now_ms: scene.0.time_ms, lead_ms: 0 };
         let texts = |queue: &QueueMessages| {
             let bodies =
                 queue.messages.iter().map(|it| serde_json::from_str::<Value>(&it.body).unwrap());
@@ -204,6 +208,26 @@ mod tests {
         assert_eq!(source.due("other", Some(&"a6".parse().unwrap()), &outbox, None), None);
         let updated = Outbox { seen: queue.seen, open: queue.open, ..Outbox::default() };
         assert_eq!(source.due("ops", None, &updated, None), None);
+    }
+
+    #[test]
+    fn messages_have_calendar_dates_after_the_clocks_were_set_back() {
+        const LEAD_MS: u64 = 400 * 86_400_000;
+        let (mut scene, mut sightings) = (Scene::new(1), Sightings::default());
+        let outbox = Outbox { seen: scene.0.revision(), ..Outbox::default() };
+        scene.set([0], "fra", false);
+        sightings.note(scene.0.revision(), &scene.incidents().into());
+        let body = |now_ms, lead_ms| {
+            let source = Source { cluster: "prod", sightings: &sightings, now_ms, lead_ms };
+            let queue = source.due("ops", None, &outbox, None).unwrap();
+            serde_json::from_str::<Value>(&queue.messages[0].body).unwrap()
+        };
+        let now_ms = scene.0.time_ms + LEAD_MS;
+        let (ahead, corrected) = (body(now_ms, 0), body(now_ms, LEAD_MS));
+        assert_eq!(corrected["timestamp"], body(scene.0.time_ms, 0)["timestamp"]);
+        let started_ms = ahead["started_ms"].as_u64().unwrap().saturating_sub(LEAD_MS);
+        assert_eq!(corrected["started_ms"], started_ms);
+        assert_eq!(corrected["incident"]["since_ms"], started_ms);
     }
 
     #[test]
