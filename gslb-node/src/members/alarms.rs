@@ -62,15 +62,31 @@ impl Members<'_> {
         })
     }
 
-    fn clocks(&self) -> impl Iterator<Item = Finding> {
-        self.reports().flat_map(|report| &report.clocks_apart_s).map(move |(id, offset_s)| {
+    fn clocks(&self) -> Vec<Finding> {
+        let skewed = Vec::from_iter(self.reports().flat_map(|report| &report.clocks_apart_s));
+        // The leader measures each of only two clocks against the other one.
+        if let [(one, ahead_s), (other, behind_s)] = skewed[..]
+            && self.reports().count() == 2
+            && ahead_s.signum() != behind_s.signum()
+        {
+            let nodes = Vec::from([one, other].map(|id| self.name(*id).to_string()));
+            let text = format!(
+                "the clocks of nodes {} are {} apart, and no third node shows which one is wrong. Check both \
+                 clocks (chronyc tracking, timedatectl)",
+                nodes.join(" and "),
+                format_span(ahead_s.unsigned_abs())
+            );
+            return vec![Finding { nodes, ..text.into() }];
+        }
+        let alarms = skewed.into_iter().map(|(id, offset_s)| {
             let (node, direction) = (self.name(*id), if *offset_s > 0 { "ahead of" } else { "behind" });
             let span = format_span(offset_s.unsigned_abs());
             Finding::of_node(&node, format!(
                 "the clock of node {node} is {span} {direction} the others. The cluster uses the other \
                  clocks. Correct the clock (chronyc tracking, timedatectl), or the others if this one is right"
             ))
-        })
+        });
+        alarms.collect()
     }
 
     /// Returns an alarm for each node that is drained or is waiting to be replaced.
@@ -484,6 +500,16 @@ pub(crate) mod tests {
             &[
                 "the clock of node n2 is 400 days behind the others ... Correct the clock (chronyc tracking",
             ],
+        );
+    }
+
+    #[test]
+    fn two_clocks_that_disagree_raise_one_alarm() {
+        let mut cluster = TestCluster::new(2);
+        cluster.report(1).clocks_apart_s = BTreeMap::from([(1, 7_200), (2, -7_200)]);
+        assert_alarms(
+            &cluster,
+            &["the clocks of nodes n1 and n2 are 2 hours apart ... Check both"],
         );
     }
 
