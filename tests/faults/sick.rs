@@ -181,6 +181,8 @@ impl Lab {
                 gslb_tests::operator::list(&it["nodes"]).iter().all(has_lost)
             });
             operator.wait_for("status", "cannot write to disk");
+            let doctor = operator.attempt("doctor", &[]).out;
+            assert!(doctor.contains(cause) && !doctor.contains("no disk is slow"), "{doctor}");
             let refused = operator.attempt("cluster take-over --plan", &[]);
             assert!(refused.err.contains("A takeover is possible in"), "{refused:?}");
         }

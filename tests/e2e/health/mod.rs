@@ -16,6 +16,7 @@ mod host_lookups;
 mod host_names;
 mod incidents;
 mod own_aliases;
+mod paths;
 mod policies;
 mod probing_nodes;
 mod tls;
