@@ -11,7 +11,7 @@ use gslb_test_model::promises::notation::{played, read};
 use gslb_test_model::promises::plan::Mode;
 use gslb_test_model::promises::run::{Answers, Run, Violation, require};
 use gslb_test_model::promises::{
-    FIRST_DATABASE_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, check_seeds,
+    FIRST_DATABASE_SEED, FIRST_EDIT_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, check_seeds,
 };
 use gslb_tests::load::random::seeds;
 use std::collections::BTreeMap;
@@ -24,10 +24,11 @@ const SEEDS: Range<u64> = 0..520;
 const DATABASE_SEEDS: Range<u64> = FIRST_DATABASE_SEED..FIRST_DATABASE_SEED + 80;
 const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
 const PATH_SEEDS: Range<u64> = FIRST_PATH_SEED..FIRST_PATH_SEED + 50;
+const EDIT_SEEDS: Range<u64> = FIRST_EDIT_SEED + 100..FIRST_EDIT_SEED + 170;
 /// Seeds with combinations that occur only once in many thousands.
-const RARE_SEEDS: [u64; 13] = [
-    1_001_033, 2_000_695, 1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419, 9_081,
-    38_328,
+const RARE_SEEDS: [u64; 14] = [
+    4_000_342, 1_001_033, 2_000_695, 1_015, 1_247, 1_719, 1_952, 2_544, 3_984, 4_195, 7_725, 8_419,
+    9_081, 38_328,
 ];
 
 #[test]
@@ -35,8 +36,8 @@ fn every_client_gets_the_best_permitted_endpoint() {
     match seeds(SEEDS) {
         chosen if chosen != SEEDS => drop(check_seeds(chosen, check_status)),
         _ => {
-            let all =
-                SEEDS.chain(RARE_SEEDS).chain(DATABASE_SEEDS).chain(SLOW_SEEDS).chain(PATH_SEEDS);
+            let others = [DATABASE_SEEDS, SLOW_SEEDS, PATH_SEEDS, EDIT_SEEDS].into_iter().flatten();
+            let all = SEEDS.chain(RARE_SEEDS).chain(others);
             let (paused, mut coverage) = (failure_during_a_pause(), check_seeds(all, check_status));
             coverage.add(&paused);
             coverage.assert_all_drawn(&[]);
@@ -48,7 +49,8 @@ fn every_client_gets_the_best_permitted_endpoint() {
 /// Finds outdated expectations and generators in a plain `cargo verify`.
 #[test]
 fn first_seeds_check_status_and_draw_every_feature() {
-    let others = [DATABASE_SEEDS, SLOW_SEEDS, PATH_SEEDS].into_iter().flat_map(|it| it.take(10));
+    let others =
+        [DATABASE_SEEDS, SLOW_SEEDS, PATH_SEEDS, EDIT_SEEDS].into_iter().flat_map(|it| it.take(10));
     check_seeds(SEEDS.take(100).chain(others), check_status)
         .assert_all_drawn(&["AcceptBrake", "ClearOverride"]);
 }

@@ -192,6 +192,8 @@ state! {
         104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
         /// The sites of names with `single_site` that await failback, while the file lacks the name or the site.
         105 absent_stale_sites: Arc<BTreeMap<(DnsName, RegionId), u64>>, keep;
+        /// The active sites of names with `single_site` that have switched, while the file lacks the name.
+        106 absent_active_sites: Arc<BTreeMap<DnsName, ActiveSite>>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

@@ -195,8 +195,10 @@ impl State {
         self.serials = Arc::new(serials);
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
-        self.keep_stale_sites(before);
-        self.keep_chosen_sites(before);
+        let origins = self.origins(before);
+        self.keep_absent_active_sites(before, &origins);
+        self.keep_stale_sites(before, &origins);
+        self.keep_chosen_sites(before, &origins);
         self.reconcile_secondary_zones(&old);
         self.reconcile_shifts(before, is_rollback, by);
         let mut touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));

@@ -63,6 +63,7 @@ pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use stack::RestoreOverrides;
 pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
+pub(crate) use stale_sites::Origins;
 pub use switchover::Switchover;
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

@@ -150,6 +150,44 @@ async fn switchover_survives_renames_and_undos() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn apply_that_leaves_only_a_stale_site_is_refused_with_that_reason() {
+    let node = start().await;
+    node.request_ok("POST", "/v1/default-rules", "{}").await;
+    node.report_down(&["f"]).await;
+    node.report_down(&[]).await;
+    let text = file().replace("2.32\"", "2.32\", enabled = false");
+    let (status, reply) = node.accepting("", "PUT", "/v1/config", &text).await;
+    let expected = "to fra, which awaits failback and may have stale data";
+    assert!(status == 409 && reply.to_string().contains(expected), "{reply}");
+    assert_eq!(site(&node), "iad");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn new_name_for_the_same_database_starts_at_its_site() {
+    for (monitor, expected) in [("monitor = \"m\"", "iad"), ("", "fra")] {
+        let node = start().await;
+        node.report_down(&["f"]).await;
+        node.report_down(&[]).await;
+        let copy = format!(
+            r#"[[pools]]
+id = "second"
+{monitor}
+endpoints = [{{ id = "g", region = "fra", address = "192.0.2.31" }}, {{ id = "j", region = "iad", address = "192.0.2.32" }}]
+[[names]]
+name = "second.g.example"
+pool = "second"
+policy = "one"
+single_site = true
+"#
+        );
+        node.request_ok("PUT", "/v1/config", &(file() + &copy)).await;
+        let (state, pool) = (node.cluster.state(), "second".parse().unwrap());
+        assert_eq!(state.single_site(&state.config.pools[&pool]).unwrap().as_str(), expected);
+        assert_eq!(state.awaits_failback(&pool, &"fra".parse().unwrap()), expected == "iad");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn undo_and_force_report_their_effect_on_the_site() {
     let node = start().await;
     change(&node, set_override("drain", "i"), &["drain"]).await;

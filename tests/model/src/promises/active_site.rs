@@ -45,7 +45,9 @@ pub(super) fn broken_rule(world: &World, before: &Sites, event: &Event) -> Optio
                 || active.iter().any(|it| state.awaits_failback(id, it))
         }) {
             return Some(format!("the pools of {name} disagree about {active:?}"));
-        } else if steered.single_site || matches!(event, Event::Failback | Event::Switchover(_)) {
+        } else if steered.single_site
+            || matches!(event, Event::Failback | Event::Switchover(_) | Event::Edit(..))
+        {
             continue;
         }
         let linked = || {

@@ -8,6 +8,7 @@
 //! `survival` compares a node without a quorum with a cluster that has one.
 //! `previews` compares the previewed share of each address with the answers after a change.
 //! `single_site` turns the names into databases, and follows their active sites.
+//! `edits` changes the file of such databases for a while.
 //! `elections` has pools whose servers elect a leader.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
@@ -17,6 +18,7 @@
 mod active_site;
 mod causes;
 pub mod coverage;
+pub mod edits;
 #[cfg(test)]
 mod elections;
 #[cfg(test)]
@@ -49,6 +51,8 @@ pub const FIRST_DATABASE_SEED: u64 = 1_000_000;
 pub const FIRST_SLOW_SEED: u64 = 2_000_000;
 /// The plans from this seed on have broken paths.
 pub const FIRST_PATH_SEED: u64 = 3_000_000;
+/// The plans from this seed on have databases, and edits of their file.
+pub const FIRST_EDIT_SEED: u64 = 4_000_000;
 
 /// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
 #[test]
@@ -61,6 +65,9 @@ pub fn start(seed: u64) -> (Run, Plan) {
     let mut random = Random::new(seed);
     let mut plans = std::iter::repeat_with(|| match seed {
         ..FIRST_DATABASE_SEED => Plan::generate(&mut random, 6),
+        FIRST_EDIT_SEED.. => {
+            Plan::generate(&mut random, 3).with_databases(&mut random).with_edits(&mut random)
+        }
         FIRST_PATH_SEED.. => Plan::generate(&mut random, 6).with_broken_paths(&mut random),
         FIRST_SLOW_SEED.. => Plan::generate(&mut random, 6).with_slowness(&mut random),
         _ => Plan::generate(&mut random, 6).with_databases(&mut random),

@@ -4,11 +4,13 @@ use super::plan::{Layout, Mode, Plan};
 use crate::states::Fixture;
 use geo::Continent;
 use gslb_data_path::outlook::MoveWatch;
-use gslb_model::EndpointId;
+use gslb_model::{Config, EndpointId};
 use gslb_state::addresses::AddressReport;
-use gslb_state::command::{AcceptBrake, ExpireProbingNode, PassTime, ReportProbes, SetSite};
+use gslb_state::command::{
+    AcceptBrake, ExpireProbingNode, PassTime, PutConfig, ReportProbes, SetSite,
+};
 use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Submission};
-use gslb_state::health::RoughTime;
+use gslb_state::health::{FirstProbes, FirstVerdict, FirstVotes, RoughTime};
 use gslb_state::hosts::PutHosts;
 use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, Survivor};
 use gslb_state::sites::SetContinent;
@@ -385,6 +387,24 @@ impl Nodes {
             !self.is_alone() && matches!(self.fixture.apply(&proposal), Reply::Done { .. });
         self.commands.extend(is_done.then_some(proposal.command));
         is_done
+    }
+
+    /// Commits a configuration together with the first results of its new endpoints.
+    pub fn apply(&mut self, config: Arc<Config>, results: Vec<(EndpointId, bool)>) -> bool {
+        let votes = |are_cast: bool| {
+            let nodes = self.probing.iter().copied().filter(|_| are_cast).collect();
+            FirstVotes { nodes, reason: reason() }
+        };
+        let verdicts = results.into_iter().map(|(endpoint, passes)| FirstVerdict {
+            endpoint,
+            passed: votes(passes),
+            failed: votes(!passes),
+            is_unroutable: false,
+        });
+        let put = PutConfig { overrules: true, reason: reason(), ..PutConfig::new(config) };
+        let mut proposal = Proposal::from(Command::PutConfig(put));
+        proposal.details.probes = FirstProbes::Done(verdicts.collect());
+        self.commit(proposal)
     }
 
     /// Applies a command as an admin who accepts every finding. Returns whether it succeeded.

@@ -1,5 +1,6 @@
 //! Reads and writes plans as examples. `examples/README.md` describes the notation.
 
+use super::edits::FileEdit;
 use super::plan::{Event, Expected, Layout, Mode, Plan, Scope};
 use super::servers::Client;
 use super::world::World;
@@ -15,6 +16,7 @@ const CLIENTS: [(&str, Client); 3] =
 fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
     let set = |mode| Event::Set(scope.clone(), mode);
     let force = |kind| Event::Override(scope.clone(), kind);
+    let edit = |edit| Event::Edit(edit, scope.clone());
     vec![
         ("healthy", set(Mode::Healthy)),
         ("slow", set(Mode::Slow)),
@@ -45,6 +47,13 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("readmit", Event::Readmit),
         ("switchover", Event::Switchover(scope.clone())),
         ("undo", Event::Undo),
+        ("disable", edit(FileEdit::Disable)),
+        ("remove-endpoints", edit(FileEdit::RemoveEndpoints)),
+        ("remove-names", edit(FileEdit::RemoveNames)),
+        ("rename-names", edit(FileEdit::RenameNames)),
+        ("rename-pools", edit(FileEdit::RenamePools)),
+        ("rename-all", edit(FileEdit::RenameAll)),
+        ("copy", edit(FileEdit::Copy)),
         ("lose-quorum", Event::LoseQuorum),
         ("regain-quorum", Event::RegainQuorum),
         ("take-over", Event::TakeOver),
@@ -72,6 +81,7 @@ impl Event {
             | Self::Blind(scope)
             | Self::Cut(scope, _)
             | Self::Switchover(scope)
+            | Self::Edit(_, scope)
             | Self::DeleteAddresses(scope) => (scope, None),
             Self::Weight(scope, number) => (scope, number),
             Self::Shed(scope, number)

@@ -1,5 +1,6 @@
 //! Draws the traffic file of one service, and the events that it goes through.
 
+use super::edits::FileEdit;
 use super::judge::Counts;
 use super::servers::Client;
 use crate::states::RECORDS;
@@ -62,6 +63,8 @@ pub enum Event {
     /// Switches the names with manual failback to a site.
     Switchover(Scope),
     Undo,
+    /// Applies an edited file, and a little later the original one.
+    Edit(FileEdit, Scope),
     /// Pauses the probes of a site for a minute.
     Pause(Scope),
     /// Replaces the server behind each external host name with one at another address.

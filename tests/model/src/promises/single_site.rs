@@ -7,9 +7,11 @@ use super::judge::Promise;
 use super::plan::{Event, Mode, Plan, Scope};
 use super::run::{Run, Violation, require};
 use super::servers::{Client, Server, Truth};
-use gslb_state::OverrideKind;
+use gslb_model::{RegionId, SteeredName};
+use gslb_state::{OverrideKind, State};
 use gslb_tools::random::{Random, one_in, pick};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 impl Plan {
     /// Gives manual failback to the names with servers, and `single_site` to most of them. Adds events for their sites.
@@ -59,6 +61,13 @@ impl Plan {
     }
 }
 
+/// Returns the active sites of a name and of its renamed copy in an edited file.
+fn sites_of_successors(edited: &State, name: &SteeredName) -> BTreeSet<RegionId> {
+    let names = [name.name.clone(), format!("new-{}", name.name).parse().unwrap()];
+    let names = names.iter().filter_map(|it| edited.config.names.get(it));
+    names.filter_map(|it| edited.active_regions_of(it)).flatten().cloned().collect()
+}
+
 impl Run {
     /// Checks each change of a site since `before`.
     pub(super) fn check_single_sites(
@@ -81,15 +90,30 @@ impl Run {
             if matches!(event, Event::Failback | Event::Readmit) {
                 stale.retain(|id| state.awaits_failback(&steered.pool, id));
             }
+            let edit = world.edited.as_ref().filter(|_| matches!(event, Event::Edit(..)));
+            let meanwhile = edit.map(|it| sites_of_successors(it, steered)).unwrap_or_default();
+            let is_accepted = edit.is_some() && world.accepted_switches.contains(name);
+            if is_accepted
+                && edit.is_some_and(|it| {
+                    it.config.pools[&steered.pool].regions().iter().all(|id| stale.contains(*id))
+                })
+            {
+                stale.retain(|id| !meanwhile.contains(id));
+            }
             check(
                 stale.iter().all(|id| id != new && state.awaits_failback(&steered.pool, id)),
                 "a stale site returns",
             )?;
-            if old == new {
+            check(meanwhile.is_disjoint(stale), "an edit returns a stale site")?;
+            check(
+                is_accepted || meanwhile.iter().all(|id| id == old),
+                "an edit switches the site",
+            )?;
+            if old == new || is_accepted {
                 continue;
             }
             // Without the field, the servers show their drains.
-            let plain = &gslb_model::SteeredName { single_site: false, ..(**steered).clone() };
+            let plain = &SteeredName { single_site: false, ..(**steered).clone() };
             let servers = |id| servers_in((world, state), plain, id);
             let is_planned = matches!(event, Event::Failback | Event::Switchover(_));
             let takes = |it: &Server<'_>| {

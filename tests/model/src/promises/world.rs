@@ -1,8 +1,10 @@
 //! The servers and the operators of a plan. Turns each event into probe results and commands for the nodes.
 
+use super::edits::FileEdit;
 use super::nodes::{Nodes, Probes};
 use super::plan::{Event, Mode, Plan, Scope};
 use crate::states::fillers;
+use gslb_data_path::outlook::lost_settings;
 use gslb_model::{Config, DnsName, Endpoint, EndpointId, Pool, Target, document};
 use gslb_state::command::{
     AcceptBrake, ClearOverride, PutConfig, Resume, SetLoadShedding, SetOverride, SetWeight,
@@ -24,7 +26,12 @@ const SETTLING_MS: u64 = 45_000;
 
 #[derive(Clone)]
 pub struct World {
+    plan: Arc<Plan>,
     pub config: Arc<Config>,
+    /// The state with the edited file, if the last event was an edit.
+    pub edited: Option<Arc<State>>,
+    /// The names for which that edit had the finding `switches-site`.
+    pub accepted_switches: BTreeSet<DnsName>,
     modes: BTreeMap<IpAddr, Mode>,
     have_failed: BTreeSet<IpAddr>,
     pub offline: BTreeSet<String>,
@@ -85,19 +92,26 @@ fn reason() -> String {
     "test".to_owned()
 }
 
+fn read_config(plan: &Plan) -> Result<Arc<Config>, String> {
+    let text = plan.text() + &if plan.is_ranked { fillers() } else { String::new() };
+    let read = document::read_new(&text, None, &|path| Err(path.to_owned()))
+        .map_err(|errors| errors.to_string())?;
+    match read.strict_errors.first() {
+        Some(error) => Err(error.to_string()),
+        None => Ok(Arc::new(read.config)),
+    }
+}
+
 impl World {
     /// Fails if the traffic file is invalid.
     pub fn new(plan: &Plan) -> Result<Self, String> {
-        let text = plan.text() + &if plan.is_ranked { fillers() } else { String::new() };
-        let read = document::read_new(&text, None, &|path| Err(path.to_owned()))
-            .map_err(|errors| errors.to_string())?;
-        if let Some(error) = read.strict_errors.first() {
-            return Err(error.to_string());
-        }
-        let config = Arc::new(read.config);
+        let config = read_config(plan)?;
         let (modes, have_failed, offline, deleted, unlisted, blind) = Default::default();
         let mut world = Self {
+            plan: Arc::new(plan.clone()),
             config,
+            edited: None,
+            accepted_switches: BTreeSet::new(),
             modes,
             have_failed,
             offline,
@@ -167,7 +181,8 @@ impl World {
 
     /// Like `start`, but the probes have not noticed the event yet.
     pub fn make(&mut self, event: &Event) -> bool {
-        self.nodes.rehearsed = None;
+        (self.nodes.rehearsed, self.edited) = (None, None);
+        self.accepted_switches.clear();
         self.command_for(event).is_none_or(|command| self.send(command))
     }
 
@@ -231,9 +246,38 @@ impl World {
             Event::Failback | Event::Readmit => self.fail_back(*event == Event::Readmit),
             Event::ShedErrors(scope, kept) => self.shed_errors(scope, *kept),
             Event::Switchover(scope) => self.switch_over(scope),
+            Event::Edit(edit, scope) => self.edit(*edit, scope),
             other => return self.setting(other),
         }
         None
+    }
+
+    fn edit(&mut self, edit: FileEdit, scope: &Scope) {
+        let Ok(edited) = read_config(&self.plan.edited(edit, scope)) else { return };
+        let original = Arc::clone(&self.config);
+        if self.apply(edited) {
+            self.report();
+            self.nodes.pass(SETTLING_MS);
+            self.edited = Some(self.served());
+            assert!(self.apply(original));
+        }
+    }
+
+    /// Probes the new endpoints and applies a file, as an operator who accepts `switches-site`.
+    fn apply(&mut self, config: Arc<Config>) -> bool {
+        let before = self.committed().clone();
+        let added = config
+            .endpoints()
+            .filter(|(pool, it)| pool.is_monitored(it) && before.config.endpoint(&it.id).is_none());
+        let best =
+            |it: &Endpoint| self.listed_servers(it).into_iter().map(|it| self.mode(it)).min();
+        let results = added.filter_map(|(_, it)| Some((it.id.clone(), best(it)? < Mode::Missing)));
+        let results = Vec::from_iter(results);
+        let is_done = self.nodes.apply(config, results);
+        self.config = Arc::clone(&self.committed().config);
+        self.accepted_switches
+            .extend(lost_settings(&before, self.committed()).switching.into_keys());
+        is_done
     }
 
     fn shed_errors(&mut self, scope: &Scope, kept: u16) {

@@ -2,7 +2,9 @@
 
 use crate::promises::plan::{Event, Plan};
 use crate::promises::world::World;
-use crate::promises::{self, FIRST_DATABASE_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, notation};
+use crate::promises::{
+    self, FIRST_DATABASE_SEED, FIRST_EDIT_SEED, FIRST_PATH_SEED, FIRST_SLOW_SEED, notation,
+};
 use gslb_state::{Envelope, State};
 use gslb_tools::tree;
 use std::collections::BTreeMap;
@@ -39,7 +41,7 @@ pub(super) fn all(collected: &Path) -> Vec<Script> {
             scripts.push(of_plan(format!("{}:{line}", file_name(&path)), plan));
         }
     }
-    for first in [0, FIRST_DATABASE_SEED, FIRST_SLOW_SEED, FIRST_PATH_SEED] {
+    for first in [0, FIRST_DATABASE_SEED, FIRST_SLOW_SEED, FIRST_PATH_SEED, FIRST_EDIT_SEED] {
         let of_seed = |seed| of_plan(format!("seed {seed}"), promises::start(seed).1);
         scripts.extend((first..first + PLANS).map(of_seed));
     }
