@@ -2,7 +2,7 @@
 
 use super::flapping::Subject;
 use super::record::{Fact, Failover, Record, Scope};
-use crate::context::text::first_and_more;
+use crate::context::text::{first_and_more, node_name};
 use crate::incidents::conditions::taken_out_since;
 use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
 use crate::incidents::grouping::{Failure, Incident, error_of, is_among, with_conditions};
@@ -90,6 +90,8 @@ impl Recorder {
         first_failures: FirstFailures<'_>,
     ) {
         let config = &*state.config;
+        self.facts
+            .extend(last.into_iter().flat_map(|last| splits(last, state)).map(|it| (None, it)));
         let mut pools = last
             .and_then(|last| changed_pools(last, state))
             .unwrap_or_else(|| config.pools.keys().cloned().collect());
@@ -359,6 +361,17 @@ fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String
         })
     });
     texts.collect()
+}
+
+/// Describes the nodes that have just reported that they had answered with another site than the majority.
+fn splits<'s>(last: &'s State, state: &'s State) -> impl Iterator<Item = Fact> + 's {
+    differing(&last.settled_failovers, &state.settled_failovers).into_iter().filter_map(|key| {
+        let (node, pool) = (state.settled_failovers.get(key)?.overruled?, &key.0);
+        let node = node_name(state, node);
+        let text = format!("without a quorum, node {node} had answered with another site of pool {pool} than the majority");
+        let scope = Scope { pools: [pool.clone()].into(), ..Scope::default() };
+        Some(Fact::Change { text, reason: String::new(), scope })
+    })
 }
 
 /// Describes a switch that the failure of a linked pool has caused.

@@ -8,6 +8,7 @@ use super::{DAY_MS, History, Span};
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
+use gslb_state::sites::SettledFailover;
 use gslb_state::{
     Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove,
 };
@@ -72,6 +73,36 @@ fn a_short_loss_of_a_site_is_recorded_as_such() {
     }
     let events = node.events(&scene, "a2.g.example");
     assert!(events.iter().any(|it| it.contains("fra is down for all 3")), "{events:?}");
+}
+
+#[test]
+fn a_move_during_a_gap_is_listed_at_its_end() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(2));
+    Node::start(dir.path()).look(&scene);
+    scene.fail([0], "fra");
+    scene.0.time_ms += 60_000;
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    let moves = |name| {
+        Vec::from_iter(node.events(&scene, name).into_iter().filter(|it| it.starts_with("clients")))
+    };
+    let expected = "clients of a0.g.example get working endpoints in iad | they moved while there was no complete data";
+    assert_eq!(moves("a0.g.example"), [expected]);
+    assert_eq!(moves("a1.g.example"), [""; 0]);
+}
+
+#[test]
+fn the_majority_lists_a_node_that_answered_with_another_site() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(2));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    let (key, at_ms) = (("a0".parse().unwrap(), "fra".parse().unwrap()), scene.0.time_ms);
+    let settled = SettledFailover { at_ms, overruled: Some(3), split_since_ms: at_ms };
+    Arc::make_mut(&mut scene.0.settled_failovers).insert(key, settled);
+    node.wait(&mut scene, 20);
+    let events = node.events(&scene, "a0.g.example");
+    assert!(matches!(&events[..], [it] if it.contains("another site of pool a0")), "{events:?}");
+    assert_eq!(node.events(&scene, "a1.g.example"), [""; 0]);
 }
 
 #[test]

@@ -8,8 +8,8 @@ use crate::incidents::describe::describe_answer;
 use crate::incidents::tracking::Phase;
 use gslb_api::{EventsReply, PastAnswers, PastEvent, PastEventKind};
 use gslb_model::moment::utc;
-use gslb_model::{AppId, DnsName};
-use std::collections::{HashMap, VecDeque};
+use gslb_model::{AppId, DnsName, RegionId};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::io;
 
 /// A shorter period without data is not listed, in ms. The current moment is always in such a period.
@@ -54,12 +54,15 @@ pub(super) fn timeline(
         AnswerHistory { name: selection.name.as_ref(), periods: VecDeque::new(), limit };
     // A change precedes the names that it adds to an app, so it may turn out to concern the selection.
     let mut undecided = Vec::<Record>::new();
+    let mut regions = LastRegions::default();
     history.replay(period, |record| {
         while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
             add(describe_gap(gap));
             answers.start(gap.0, None);
         }
         answers.note(record.at_ms.max(period.0), &record.fact);
+        let missed = regions.note(&record, selection).into_iter();
+        missed.filter(|it| it.at_ms >= period.0).for_each(&mut add);
         undecided.retain(|it| it.at_ms == record.at_ms);
         if !concerns(&record.fact, selection, &mut selected) {
             undecided.extend(matches!(record.fact, Fact::Change { .. }).then_some(record));
@@ -76,6 +79,37 @@ pub(super) fn timeline(
     let omitted = total - events.len();
     let answers = answers.since(events.front().filter(|_| omitted > 0).map_or(0, |it| it.at_ms));
     Ok((EventsReply { omitted, events: events.into(), answers }, !selected.is_empty()))
+}
+
+/// The regions that the clients of each selected name got last.
+#[derive(Default)]
+struct LastRegions(HashMap<DnsName, BTreeSet<RegionId>>);
+
+impl LastRegions {
+    /// Notes a record. For a baseline, returns the moves that no record has, because they happened during a gap.
+    fn note(&mut self, record: &Record, selection: &Selection) -> Vec<PastEvent> {
+        let mut has_moved = |name: &DnsName, now: &Condition| {
+            selection.includes(name, now)
+                && self.0.get(name) != Some(&now.regions)
+                && self.0.insert(name.clone(), now.regions.clone()).is_some()
+        };
+        match &record.fact {
+            Fact::Name { name, condition: Some(now), .. } => _ = has_moved(name, now),
+            Fact::Name { name, condition: None, .. } => _ = self.0.remove(name),
+            Fact::Baseline(all) => {
+                let moved = all.iter().filter(|(name, now)| has_moved(name, now));
+                let describe = |(name, now): (_, &Condition)| PastEvent {
+                    at_ms: record.at_ms,
+                    kind: PastEventKind::Answers,
+                    what: describe_condition(name, Some(now.clone())),
+                    detail: "they moved while there was no complete data".to_owned(),
+                };
+                return moved.map(describe).collect();
+            }
+            _ => {}
+        }
+        Vec::new()
+    }
 }
 
 /// Collects the newest periods in which the answers of the selected name stayed the same.
