@@ -175,11 +175,14 @@ impl Lab {
             operator.wait_for("status", "! no node can send all of its probes");
         }
         if sickness == HangingDisk && matches!(victims, Victims::Majority | Victims::Followers) {
+            let start = Instant::now();
             operator.until("every node to report the lost quorum", "status", |it| {
                 let has_lost =
                     |node: &Value| node["report"]["quorum_age_ms"].as_u64() > Some(10_000);
                 gslb_tests::operator::list(&it["nodes"]).iter().all(has_lost)
             });
+            // An entry has waited since the failover. The heartbeats continue for about a minute.
+            assert!(start.elapsed() < scaled(LIMIT / 2), "{:?}", start.elapsed());
             operator.wait_for("status", "cannot write to disk");
             let doctor = operator.attempt("doctor", &[]).out;
             assert!(doctor.contains(cause) && !doctor.contains("no disk is slow"), "{doctor}");
