@@ -190,10 +190,8 @@ state! {
         /// The time at which each slow or recently slow region lost its clients.
         97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
         104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
-        /// The sites of names with `single_site` that await failback, while the file lacks the name or the site.
-        105 absent_stale_sites: Arc<BTreeMap<(DnsName, RegionId), u64>>, keep;
-        /// The active sites of names with `single_site` that have switched, while the file lacks the name.
-        106 absent_active_sites: Arc<BTreeMap<DnsName, ActiveSite>>, keep;
+        /// The active and the stale sites of names with `single_site`, while the file lacks the name or the site.
+        105 absent_sites: Arc<BTreeMap<DnsName, crate::traffic::KnownSites>>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, derived;

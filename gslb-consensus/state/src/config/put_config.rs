@@ -195,10 +195,8 @@ impl State {
         self.serials = Arc::new(serials);
         let old = std::mem::replace(&mut self.config, next);
         self.config_index = self.index;
-        let origins = self.origins(before);
-        self.keep_absent_active_sites(before, &origins);
-        self.keep_stale_sites(before, &origins);
-        self.keep_chosen_sites(before, &origins);
+        self.keep_known_sites(before);
+        self.keep_chosen_sites(before);
         self.reconcile_secondary_zones(&old);
         self.reconcile_shifts(before, is_rollback, by);
         let mut touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));

@@ -3,7 +3,6 @@
 //! The regions that await failback are stored by pool and region. The restored configuration can have other IDs or
 //! another failover order, under which these entries would let clients return to a site with stale data.
 
-use crate::traffic::Origins;
 use crate::{ActiveSite, Feature, State, SwitchCause};
 use gslb_model::{Endpoint, Failover, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,12 +66,14 @@ impl State {
     }
 
     /// Lets the chosen sites in `before`, and the regions that wait beside them, follow their names to new IDs.
-    pub(crate) fn keep_chosen_sites(&mut self, before: &Self, origins: &Origins<'_>) {
+    pub(crate) fn keep_chosen_sites(&mut self, before: &Self) {
         let (config, sites) = (Arc::clone(&self.config), before.chosen_sites());
         for name in config.names.values().take_while(|_| !sites.is_empty()) {
-            let old = before.config.names.get(&name.name).map(|it| &**it);
-            let old = old.or_else(|| origins.get(&name.name).copied());
-            let old = old.filter(|it| before.config.manual_order(it).is_some());
+            let old = before
+                .config
+                .names
+                .get(&name.name)
+                .filter(|it| before.config.manual_order(it).is_some());
             let old = old.and_then(|it| before.config.pools.get(&it.pool).zip(sites.get(&it.pool)));
             let Some(((old, site), pool)) = old.zip(config.pools.get(&name.pool)) else { continue };
             // A name that joins the pool of other names adopts their site.

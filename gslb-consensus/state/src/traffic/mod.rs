@@ -3,6 +3,7 @@
 
 mod active_site;
 pub(crate) mod endpoint_state;
+mod known_sites;
 mod linked_pools;
 pub(crate) mod load_shedding;
 pub(crate) mod manual_failback;
@@ -49,6 +50,7 @@ pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};
 pub use error_shares::{ErrorShare, ErrorStep, ShedErrors};
+pub use known_sites::{Inheritance, KnownSite, KnownSites, SiteRole};
 pub use linked_pools::{LinkedPools, ManualSites};
 pub use manual_failback::AwaitingFailback;
 pub use overrides::{Override, OverrideKind, OverrideTarget};
@@ -63,7 +65,6 @@ pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use stack::RestoreOverrides;
 pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
-pub(crate) use stale_sites::Origins;
 pub use switchover::Switchover;
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};
 pub use weights::{Dial, RuntimeWeight, WeightKey, Weights};

@@ -2,136 +2,11 @@
 
 use super::linked_pools::LinkedPools;
 use crate::is_nonempty_and_all;
-use crate::{ActiveSite, Degradation, Feature, State};
-use gslb_model::{Check, DnsName, PoolId, RegionId, SteeredName, Target};
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
-/// Maximum number of sites that are remembered while the file lacks them. The oldest are forgotten first.
-const ABSENT_SITES_MAX: usize = 10_000;
-
-/// The earlier name that each new name renames or copies.
-pub(crate) type Origins<'s> = BTreeMap<DnsName, &'s SteeredName>;
-
-/// Keeps the [`ABSENT_SITES_MAX`] newest entries.
-fn newest<K: Ord, V>(mut all: BTreeMap<K, V>, time_ms: fn(&V) -> u64) -> Arc<BTreeMap<K, V>> {
-    let mut times = Vec::from_iter(all.values().map(time_ms));
-    times.sort_unstable();
-    let oldest_kept_ms = times.iter().rev().nth(ABSENT_SITES_MAX - 1).copied().unwrap_or(0);
-    all.retain(|_, it| time_ms(it) >= oldest_kept_ms);
-    Arc::new(all)
-}
+use crate::{Degradation, State};
+use gslb_model::{PoolId, RegionId};
+use std::collections::BTreeMap;
 
 impl State {
-    /// Lets the sites that awaited failback under an earlier configuration wait again. They are remembered by name,
-    /// because a file can disable their endpoints, rename their pool, or lack the name for a while.
-    pub(crate) fn keep_stale_sites(&mut self, before: &Self, origins: &Origins<'_>) {
-        if !self.has(Feature::StaleSites)
-            || (before.awaiting_failback.is_empty() && self.absent_stale_sites.is_empty())
-        {
-            return;
-        }
-        let mut all = BTreeMap::clone(&self.absent_stale_sites);
-        for name in before.config.names.values().filter(|it| it.single_site) {
-            for region in before.config.pools_of(name).flat_map(|it| it.regions()) {
-                let at_ms = before.awaiting_failback.get(&(name.pool.clone(), region.clone()));
-                all.extend(at_ms.map(|at_ms| ((name.name.clone(), region.clone()), *at_ms)));
-            }
-        }
-        let mut renamed = BTreeSet::new();
-        for (name, old) in origins {
-            for region in before.config.regions.keys() {
-                let at_ms = all.get(&(old.name.clone(), region.clone())).copied();
-                all.extend(at_ms.map(|at_ms| ((name.clone(), region.clone()), at_ms)));
-            }
-            renamed.extend(Some(&old.name).filter(|it| !self.config.names.contains_key(*it)));
-        }
-        all.retain(|(name, region), at_ms| {
-            !renamed.contains(name) && !self.bar_again(name, region, *at_ms)
-        });
-        self.absent_stale_sites = newest(all, |at_ms| *at_ms);
-    }
-
-    /// Lets a name with `single_site` that has left its first site return to its active one, after the file has lacked the name.
-    pub(crate) fn keep_absent_active_sites(&mut self, before: &Self, origins: &Origins<'_>) {
-        if !self.has(Feature::StaleSites)
-            || (before.active_sites.is_empty() && self.absent_active_sites.is_empty())
-        {
-            return;
-        }
-        let mut all = BTreeMap::clone(&self.absent_active_sites);
-        let continued = BTreeSet::from_iter(origins.values().map(|it| &it.pool));
-        for name in before.config.names.values().filter(|it| it.single_site) {
-            let first = before.config.manual_order(name).and_then(|it| it.regions().next());
-            let site = before.active_sites.get(&name.pool).filter(|site| {
-                site.chosen.as_ref() != first
-                    && !self.has_manual_failback(&name.pool)
-                    && !continued.contains(&name.pool)
-            });
-            all.extend(
-                site.map(|it| (name.name.clone(), ActiveSite { outage: None, ..it.clone() })),
-            );
-        }
-        all.retain(|name, site| {
-            let Some(name) = self.config.names.get(name) else { return true };
-            if name.single_site && !before.active_sites.contains_key(&name.pool) {
-                Arc::make_mut(&mut self.active_sites).insert(name.pool.clone(), site.clone());
-            }
-            false
-        });
-        self.absent_active_sites = newest(all, |site| site.since_ms);
-    }
-
-    /// Returns the new names with `single_site` that rename or copy such a name of `before`, each with that name. Both
-    /// have the same servers. Several databases can share their servers, so a copy also has the same pool or check.
-    pub(crate) fn origins<'b>(&self, before: &'b Self) -> Origins<'b> {
-        let names = self.config.names.values().take_while(|_| self.has(Feature::StaleSites));
-        let new = names.filter(|it| it.single_site && !before.config.names.contains_key(&it.name));
-        let new = Vec::from_iter(new);
-        let is_gone = |old: &SteeredName| !self.config.names.contains_key(&old.name);
-        // The names of one pool have the same sites, so one of them stands for the others.
-        let mut by_servers = BTreeMap::<_, BTreeMap<_, &SteeredName>>::new();
-        let names = before.config.names.values().take_while(|_| !new.is_empty());
-        for old in names.filter(|it| it.single_site) {
-            let key = (&old.pool, is_gone(old));
-            by_servers.entry(before.servers_of(old)).or_default().insert(key, old);
-        }
-        let origin = |name: &SteeredName| {
-            let likeness = |old: &SteeredName| {
-                [old.pool == name.pool, is_gone(old), before.check_of(old) == self.check_of(name)]
-            };
-            let all = by_servers.get(&self.servers_of(name))?.values().copied();
-            all.max_by_key(|it| likeness(it)).filter(|it| likeness(it).contains(&true))
-        };
-        new.into_iter().filter_map(|it| Some((it.name.clone(), origin(it)?))).collect()
-    }
-
-    fn servers_of(&self, name: &SteeredName) -> BTreeSet<&Target> {
-        let pool = self.config.pools.get(&name.pool);
-        pool.into_iter().flat_map(|it| it.declared()).map(|it| &it.target).collect()
-    }
-
-    fn check_of(&self, name: &SteeredName) -> Option<&Check> {
-        let pool = self.config.pools.get(&name.pool)?;
-        Some(&self.config.monitor_of(pool, pool.declared().next()?)?.check)
-    }
-
-    /// Returns false if the file lacks the name or its site, so that the site must be remembered.
-    fn bar_again(&mut self, name: &DnsName, region: &RegionId, at_ms: u64) -> bool {
-        let Some(name) = self.config.names.get(name).cloned() else { return false };
-        if name.single_site && !self.can_await_failback(&name.pool, region) {
-            return false;
-        }
-        if name.single_site && self.chosen_site(&name.pool) != Some(region) {
-            for pool in name.pool_ids() {
-                Arc::make_mut(&mut self.awaiting_failback)
-                    .entry((pool.clone(), region.clone()))
-                    .or_insert(at_ms);
-            }
-        }
-        true
-    }
-
     /// Returns whether a pool with `single_site` stays at a failed site, because no node has reached it since its start.
     pub fn is_active_site_unseen(&self, pool: &PoolId) -> bool {
         let linked = self.linked_pools(pool);
@@ -216,7 +91,7 @@ mod tests {
             bench.pass(600_000);
             (1..=3).for_each(|node| bench.vote(node, false, &["i"]));
             assert_eq!(active(&bench), "iad: db.shop.example", "{edited}");
-            assert!(bench.state.absent_stale_sites.is_empty());
+            assert!(bench.state.absent_sites.is_empty());
         }
     }
 

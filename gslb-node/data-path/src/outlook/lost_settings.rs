@@ -5,8 +5,9 @@
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
 use gslb_model::{DnsName, Endpoint, Failover, PoolId, RegionId, SteeredName, Target};
+use gslb_state::traffic::SiteRole;
 use gslb_state::{Dial, EndpointState, Feature, State};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 #[derive(Debug, Default)]
 pub struct LostSettings {
@@ -14,6 +15,8 @@ pub struct LostSettings {
     pub returning: BTreeMap<Target, DnsName>,
     /// The names with manual failback that would switch, each with its new region.
     pub switching: BTreeMap<DnsName, RegionId>,
+    /// Those of the `switching` names whose new site may have stale data.
+    pub stale: BTreeSet<DnsName>,
     /// The names that would lose `single_site`.
     pub unpinned: Vec<DnsName>,
 }
@@ -54,6 +57,14 @@ pub fn lost_settings(old: &State, new: &State) -> LostSettings {
             .values()
             .filter_map(|name| Some((name.name.clone(), new_site(old, new, name)?))),
     );
+    for (name, inherited) in old.inheritances(&new.config) {
+        let pool = new.config.names.get(&name).and_then(|it| new.config.pools.get(&it.pool));
+        let site = pool.and_then(|it| inherited.sites.get_key_value(new.single_site(it)?));
+        if let Some((region, _)) = site.filter(|(_, it)| it.role == SiteRole::Stale) {
+            found.switching.insert(name.clone(), region.clone());
+            found.stale.insert(name);
+        }
+    }
     let single = old
         .config
         .names

@@ -15,8 +15,8 @@ use gslb_data_path::compare::{
 };
 use gslb_data_path::demand::QueryRates;
 use gslb_data_path::outlook::{LostSettings, lost_settings};
+use gslb_model::DnsName;
 use gslb_model::check::opened_pools;
-use gslb_model::{DnsName, RegionId};
 use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Risk, Rule};
@@ -174,7 +174,7 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
         return Ok(());
     };
-    let LostSettings { returning, mut switching, unpinned } =
+    let LostSettings { returning, mut switching, stale, unpinned } =
         case.compute(move || lost_settings(&before, &after)).await?;
     if let Some(applied_ms) = undone_newest_apply(case) {
         // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
@@ -202,14 +202,14 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, "");
     }
     if !switching.is_empty() {
-        let describe = |(name, to): (&DnsName, &RegionId)| {
-            let steered = case.before.config.names.get(name).filter(|it| it.single_site);
-            let is_stale = steered.is_some_and(|it| case.before.awaits_failback(&it.pool, to));
-            let remark =
-                if is_stale { ", which awaits failback and may have stale data" } else { "" };
-            format!("{} to {to}{remark}", plain(name))
+        let describe = |(name, to)| match stale.contains(name) {
+            true => {
+                format!("{} to {to}, which awaits failback and may have stale data", plain(name))
+            }
+            false => format!("{} to {to}", plain(name)),
         };
-        let names = first_and_more(switching.iter().map(describe));
+        let (first, others) = switching.iter().partition::<Vec<_>, _>(|it| stale.contains(it.0));
+        let names = first_and_more(first.into_iter().chain(others).map(describe));
         let problem = format!("this switches the active site despite manual failback: {names}");
         let probes = case.report.probes.iter().flat_map(ProbeSummary::result_lines);
         let details = probes.fold(problem.clone(), |text, line| text + "\n  " + &line);

@@ -2,10 +2,12 @@
 
 use super::Case;
 use crate::context::ApiError;
+use crate::context::text::without_dot;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::Switchover;
 use gslb_state::safety::Risk;
+use gslb_state::traffic::{Inheritance, SiteRole};
 use gslb_state::{Command, Feature, RefusalCode, Reply, State};
 use std::sync::Arc;
 
@@ -16,6 +18,8 @@ pub(super) fn check(case: &mut Case) {
     if let Some(problem) = forced_switches(case) {
         case.protect_regions(Risk::SwitchesSite, problem);
     }
+    let inherited = inherited_sites(case).unwrap_or_default();
+    case.report.notes.extend(inherited);
     if needs_finished_upgrade(case) {
         let advice = "a region that fails its probes can become active only after gslbctl cluster finish-upgrade";
         return case.block(ApiError::conflict(advice));
@@ -48,6 +52,29 @@ pub(super) fn check(case: &mut Case) {
         true => case.report.notes.push(problem),
         false => case.flag(Risk::FailingEndpoints, problem),
     }
+}
+
+/// Describes the new names with `single_site` that continue an earlier name in another pool.
+fn inherited_sites(case: &Case) -> Option<Vec<String>> {
+    let (before, after) = (&case.before, case.after.as_ref().filter(|_| case.put().is_some())?);
+    let (mut starts, mut copies) = (Vec::new(), Vec::new());
+    for (name, Inheritance { origin, sites }) in before.inheritances(&after.config) {
+        let steered = after.config.names.get(&name)?;
+        if before.config.names.contains_key(&name) || before.is_single_site(&steered.pool) {
+            continue;
+        }
+        let site = after.single_site(after.config.pools.get(&steered.pool)?)?;
+        let is_first = after.config.manual_order(steered)?.regions().next() == Some(site);
+        let is_copy = origin != name && after.config.names.contains_key(&origin);
+        let [name, origin] = [&name, &origin].map(without_dot);
+        if !is_first && sites.get(site).is_some_and(|it| it.role == SiteRole::Active) {
+            starts.push(format!("{name} starts at {site}, the last active site of {origin}"));
+        }
+        copies.extend(is_copy.then(|| format!("{name} has the servers of {origin}")));
+    }
+    let advice = ", but another pool, so they switch separately. Give the names of one database the same pool";
+    let notes = [(starts, ""), (copies, advice)].into_iter().filter(|(all, _)| !all.is_empty());
+    Some(notes.map(|(all, end)| abbreviated_list(all.iter(), LISTED_POOLS_MAX) + end).collect())
 }
 
 /// Describes the names with `single_site` that an ordinary `force down` takes away from a working site.

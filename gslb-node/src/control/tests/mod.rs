@@ -5,6 +5,7 @@ mod apps;
 mod callers;
 mod config_parts;
 mod documented;
+mod edited_databases;
 mod gslbctl;
 mod lost_answers;
 mod rights;

@@ -4,7 +4,7 @@ use super::test_node::{TestNode, traffic_file};
 use serde_json::{Value, json};
 
 /// Returns a file with the databases `db` and `copy`, and with manual failback for the website too.
-fn file() -> String {
+pub(super) fn file() -> String {
     traffic_file()
         .replace("kind = \"failover\"", "kind = \"failover\"\nresume = \"manual\"")
         .replace("id = \"web\"", "id = \"web\"\nmonitor = \"m\"")
@@ -30,7 +30,7 @@ single_site = true
 "#
 }
 
-async fn start() -> TestNode {
+pub(super) async fn start() -> TestNode {
     let node = TestNode::start().await;
     node.request_ok("PUT", "/v1/config", &file()).await;
     node.report_down(&[]).await;
@@ -146,44 +146,6 @@ async fn switchover_survives_renames_and_undos() {
         assert!(status == 200 && expected.is_none_or(|it| it == site(&node)), "{reply}");
         node.request_ok("POST", "/v1/history/newest/undo", "").await;
         assert_eq!(site(&node), "iad");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn apply_that_leaves_only_a_stale_site_is_refused_with_that_reason() {
-    let node = start().await;
-    node.request_ok("POST", "/v1/default-rules", "{}").await;
-    node.report_down(&["f"]).await;
-    node.report_down(&[]).await;
-    let text = file().replace("2.32\"", "2.32\", enabled = false");
-    let (status, reply) = node.accepting("", "PUT", "/v1/config", &text).await;
-    let expected = "to fra, which awaits failback and may have stale data";
-    assert!(status == 409 && reply.to_string().contains(expected), "{reply}");
-    assert_eq!(site(&node), "iad");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn new_name_for_the_same_database_starts_at_its_site() {
-    for (monitor, expected) in [("monitor = \"m\"", "iad"), ("", "fra")] {
-        let node = start().await;
-        node.report_down(&["f"]).await;
-        node.report_down(&[]).await;
-        let copy = format!(
-            r#"[[pools]]
-id = "second"
-{monitor}
-endpoints = [{{ id = "g", region = "fra", address = "192.0.2.31" }}, {{ id = "j", region = "iad", address = "192.0.2.32" }}]
-[[names]]
-name = "second.g.example"
-pool = "second"
-policy = "one"
-single_site = true
-"#
-        );
-        node.request_ok("PUT", "/v1/config", &(file() + &copy)).await;
-        let (state, pool) = (node.cluster.state(), "second".parse().unwrap());
-        assert_eq!(state.single_site(&state.config.pools[&pool]).unwrap().as_str(), expected);
-        assert_eq!(state.awaits_failback(&pool, &"fra".parse().unwrap()), expected == "iad");
     }
 }
 

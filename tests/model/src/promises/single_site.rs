@@ -93,10 +93,10 @@ impl Run {
             let edit = world.edited.as_ref().filter(|_| matches!(event, Event::Edit(..)));
             let meanwhile = edit.map(|it| sites_of_successors(it, steered)).unwrap_or_default();
             let is_accepted = edit.is_some() && world.accepted_switches.contains(name);
+            let pool = edit.and_then(|it| it.config.pools.get(&steered.pool));
+            // If only stale sites are left, the finding says so, and accepting it readmits one.
             if is_accepted
-                && edit.is_some_and(|it| {
-                    it.config.pools[&steered.pool].regions().iter().all(|id| stale.contains(*id))
-                })
+                && pool.is_some_and(|it| it.regions().into_iter().all(|id| stale.contains(id)))
             {
                 stale.retain(|id| !meanwhile.contains(id));
             }

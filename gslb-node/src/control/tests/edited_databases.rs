@@ -1,0 +1,89 @@
+//! Tests the site of a database whose declaration changes after it has failed over from fra to iad.
+
+use super::single_site::{file, start};
+use super::test_node::TestNode;
+
+const STALE: &str = "to fra, which awaits failback and may have stale data";
+
+async fn failed_over() -> TestNode {
+    let node = start().await;
+    node.request_ok("POST", "/v1/default-rules", "{}").await;
+    node.report_down(&["f"]).await;
+    node.report_down(&[]).await;
+    node
+}
+
+fn without_names() -> String {
+    file().split("[[names]]\nname = \"copy").next().unwrap().to_owned()
+}
+
+/// Declares a name with a new pool. The numbers are the last bytes of its servers in fra and iad.
+fn database(name: &str, monitor: &str, [fra, iad]: [Option<u8>; 2]) -> String {
+    let endpoint = |(region, host): (&str, Option<u8>)| {
+        let address = format!("192.0.2.{}", host?);
+        Some(format!(r#"{{ id = "new-{region}", region = "{region}", address = "{address}" }}"#))
+    };
+    let endpoints = Vec::from_iter([("fra", fra), ("iad", iad)].into_iter().filter_map(endpoint));
+    format!(
+        "[[pools]]\nid = \"new\"\n{monitor}\nendpoints = [{}]\n\
+         [[names]]\nname = \"{name}.g.example\"\npool = \"new\"\npolicy = \"one\"\nsingle_site = true\n",
+        endpoints.join(", ")
+    )
+}
+
+/// Applies a file, and accepts only its removals. Returns whether it was applied, and the reply.
+async fn apply(node: &TestNode, text: &str) -> (bool, String) {
+    let path = "/v1/config?reason=x";
+    let (_, preview) = node.accepting("", "PUT", &format!("{path}&dry_run=true"), text).await;
+    let removed = &preview["removal"]["names"];
+    let accepted = removed.as_u64().map(|it| format!("removal={it}")).unwrap_or_default();
+    let (status, reply) = node.accepting(&accepted, "PUT", path, text).await;
+    (status == 200, reply.to_string())
+}
+
+/// Returns the active site of the new pool, and whether fra awaits failback there.
+fn new_site(node: &TestNode) -> (String, bool) {
+    let (state, pool) = (node.cluster.state(), "new".parse().unwrap());
+    let site = state.single_site(&state.config.pools[&pool]).unwrap().to_string();
+    (site, state.awaits_failback(&pool, &"fra".parse().unwrap()))
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn new_name_starts_at_the_site_of_the_name_that_had_its_servers() {
+    const SAME: &str = "monitor = \"m\"";
+    let (kept, gone) = (file(), without_names());
+    for (earlier, base, name, monitor, servers, is_inherited) in [
+        (&kept, &kept, "second", SAME, [31, 32], true),
+        (&kept, &kept, "second", "", [31, 32], false),
+        (&kept, &kept, "second", SAME, [41, 42], false),
+        (&kept, &gone, "second", "", [31, 32], true),
+        (&kept, &gone, "second", SAME, [41, 32], true),
+        (&gone, &gone, "second", SAME, [31, 32], true),
+        (&gone, &gone, "db", SAME, [31, 32], true),
+        (&gone, &gone, "db", SAME, [41, 42], false),
+    ] {
+        let (node, added) = (failed_over().await, database(name, monitor, servers.map(Some)));
+        assert!(apply(&node, earlier).await.0);
+        let (is_applied, reply) = apply(&node, &format!("{base}{added}")).await;
+        assert!(is_applied, "{reply}");
+        let site = if is_inherited { "iad" } else { "fra" };
+        assert_eq!(new_site(&node), (site.to_owned(), is_inherited), "{added}");
+        assert_eq!(reply.contains("starts at iad, the last active site"), is_inherited, "{reply}");
+        assert_eq!(reply.contains("switch separately"), is_inherited && *base == kept, "{reply}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn apply_that_leaves_only_a_stale_site_is_refused_with_that_reason() {
+    let only_fra = |name| without_names() + &database(name, "monitor = \"m\"", [Some(31), None]);
+    for (earlier, text) in [
+        (file(), file().replace("2.32\"", "2.32\", enabled = false")),
+        (file(), only_fra("second")),
+        (without_names(), only_fra("db")),
+    ] {
+        let node = failed_over().await;
+        assert!(apply(&node, &earlier).await.0);
+        let (is_applied, reply) = apply(&node, &text).await;
+        assert!(!is_applied && reply.contains(STALE), "{reply}");
+    }
+}
