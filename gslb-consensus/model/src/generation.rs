@@ -165,8 +165,9 @@ generations! {
         FinalResponses: "The error rates of NGINX Plus and of Envoy's `/clusters` include the requests that the load \
             balancer fails itself, and omit those that a retry has rescued.",
         Relearning: "`relearn` accepts the present response times and errors of a region as normal.",
-        StaleSites: "With `single_site`, sites keep their roles when a name is copied or missing from the file, and a name \
-            stays at a site that no node has reached since its start.",
+        StaleSites: "With `single_site`, sites keep their roles when a name is copied or missing from the file, and a \
+            name stays at a site that no node has reached since its start.",
+        MovedFailures: "An endpoint that leaves a frozen pool is judged by its probes again.",
         Elections: "Pools can set `expect = \"one\"`.",
         CalendarRecords: "The dates of audit records and events follow clocks that were set back.",
     ]

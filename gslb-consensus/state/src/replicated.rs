@@ -190,7 +190,7 @@ state! {
         /// The time at which each slow or recently slow region lost its clients.
         97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
         104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
-        /// The active and the stale sites of names with `single_site`, while the file lacks the name or the site.
+        /// The sites of names with `single_site`, while the file lacks the name or the site.
         105 absent_sites: Arc<BTreeMap<DnsName, crate::traffic::KnownSites>>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.

@@ -203,6 +203,12 @@ impl State {
         if !self.unprobed.is_empty() {
             touched.extend(self.endpoints_with_probing_sites());
         }
+        if self.has(Feature::MovedFailures) {
+            // The brake stays with the pool, and no new vote would reveal the failures that it has held back.
+            let pool = |config: &Config, id| config.endpoint(id).map(|(it, _)| it.id.clone());
+            let moved = self.held.keys().filter(|id| pool(&old, id) != pool(&self.config, id));
+            touched.extend(moved.cloned());
+        }
         self.recompute_health(&touched);
         self.reconcile_brakes();
         self.forget_load_shedding();

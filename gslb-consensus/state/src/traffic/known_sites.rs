@@ -1,19 +1,21 @@
-//! Carries the active and the stale sites of the names with `single_site` from one configuration to the next.
+//! Carries the roles of the sites of the names with `single_site` from one configuration to the next.
 //!
 //! A file can disable a site, rename or copy a name with its pool, or lack the name for a while. The data stays on the
 //! servers, so a new name gets the sites of the earlier name that had one of its servers.
 
-use crate::{ActiveSite, Feature, State, SwitchCause};
-use gslb_model::{Check, Config, DnsName, Endpoint, RegionId, SteeredName, Target};
+use crate::{ActiveSite, Feature, State, SwitchCause, encode_message};
+use gslb_model::{Config, DnsName, Endpoint, PoolId, RegionId, SteeredName, Target};
 use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Maximum number of names whose sites are remembered while the file lacks them. The oldest are forgotten first.
 const ABSENT_NAMES_MAX: usize = 10_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SiteRole {
+    Standby,
     Active,
     /// The site awaits failback.
     Stale,
@@ -39,9 +41,24 @@ fn endpoints<'c>(config: &'c Config, name: &'c SteeredName) -> impl Iterator<Ite
     config.pools_of(name).flat_map(|pool| pool.declared())
 }
 
-fn check_of<'c>(config: &'c Config, name: &SteeredName) -> Option<&'c Check> {
-    let pool = config.pools.get(&name.pool)?;
-    Some(&config.monitor_of(pool, pool.declared().next()?)?.check)
+/// Several databases can share their servers, so a new name needs one of these links to an earlier name too.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Link<'c> {
+    Pool(&'c PoolId),
+    /// The encoded check of the first endpoint.
+    Check(Vec<u8>),
+    /// The same change removes the earlier name.
+    Removed,
+    /// An earlier change has removed it.
+    Absent,
+}
+
+impl Link<'_> {
+    fn check(config: &Config, name: &SteeredName) -> Self {
+        let pool = config.pools.get(&name.pool);
+        let monitor = pool.and_then(|it| config.monitor_of(it, it.declared().next()?));
+        Self::Check(encode_message(&monitor.map(|it| &it.check)))
+    }
 }
 
 /// Returns the sites under the IDs of the regions that have their servers now.
@@ -51,7 +68,10 @@ fn renamed(sites: &KnownSites, config: &Config, name: &SteeredName) -> KnownSite
         let region = same.map(|it| &it.region).max_by_key(|it| *it == id).unwrap_or(id);
         (region.clone(), site.clone())
     };
-    sites.iter().map(rename).collect()
+    // If sites are merged, the stale one decides.
+    let mut all = Vec::from_iter(sites.iter().map(rename));
+    all.sort_by_key(|(_, site)| site.role);
+    all.into_iter().collect()
 }
 
 impl State {
@@ -66,7 +86,7 @@ impl State {
                 let (role, since_ms) = match (stale_ms, active) {
                     (Some(at_ms), _) => (SiteRole::Stale, *at_ms),
                     (_, Some(it)) if it.regions.contains(region) => (SiteRole::Active, it.since_ms),
-                    _ => continue,
+                    _ => (SiteRole::Standby, 0),
                 };
                 let new = || KnownSite { role, since_ms, servers: BTreeSet::new() };
                 sites.entry(region.clone()).or_insert_with(new).servers.insert(target.clone());
@@ -82,39 +102,40 @@ impl State {
         }
         let (known, old_names) = (self.known_sites(), &self.config.names);
         let is_gone = |name: &DnsName| !next.names.contains_key(name);
-        // The names of one pool have the same sites, so one of them stands for the others.
-        let mut by_server = BTreeMap::<_, BTreeMap<_, _>>::new();
-        for (name, sites) in &known {
-            let key = (old_names.get(name).map(|it| &it.pool), is_gone(name));
+        let mut by_server = BTreeMap::new();
+        // A name that is being renamed is inserted last, so that it is preferred to the names that stay.
+        let (gone, staying) = known.iter().partition::<Vec<_>, _>(|(name, _)| is_gone(name));
+        for (name, sites) in staying.into_iter().chain(gone) {
+            let links = match old_names.get(name) {
+                Some(old) => [Link::Pool(&old.pool), Link::check(&self.config, old)]
+                    .into_iter()
+                    .chain(is_gone(name).then_some(Link::Removed))
+                    .collect(),
+                None => vec![Link::Absent],
+            };
             for server in sites.values().flat_map(|it| &it.servers) {
-                by_server.entry(server).or_default().insert(key, name);
+                by_server.extend(links.iter().map(|link| ((server, link.clone()), name)));
             }
         }
         let origin = |name: &SteeredName| {
             let own = known.get_key_value(&name.name);
-            if old_names.contains_key(&name.name) {
+            // A name that joins the pool of another database adopts the sites of that pool.
+            let joins =
+                |old: &SteeredName| old.pool != name.pool && self.is_single_site(&name.pool);
+            if old_names.get(&name.name).is_some_and(|it| it.single_site && !joins(it)) {
                 return own.map(|(name, _)| name);
             }
             let servers = BTreeSet::from_iter(endpoints(next, name).map(|it| &it.target));
             let is_here = |site: &KnownSite| site.servers.iter().any(|it| servers.contains(it));
             let own = own.filter(|(_, sites)| sites.values().any(is_here)).map(|(name, _)| name);
-            let others =
-                servers.iter().filter_map(|it| by_server.get(it)).flat_map(|it| it.values());
-            // Several databases can share their servers, so one of these must hold too. The first counts most.
-            let likeness = |other: &&DnsName| {
-                let old = old_names.get(*other);
-                [
-                    old.is_some_and(|it| it.pool == name.pool),
-                    **other == name.name,
-                    old.is_some_and(|it| check_of(&self.config, it) == check_of(next, name)),
-                    is_gone(other),
-                ]
+            let find = |link: Link<'_>| {
+                servers.iter().find_map(|it| by_server.get(&(*it, link.clone())).copied())
             };
-            others
-                .copied()
-                .chain(own)
-                .max_by_key(likeness)
-                .filter(|it| likeness(it).contains(&true))
+            find(Link::Pool(&name.pool))
+                .or_else(|| find(Link::check(next, name)))
+                .or_else(|| find(Link::Removed))
+                .or(own)
+                .or_else(|| find(Link::Absent))
         };
         let inherit = |name: &Arc<SteeredName>| {
             let origin = origin(name)?.clone();
@@ -130,14 +151,20 @@ impl State {
             return;
         }
         let (config, mut absent) = (Arc::clone(&self.config), before.known_sites());
+        // A removed name needs no record while another name has its database. That record would become outdated.
+        let twins = LazyCell::new(|| self.inheritances(&before.config));
         absent.retain(|name, sites| {
             let Some(old) = before.config.names.get(name) else {
                 return !config.names.contains_key(name);
             };
             let first = before.config.manual_order(old).and_then(|it| it.regions().next());
-            let has_switched = sites.keys().any(|id| Some(id) != first);
-            has_switched && !config.names.contains_key(name) && !self.is_single_site(&old.pool)
+            let has_switched =
+                sites.iter().any(|(id, it)| it.role != SiteRole::Standby && Some(id) != first);
+            let is_continued =
+                || twins.get(name).is_some_and(|it| config.names.contains_key(&it.origin));
+            has_switched && !config.names.contains_key(name) && !is_continued()
         });
+        drop(twins);
         for (name, Inheritance { origin, mut sites }) in before.inheritances(&config) {
             let Some(steered) = config.names.get(&name) else { continue };
             if !config.names.contains_key(&origin) {
@@ -153,7 +180,9 @@ impl State {
                     Arc::make_mut(&mut self.active_sites).insert(steered.pool.clone(), site);
                 }
             }
-            sites.retain(|region, site| !self.bar_again(steered, region, site.since_ms));
+            sites.retain(|region, site| {
+                site.role == SiteRole::Stale && !self.bar_again(steered, region, site.since_ms)
+            });
             absent.extend((!sites.is_empty()).then_some((name, sites)));
         }
         let last_ms = |sites: &KnownSites| sites.values().map(|it| it.since_ms).max();

@@ -204,7 +204,7 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     if !switching.is_empty() {
         let describe = |(name, to)| match stale.contains(name) {
             true => {
-                format!("{} to {to}, which awaits failback and may have stale data", plain(name))
+                format!("{} to {to} (which awaits failback and may have stale data)", plain(name))
             }
             false => format!("{} to {to}", plain(name)),
         };

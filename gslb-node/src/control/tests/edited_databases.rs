@@ -3,7 +3,7 @@
 use super::single_site::{file, start};
 use super::test_node::TestNode;
 
-const STALE: &str = "to fra, which awaits failback and may have stale data";
+const STALE: &str = "to fra (which awaits failback and may have stale data)";
 
 async fn failed_over() -> TestNode {
     let node = start().await;
@@ -58,6 +58,7 @@ async fn new_name_starts_at_the_site_of_the_name_that_had_its_servers() {
         (&kept, &kept, "second", SAME, [41, 42], false),
         (&kept, &gone, "second", "", [31, 32], true),
         (&kept, &gone, "second", SAME, [41, 32], true),
+        (&kept, &gone, "second", SAME, [31, 42], true),
         (&gone, &gone, "second", SAME, [31, 32], true),
         (&gone, &gone, "db", SAME, [31, 32], true),
         (&gone, &gone, "db", SAME, [41, 42], false),
@@ -86,4 +87,16 @@ async fn apply_that_leaves_only_a_stale_site_is_refused_with_that_reason() {
         let (is_applied, reply) = apply(&node, &text).await;
         assert!(!is_applied && reply.contains(STALE), "{reply}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn copy_that_gets_single_site_later_leaves_the_stale_site() {
+    let node = failed_over().await;
+    let copy = database("second", "monitor = \"m\"", [Some(31), Some(32)]);
+    let policy = "[[policies]]\nid = \"two\"\nfilters = [{ kind = \"failover\", order = [\"fra\", \"iad\"], resume = \"manual\" }]\n";
+    let text = format!("{}{policy}{}", file(), copy.replace("\"one\"", "\"two\""));
+    let (base, _) = text.rsplit_once("single_site").unwrap();
+    assert!(apply(&node, base).await.0);
+    let (is_applied, reply) = apply(&node, &text).await;
+    assert!(!is_applied && reply.contains("second.g.example to iad"), "{reply}");
 }
