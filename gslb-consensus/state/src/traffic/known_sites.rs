@@ -47,9 +47,9 @@ enum Link<'c> {
     Pool(&'c PoolId),
     /// The encoded check of the first endpoint.
     Check(Vec<u8>),
-    /// The same change removes the earlier name.
+    /// The apply that adds the new name also removes the earlier name.
     Removed,
-    /// An earlier change has removed it.
+    /// A previous apply has removed the earlier name.
     Absent,
 }
 
@@ -95,7 +95,7 @@ impl State {
         all
     }
 
-    /// Returns what each name with `single_site` inherits if `next` replaces the configuration.
+    /// Returns the sites that each name with `single_site` inherits if `next` replaces the configuration.
     pub fn inheritances(&self, next: &Config) -> BTreeMap<DnsName, Inheritance> {
         if !self.has(Feature::StaleSites) || next.names.index().single_site.is_empty() {
             return BTreeMap::new();

@@ -15,7 +15,7 @@ pub struct LostSettings {
     pub returning: BTreeMap<Target, DnsName>,
     /// The names with manual failback that would switch, each with its new region.
     pub switching: BTreeMap<DnsName, RegionId>,
-    /// Those of the `switching` names whose new site may have stale data.
+    /// The names in `switching` whose new site may have stale data.
     pub stale: BTreeSet<DnsName>,
     /// The names that would lose `single_site`.
     pub unpinned: Vec<DnsName>,

@@ -1,4 +1,4 @@
-//! Tells the author of a `force` command about effects that do not end by themselves.
+//! Describes the effects of a `force` command that do not end by themselves.
 
 use crate::context::text::first_and_more;
 use gslb_state::{OverrideKind, State};

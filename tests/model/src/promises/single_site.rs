@@ -94,7 +94,7 @@ impl Run {
             let meanwhile = edit.map(|it| sites_of_successors(it, steered)).unwrap_or_default();
             let is_accepted = edit.is_some() && world.accepted_switches.contains(name);
             let pool = edit.and_then(|it| it.config.pools.get(&steered.pool));
-            // If only stale sites are left, the finding says so, and accepting it readmits one.
+            // If only stale sites are left, an accepted `switches-site` finding readmits the new site.
             if is_accepted
                 && pool.is_some_and(|it| it.regions().into_iter().all(|id| stale.contains(id)))
             {

@@ -263,7 +263,7 @@ impl World {
         }
     }
 
-    /// Probes the new endpoints and applies a file, as an operator who accepts `switches-site`.
+    /// Probes the new endpoints, and applies a file. Records the names that need `--accept switches-site`.
     fn apply(&mut self, config: Arc<Config>) -> bool {
         let before = self.committed().clone();
         let added = config
