@@ -30,18 +30,18 @@ pub struct Formats {
 }
 
 macro_rules! generations {
-    ($($name:ident = $number:literal { $($formats:tt)* } [$($feature:ident $(: $effect:literal)?,)+])+) => {
+    ($($name:ident = $number:literal { $($formats:tt)* } [$($feature:ident $(: $effect:literal)?,)*])+) => {
         /// A format, setting or rule that all members must start to use at the same log entry.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Feature {
-            $($($(#[doc = $effect])? $feature,)+)+
+            $($($(#[doc = $effect])? $feature,)*)+
         }
 
         impl Feature {
             /// Returns the generation that introduced the feature.
             pub const fn generation(self) -> Generation {
                 match self {
-                    $($(Self::$feature)|+ => Generation::$name,)+
+                    $($(Self::$feature => Generation::$name,)*)+
                 }
             }
         }
@@ -59,7 +59,7 @@ macro_rules! generations {
         }
 
         const GENERATIONS: &[(Generation, Formats)] = &[$((Generation::$name, Formats { $($formats)* }),)+];
-        const EFFECTS: &[(Feature, &str)] = &[$($($((Feature::$feature, $effect),)?)+)+];
+        const EFFECTS: &[(Feature, &str)] = &[$($($((Feature::$feature, $effect),)?)*)+];
     };
 }
 
@@ -171,11 +171,12 @@ generations! {
         Elections: "Pools can set `expect = \"one\"`.",
         CalendarRecords: "The dates of audit records and events follow clocks that were set back.",
     ]
+    TWENTIETH = 20 { release: "0.9", first_kind: 298, state: 14, feed: 11, backup: 4 } []
 }
 
 impl Generation {
     /// The newest generation that this version supports.
-    pub const NEWEST: Self = Self::NINETEENTH;
+    pub const NEWEST: Self = Self::TWENTIETH;
     /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
     pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
 
@@ -233,7 +234,7 @@ mod tests {
 
     #[test]
     fn generations_keep_their_format_versions() {
-        let versions = [1, 2, 13, 14, 15, 16, 17, 18, 19].map(|number| {
+        let versions = [1, 2, 13, 14, 15, 16, 17, 18, 19, 20].map(|number| {
             let Formats { state, feed, backup, .. } = Generation(number).formats();
             (state, feed, backup)
         });
@@ -248,7 +249,8 @@ mod tests {
                 (14, 7, 4),
                 (14, 8, 4),
                 (14, 9, 4),
-                (14, 10, 4)
+                (14, 10, 4),
+                (14, 11, 4)
             ]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);

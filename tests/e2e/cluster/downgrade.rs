@@ -208,7 +208,7 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
-    upgrade_and_downgrade([RELEASED[6]; 2], "0.7", Generation::EIGHTEENTH);
+    upgrade_and_downgrade([RELEASED[7]; 2], "0.8", Generation::NINETEENTH);
 }
 
 /// Tests that only `cargo verify --released` runs.
@@ -228,6 +228,11 @@ mod older_releases {
     #[test]
     fn upgrade_from_sixth_release_is_rolled_back_and_finished() {
         upgrade_and_downgrade([RELEASED[5]; 2], "0.6", Generation::SEVENTEENTH);
+    }
+
+    #[test]
+    fn upgrade_from_seventh_release_is_rolled_back_and_finished() {
+        upgrade_and_downgrade([RELEASED[6]; 2], "0.7", Generation::EIGHTEENTH);
     }
 
     #[test]

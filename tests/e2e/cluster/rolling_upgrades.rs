@@ -211,7 +211,7 @@ impl MixedCluster {
 
 #[test]
 fn rolling_upgrade_from_last_release() {
-    upgrade_from(RELEASED[6], "0.7.0");
+    upgrade_from(RELEASED[7], "0.8.0");
 }
 
 #[test]
@@ -269,6 +269,11 @@ mod older_releases {
     #[test]
     fn rolling_upgrade_from_sixth_release() {
         upgrade_from(RELEASED[5], "0.6.0");
+    }
+
+    #[test]
+    fn rolling_upgrade_from_seventh_release() {
+        upgrade_from(RELEASED[6], "0.7.0");
     }
 
     #[test]

@@ -15,12 +15,13 @@ pub(super) const OUTAGE: Outage = Outage {
 };
 
 pub(super) fn check(cluster: &Reopened<'_>) {
+    check_with_apps(cluster, &["adopted", "kept", "legacy", "sent", "shop", "tools"]);
+}
+
+pub(super) fn check_with_apps(cluster: &Reopened<'_>, apps: &[&str]) {
     every_node_serves_the_stored_records(cluster);
     let Reopened { operator, snapshot, directory, .. } = cluster;
-    assert_eq!(
-        column(&operator.json("app list"), "apps", "app"),
-        ["adopted", "kept", "legacy", "sent", "shop", "tools"]
-    );
+    assert_eq!(column(&operator.json("app list"), "apps", "app"), apps);
     let undo = operator.attempt("undo --app legacy --dry-run --json", &[]);
     assert!(undo.out.contains("legacy.shop.example"), "{undo:?}");
     // Read these from the stored snapshot, because they expire or follow new probes.
@@ -35,7 +36,8 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     assert!(snapshot.undone_moves.contains_key("undone"));
     assert!(snapshot.unprobed.contains_key("from-hall"));
     assert!(snapshot.degraded_addresses.contains_key("half-slow-east"));
-    assert_eq!((snapshot.continents.len(), snapshot.retired_directories.len()), (4, 1));
+    assert!((1..=3).all(|member| snapshot.continents.contains_key(&member)));
+    assert_eq!(snapshot.retired_directories.len(), 1);
     retired_directory_stays_closed(&directory.join("retired"));
 }
 

@@ -5,6 +5,7 @@ mod generation_15;
 mod generation_16;
 mod generation_17;
 mod generation_18;
+mod generation_19;
 mod strict_files;
 
 use generation_14::Reopened;
@@ -56,7 +57,7 @@ struct Release {
     outage: Option<generation_15::Outage>,
 }
 
-const RELEASES: [Release; 7] = [
+const RELEASES: [Release; 8] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -76,14 +77,36 @@ const RELEASES: [Release; 7] = [
     FOURTH,
     FIFTH,
     SIXTH,
+    SEVENTH,
     Release {
-        commit: "0f349b6",
-        snapshot: "00000000000000000455-00000000000000000003-2.snp",
-        check_new_content: Some(generation_18::check),
-        outage: Some(generation_18::OUTAGE),
-        ..SIXTH
+        commit: "611c6ee",
+        snapshot: "00000000000000000480-00000000000000000001-1.snp",
+        rules: &[
+            "a-site",
+            "century",
+            "max-removal",
+            "names",
+            "not-both",
+            "regions",
+            "sites",
+            "slowly",
+            "slowly-here",
+            "two-left",
+            "weekend",
+        ],
+        check_new_content: Some(generation_19::check),
+        outage: Some(generation_19::OUTAGE),
+        ..SEVENTH
     },
 ];
+
+const SEVENTH: Release = Release {
+    commit: "0f349b6",
+    snapshot: "00000000000000000455-00000000000000000003-2.snp",
+    check_new_content: Some(generation_18::check),
+    outage: Some(generation_18::OUTAGE),
+    ..SIXTH
+};
 
 const SIXTH: Release = Release {
     commit: "9eee5bf",
