@@ -232,7 +232,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of node {{ $labels.instance }} is filling up"
-          description: "At level 2, the node gives up leadership. At level 3, it stops receiving updates."
+          description: "From level 1, the node gives up leadership if it can. At level 3, it stops receiving updates."
           runbook: docs/backup-and-upgrade.md
       - alert: GslbDiskSlow
         expr: "gslb_log_slow == 1"

@@ -4,9 +4,9 @@
 //! change the order of events from run to run.
 
 use std::sync::Arc;
-use std::time::Duration;
 use std::{io, thread};
 
+use crate::disk_watch::DiskWatch;
 use gslb_state::Command;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Mutex, oneshot};
@@ -35,34 +35,41 @@ pub(crate) async fn compute<T: Send + 'static>(
     if is_current_thread_runtime() { Ok(work()) } else { on_thread(priority, work).await }
 }
 
-/// How long failover and emergency changes wait for a file.
-const WRITE_TIMEOUT: Duration = Duration::from_millis(1_500);
-
 /// The stored content of a small file whose disk may hang.
-pub(crate) struct Saved<T>(Arc<Mutex<T>>);
+pub(crate) struct Saved<T> {
+    stored: Arc<Mutex<T>>,
+    disk: DiskWatch,
+}
 
 impl<T: PartialEq + Send + 'static> Saved<T> {
-    pub(crate) fn new(stored: T) -> Self {
-        Self(Arc::new(Mutex::new(stored)))
+    pub(crate) fn new(stored: T, disk: DiskWatch) -> Self {
+        Self { stored: Arc::new(Mutex::new(stored)), disk }
     }
 
-    /// Writes the `current` content unless it is stored. After [`WRITE_TIMEOUT`], the write continues in the
-    /// background, and no other write starts until it has ended.
+    /// Writes the `current` content unless it is stored. Fails as soon as the disk hangs. The write then continues in
+    /// the background, and no other write starts until it has ended.
     pub(crate) async fn update(
         &self,
         current: impl FnOnce() -> T,
         write: impl FnOnce(&T) -> io::Result<()> + Send + 'static,
     ) -> io::Result<()> {
         let written = async {
-            let mut stored = Arc::clone(&self.0).lock_owned().await;
+            let mut stored = Arc::clone(&self.stored).lock_owned().await;
             let current = current();
             if *stored == current {
                 return Ok(());
             }
-            in_background(move || write(&current).map(|()| *stored = current)).await
+
+            let disk = self.disk.clone();
+            in_background(move || {
+                disk.timed(|| write(&current))?;
+                *stored = current;
+                Ok(())
+            })
+            .await
         };
-        let written = tokio::time::timeout(WRITE_TIMEOUT, written).await;
-        written.unwrap_or_else(|_| Err(io::Error::other("the disk does not respond")))
+        let written = self.disk.unless_hanging(written).await;
+        written.unwrap_or_else(|| Err(io::Error::other("the disk does not respond")))
     }
 }
 

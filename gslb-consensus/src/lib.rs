@@ -4,6 +4,7 @@
 //! background  threads for blocking work
 //! crash_file  the record of work in progress, from which the next start counts a crash
 //! dial        HTTP clients for calls to other nodes
+//! disk_watch  the detection of a disk that hangs
 //! emergency   the changes that a node has accepted or received without a quorum
 //! follow      the feed to observers: sending and receiving side
 //! pieces      the compressed pieces in which large objects cross the network
@@ -22,6 +23,7 @@
 pub mod background;
 pub mod crash_file;
 pub mod dial;
+pub mod disk_watch;
 pub mod emergency;
 pub mod follow;
 mod pieces;

@@ -209,14 +209,15 @@ const NODE: &[Row] = &[
 ];
 
 const CONSENSUS: &[Row] = &[
-    ("background", &[]),
+    ("disk_watch", &[]),
+    ("background", &["disk_watch"]),
     ("trail", &[]),
     ("crash_file", &[]),
     ("dial", &[]),
-    ("emergency", &["background"]),
+    ("emergency", &["background", "disk_watch"]),
     ("pieces", &[]),
     ("follow", &["background", "crash_file", "dial", "pieces"]),
-    ("raft", &["background", "dial", "emergency", "follow", "pieces"]),
+    ("raft", &["background", "dial", "disk_watch", "emergency", "follow", "pieces"]),
 ];
 
 /// The crates whose modules are layered, each with its table of allowed module dependencies. Dependencies between

@@ -13,6 +13,7 @@ use super::file::ChangeFile;
 use super::held::{Changes, HeldChanges, SKEW_MS_MAX};
 use super::{EmergencyError, EmergencyPlan};
 use crate::background::{Saved, in_place};
+use crate::disk_watch::DiskWatch;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
@@ -36,10 +37,10 @@ pub(crate) struct EmergencyStore {
 }
 
 impl EmergencyStore {
-    pub(crate) fn open(data_dir: &Path, cluster_uuid: &str, now_ms: u64) -> Self {
+    pub(crate) fn open(data_dir: &Path, disk: DiskWatch, cluster_uuid: &str, now_ms: u64) -> Self {
         let file = Arc::new(ChangeFile::new(data_dir, cluster_uuid));
         let changes = file.load();
-        let saved = Saved::new(changes.clone());
+        let saved = Saved::new(changes.clone(), disk);
         let held = watch::Sender::new(Arc::new(HeldChanges::default().with(changes, now_ms)));
         let has_damaged_file = file.damaged_path().exists();
         let (needed_at, write_error) = (Mutex::default(), Mutex::default());

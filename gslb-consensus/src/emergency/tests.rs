@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::*;
+use crate::disk_watch::DiskWatch;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Outcome, Submission};
@@ -39,7 +40,7 @@ fn drain(node: u64, stamp_ms: u64) -> Arc<EmergencyChange> {
 }
 
 fn open(dir: &Path) -> EmergencyStore {
-    EmergencyStore::open(dir, "cluster", NOW_MS)
+    EmergencyStore::open(dir, DiskWatch::default(), "cluster", NOW_MS)
 }
 
 async fn receive(store: &EmergencyStore, change: Arc<EmergencyChange>) {
@@ -68,7 +69,7 @@ async fn damaged_or_foreign_file_is_set_aside_and_reported() {
     for (cluster, bytes) in [flipped(0), flipped(last), cut(0), cut(last), ("other", good.clone())]
     {
         fs::write(&path, &bytes).unwrap();
-        let store = EmergencyStore::open(dir.path(), cluster, NOW_MS);
+        let store = EmergencyStore::open(dir.path(), DiskWatch::default(), cluster, NOW_MS);
         assert!(store.held().is_empty());
         assert!(store.file_error().unwrap().contains("changes.damaged"));
         assert_eq!(fs::read(path.with_extension("damaged")).unwrap(), bytes);
@@ -150,7 +151,8 @@ fn commit_leaves_no_gap_on_a_node_whose_clock_is_ahead() {
 #[test]
 fn committed_change_is_served_once_the_clock_is_corrected() {
     let dir = tempfile::tempdir().unwrap();
-    let store = EmergencyStore::open(dir.path(), "cluster", NOW_MS + 48 * HOUR_MS);
+    let store =
+        EmergencyStore::open(dir.path(), DiskWatch::default(), "cluster", NOW_MS + 48 * HOUR_MS);
     let state = with_commit(&drain(1, NOW_MS));
     store.maintain(&state, NOW_MS, |_| false);
     assert_eq!(store.held().view(&state).state.overrides.len(), 1);

@@ -17,6 +17,7 @@ use super::observer::FeedConfig;
 use super::start::{new_core, serve};
 use super::status::RaftStatus;
 use super::timers::Timers;
+use crate::disk_watch::DiskWatch;
 use crate::raft::changes::large_config::is_large;
 use crate::raft::changes::propose::Origin;
 use crate::raft::disk::log::DataDir;
@@ -272,6 +273,11 @@ impl Cluster {
 
     pub fn timers(&self) -> Timers {
         self.core.timers
+    }
+
+    /// Returns the watch over the disk of the data directory.
+    pub fn disk_watch(&self) -> DiskWatch {
+        self.core.disk.watch.clone()
     }
 
     pub fn peer(&self, id: u64) -> PeerClient {

@@ -24,6 +24,7 @@ use super::timers::Timers;
 use super::types::{Membership, Raft, TypeConfig};
 use super::view::View;
 use crate::follow::FeedServer;
+use crate::raft::disk::from_memory::MemoryFollowers;
 use crate::raft::disk::log::LogStore;
 use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space::SpaceLimits;
@@ -94,6 +95,7 @@ pub(crate) struct Core {
     pub(crate) quorum: Quorum,
     /// The leader of the quorum that this node follows from memory, because it cannot write its log.
     pub(crate) memory_leader: Mutex<Option<u64>>,
+    pub(crate) memory_followers: MemoryFollowers,
     /// Number of log entries between two snapshots. The same number of entries stays in the log after a snapshot, for
     /// lagging nodes.
     pub(crate) log_entries: u64,
@@ -129,6 +131,14 @@ impl Core {
     /// Returns the time since a member last responded to this leader, or `None` if the member has never responded.
     pub(crate) fn time_since_response(metrics: &Metrics, id: u64) -> Option<Duration> {
         metrics.heartbeat.as_ref()?.get(&id)?.as_ref().map(|at| at.elapsed())
+    }
+
+    /// Returns the time since a member last showed this leader that it follows the state, through Raft or from memory.
+    /// Returns `None` if the member has never done so.
+    pub(crate) fn time_since_followed(&self, metrics: &Metrics, id: u64) -> Option<Duration> {
+        let through_raft = Self::time_since_response(metrics, id);
+        let from_memory = self.memory_followers.time_since_progress(id);
+        through_raft.into_iter().chain(from_memory).min()
     }
 
     /// Returns the actor name for commands that this node proposes on its own initiative.

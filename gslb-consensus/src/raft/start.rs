@@ -24,7 +24,7 @@ use super::takeover::{self, TakeoverPart};
 use super::timers::SNAPSHOT_ENTRIES;
 use crate::raft::agreement;
 use crate::raft::changes::distribute::Series;
-use crate::raft::disk::from_memory;
+use crate::raft::disk::from_memory::{self, MemoryFollowers};
 use crate::raft::disk::log::DataDir;
 use crate::raft::disk::snapshots::SnapshotDir;
 use crate::raft::disk::space_keeper;
@@ -69,6 +69,7 @@ pub(super) fn new_core(
     };
     let (feed_server, observer) = observer::build_feed_parts(config, simulated)?;
     let snapshots = SnapshotDir::open(data_dir.snapshots()).map_err(StartError::System)?;
+    let disk = Arc::new(Stopwatch::new(config.timers.heartbeat() / 2));
     Ok(Core {
         identity: Arc::clone(&config.identity),
         timers: config.timers,
@@ -76,7 +77,6 @@ pub(super) fn new_core(
         data_dir: config.data_dir.clone(),
         space_limits: config.space,
         space: watch::Sender::new(config.space.measure(&config.data_dir, Space::default())),
-        disk: Arc::new(Stopwatch::new(config.timers.heartbeat() / 2)),
         advertise: config.advertise.clone(),
         peers: config.peers.clone(),
         api: config.api.clone(),
@@ -84,7 +84,8 @@ pub(super) fn new_core(
         continent: config.continent,
         view,
         addresses,
-        emergency: EmergencyPart::open(config, &messenger)?,
+        emergency: EmergencyPart::open(config, disk.watch.clone(), &messenger)?,
+        disk,
         messenger: Arc::new(messenger),
         snapshots: Arc::new(snapshots),
         gate: config.gate.clone(),
@@ -112,6 +113,7 @@ pub(super) fn new_core(
         last_tried: Mutex::default(),
         quorum: Default::default(),
         memory_leader: Mutex::default(),
+        memory_followers: MemoryFollowers::default(),
         log_entries: log_entries.unwrap_or(SNAPSHOT_ENTRIES),
         fault_injector,
     })

@@ -12,6 +12,7 @@
 //!
 //! Neither file is synced to disk, because an unreadable file only means that there is no state to fall back to.
 
+use gslb_consensus::disk_watch::DiskWatch;
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::{Feature, Generation, HealthTable, Revision, State};
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,8 @@ const FORMAT: u8 = 1;
 const STRUCTURE: &str = "serving";
 const TRAFFIC: &str = "serving-traffic";
 const HEADER_BYTES_MAX: u64 = 128;
+/// The size of one write. It is small enough that a slow disk does not count as hanging.
+const WRITE_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Header {
@@ -66,7 +69,12 @@ fn stored_generation(state: &State) -> Generation {
     state.steering_generation().max(Feature::SecondaryZones.generation())
 }
 
-pub(super) fn write_structure(data: &Path, header: Header, state: &State) -> io::Result<()> {
+pub(super) fn write_structure(
+    data: &Path,
+    disk: &DiskWatch,
+    header: Header,
+    state: &State,
+) -> io::Result<()> {
     let (generation, config_index) = (stored_generation(state), state.config_index);
     let mut structure =
         State { generation, config_index, ..State::default() }.with_structure(state.structure());
@@ -74,10 +82,10 @@ pub(super) fn write_structure(data: &Path, header: Header, state: &State) -> io:
     (latency.next, latency.before) = (None, Arc::default());
     Arc::make_mut(&mut structure.places).next = None;
     let bytes = postcard::to_extend(&header, vec![FORMAT]).map_err(io::Error::other)?;
-    replace(data, STRUCTURE, &structure.encode_after(bytes))
+    replace(data, disk, STRUCTURE, &structure.encode_after(bytes))
 }
 
-pub(super) fn write_traffic(data: &Path, state: &State) -> io::Result<()> {
+pub(super) fn write_traffic(data: &Path, disk: &DiskWatch, state: &State) -> io::Result<()> {
     let traffic = State {
         health: Arc::new(HealthTable {
             agreed: state.health.agreed.clone(),
@@ -86,17 +94,22 @@ pub(super) fn write_traffic(data: &Path, state: &State) -> io::Result<()> {
         generation: state.generation.max(Generation::LAST_AUTOMATIC),
         ..State::default().with_traffic(state.traffic())
     };
-    replace(data, TRAFFIC, &traffic.encode())
+    replace(data, disk, TRAFFIC, &traffic.encode())
 }
 
-fn replace(data: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
+fn replace(data: &Path, disk: &DiskWatch, name: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = data.join(format!("{name}.new"));
     let mut options = OpenOptions::new();
-    let mut file = options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-    let written = file.write_all(bytes).and_then(|()| fs::rename(&temporary, data.join(name)));
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = disk.timed(|| options.open(&temporary))?;
+
+    let written = bytes
+        .chunks(WRITE_BYTES)
+        .try_for_each(|part| disk.timed(|| file.write_all(part)))
+        .and_then(|()| disk.timed(|| fs::rename(&temporary, data.join(name))));
     if written.is_err() {
         // Remove the temporary file, because the Raft log needs the disk space more urgently.
-        let _ = fs::remove_file(&temporary);
+        let _ = disk.timed(|| fs::remove_file(&temporary));
     }
     written
 }

@@ -2,6 +2,7 @@
 //! It is stored in the file `builds`.
 
 use gslb_consensus::crash_file::CrashFile;
+use gslb_consensus::disk_watch::DiskWatch;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
@@ -16,6 +17,7 @@ const DEATHS_MAX: u8 = 2;
 
 pub(super) struct Journal {
     file: CrashFile<FILE_BYTES>,
+    disk: DiskWatch,
     entries: Vec<Entry>,
 }
 
@@ -29,14 +31,14 @@ struct Entry {
 
 impl Journal {
     /// Opens the journal, and counts a crash for each build that the previous process did not finish.
-    pub(super) fn open(data: &Path) -> Self {
+    pub(super) fn open(data: &Path, disk: DiskWatch) -> Self {
         let (file, mut entries) = CrashFile::open::<Vec<Entry>>(&data.join("builds"));
         for entry in entries.iter_mut().filter(|entry| entry.running > 0) {
             (entry.deaths, entry.running) = (entry.deaths.saturating_add(1), 0);
             let parts: Vec<_> = entry.suspects.iter().map(|suspect| suspect.part).collect();
             tracing::warn!(?parts, deaths = entry.deaths, "this node died while it built a change");
         }
-        let journal = Self { file, entries };
+        let journal = Self { file, disk, entries };
         journal.save();
         journal
     }
@@ -91,7 +93,7 @@ impl Journal {
     }
 
     fn save(&self) {
-        self.file.save(&self.entries);
+        self.disk.timed(|| self.file.save(&self.entries));
     }
 }
 

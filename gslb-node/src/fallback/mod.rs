@@ -21,6 +21,8 @@ mod tests;
 
 use gslb_api::ServingPart;
 use gslb_clock as clock;
+use gslb_consensus::background::{Priority, on_thread};
+use gslb_consensus::disk_watch::DiskWatch;
 use gslb_data_path::compile::pending_change::{with_structure_of, with_zones_of};
 use gslb_state::{Revision, State};
 use gslb_sync::lock;
@@ -47,6 +49,7 @@ pub(crate) struct Fallback(Arc<Shared>);
 
 struct Shared {
     data: PathBuf,
+    disk: DiskWatch,
     /// Whether any build has failed. Crashes are only counted at startup, so this value never changes.
     has_failures: bool,
     journal: Mutex<Journal>,
@@ -72,8 +75,8 @@ pub(crate) struct Attempt {
 }
 
 impl Fallback {
-    pub(crate) fn open(data: &Path) -> Self {
-        let journal = Journal::open(data);
+    pub(crate) fn open(data: &Path, disk: DiskWatch) -> Self {
+        let journal = Journal::open(data, disk.clone());
         let has_failures = journal.has_failures();
         let state = has_failures.then(|| files::read_state(data)).flatten().map(Arc::new);
         let header = files::read_header(data).filter(|_| !has_failures || state.is_some());
@@ -84,6 +87,7 @@ impl Fallback {
         }
         Self(Arc::new(Shared {
             data: data.to_owned(),
+            disk,
             has_failures,
             journal: Mutex::new(journal),
             last_good: Mutex::new(LastGood { header, state }),
@@ -185,8 +189,24 @@ impl Fallback {
         &self.failed_in(&next) & &waiting
     }
 
-    /// Records that the node begins to load or build `state`. Blocks on file I/O.
-    pub(crate) fn attempt(&self, state: &State) -> Attempt {
+    /// Records that the node begins to load or build `state`. Returns `None` if the disk hangs, so that the change is
+    /// served anyway.
+    pub(crate) async fn begin(
+        &self,
+        state: Arc<State>,
+        priority: Priority,
+    ) -> Result<Option<Attempt>, String> {
+        // Another thread would only wait with the earlier ones, and keep its state in memory.
+        if self.0.disk.hangs() {
+            return Ok(None);
+        }
+        let fallback = self.clone();
+        let attempt = on_thread(priority, move || fallback.attempt(&state));
+        self.0.disk.unless_hanging(attempt).await.transpose().map_err(|error| error.to_string())
+    }
+
+    /// Writes the files that a crash during the build of `state` would need. Blocks on file I/O.
+    fn attempt(&self, state: &State) -> Attempt {
         let last_good = lock(&self.0.last_good).clone();
         let suspects = Versions::new(state).suspects(&last_good.header.versions);
         let is_suspect = |part| suspects.iter().any(|suspect| suspect.part == part);
@@ -212,10 +232,19 @@ impl Fallback {
         Attempt { fallback: self.clone(), suspects }
     }
 
-    /// Runs `work`, which loads or builds a part of `state`, as one [attempt](Self::attempt).
-    pub(crate) fn attempting<T>(&self, state: &State, work: impl FnOnce() -> T) -> T {
-        let _attempt = self.attempt(state);
-        work()
+    /// Runs `work`, which loads or builds a part of `state`, as one [attempt](Self::begin) on a background thread.
+    pub(crate) async fn attempting<T: Send + 'static>(
+        &self,
+        state: State,
+        work: impl FnOnce(&State) -> T + Send + 'static,
+    ) -> Result<T, String> {
+        let state = Arc::new(state);
+        let attempt = self.begin(Arc::clone(&state), Priority::Low).await?;
+        run_low_priority(move || {
+            let _attempt = attempt;
+            work(&state)
+        })
+        .await
     }
 
     /// Returns the revision up to which every change has been served.
@@ -268,7 +297,7 @@ impl Fallback {
     }
 
     /// Writes the traffic state (such as health and drains) to its file after each change. An observer needs this,
-    /// because it may crash while receiving a state, before [`Self::attempt`] can write the file.
+    /// because it may crash while receiving a state, before [`Self::begin`] can write the file.
     pub(crate) async fn persist_traffic(self) {
         let mut written: Option<State> = None;
         loop {
@@ -287,7 +316,7 @@ impl Fallback {
 
     fn store_traffic(&self, state: &State) {
         let _stored = lock(&self.0.stored);
-        if let Err(error) = files::write_traffic(&self.0.data, state) {
+        if let Err(error) = files::write_traffic(&self.0.data, &self.0.disk, state) {
             tracing::warn!(%error, "cannot store the health of the last state that worked");
         }
     }
@@ -297,7 +326,7 @@ impl Fallback {
         let mut stored = lock(&self.0.stored);
         let LastGood { header, state } = lock(&self.0.last_good).clone();
         let Some(state) = state.filter(|_| is_due(&stored, &header.versions)) else { return };
-        match files::write_structure(&self.0.data, header, &state) {
+        match files::write_structure(&self.0.data, &self.0.disk, header, &state) {
             Ok(()) => *stored = header.versions,
             Err(error) => tracing::warn!(%error, "cannot store the last state that worked"),
         }

@@ -35,10 +35,14 @@ fn down(mut state: State, endpoint: &str) -> Arc<State> {
     Arc::new(state)
 }
 
+fn open(data: &Path) -> Fallback {
+    Fallback::open(data, DiskWatch::default())
+}
+
 /// Starts a node that serves `state`, and returns its data directory.
 fn serving(state: &Arc<State>) -> (tempfile::TempDir, Fallback) {
     let data = tempfile::tempdir().unwrap();
-    let fallback = Fallback::open(data.path());
+    let fallback = open(data.path());
     fallback.note_served(state, state.revision());
     (data, fallback)
 }
@@ -46,7 +50,7 @@ fn serving(state: &Arc<State>) -> (tempfile::TempDir, Fallback) {
 /// Simulates a crash during the build of `state`, and returns the fallback of the restarted process.
 fn die(fallback: &Fallback, state: &State) -> Fallback {
     std::mem::forget(fallback.attempt(state));
-    Fallback::open(&fallback.0.data)
+    open(&fallback.0.data)
 }
 
 #[test]
@@ -86,7 +90,7 @@ fn success_or_an_orderly_stop_resets_the_count() {
     let next = Arc::new(without_f2(9));
     let fallback = die(&die(&fallback, &next), &next);
     fallback.close();
-    let fallback = die(&Fallback::open(data.path()), &next);
+    let fallback = die(&open(data.path()), &next);
     assert!(fallback.failed_parts(&next).is_empty());
     let attempt = fallback.attempt(&next);
     fallback.note_served(&next, next.revision());
@@ -120,7 +124,7 @@ fn damaged_files_count_as_missing() {
         std::fs::write(data.path().join(name), [1, 0xff, 0xff]).unwrap();
     }
     let killer = Arc::new(configured(&old_file(), 5));
-    let fallback = die(&die(&Fallback::open(data.path()), &killer), &killer);
+    let fallback = die(&die(&open(data.path()), &killer), &killer);
     assert_eq!(fallback.revision(), Revision::default());
     assert!(fallback.filter(&killer).config.pools.is_empty());
 }
@@ -131,7 +135,7 @@ fn partial_state_uses_stored_structure() {
     let (data, fallback) = serving(&worked);
     fallback.store(|_, _| true);
     fallback.store_traffic(&worked);
-    let fallback = Fallback::open(data.path());
+    let fallback = open(data.path());
     let partial = down(State { is_partial: true, ..without_f2(9) }, "f1");
     assert_eq!(fallback.failed_parts(&partial), [ServingPart::Configuration].into());
     let served = fallback.filter(&partial);
@@ -143,4 +147,17 @@ fn partial_state_uses_stored_structure() {
     let grown = State { is_partial: true, ..configured(&old_file(), 5) };
     assert_eq!(fallback.failed_parts(&grown), [ServingPart::Records].into());
     assert!(fallback.failed_parts(&configured(&old_file(), 12)).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn builds_do_not_wait_for_a_disk_that_hangs() {
+    let (data, fallback) = serving(&Arc::new(configured(&old_file(), 5)));
+    // Opening a named pipe blocks until it has a reader.
+    let pipe = data.path().join("serving.new");
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    let begin = || fallback.begin(Arc::new(without_f2(9)), Priority::Normal);
+
+    assert!(begin().await.unwrap().is_none());
+    let second = futures::FutureExt::now_or_never(begin());
+    assert!(matches!(second, Some(Ok(None))), "the second build has waited");
 }

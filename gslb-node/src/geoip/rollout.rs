@@ -127,12 +127,10 @@ impl GeoipRollout {
         self.tables.send_if_modified(|tables| tables.retain(is_needed));
         if let Some(next) = next {
             let table = Arc::clone(self.tables.borrow().table_for(&next));
-            let (compiling, fallback) = (self.compiling.clone(), self.fallback.clone());
+            let compiling = self.compiling.clone();
             // Ignore build errors here. They are reported when the files become active.
-            let _ = run_low_priority(move || {
-                fallback.attempting(&next, || compiling.try_next(&next, &table))
-            })
-            .await;
+            let _ =
+                self.fallback.attempting(next, move |next| compiling.try_next(next, &table)).await;
         }
         active
     }
@@ -156,9 +154,9 @@ impl GeoipRollout {
                     .await;
             return Ok(());
         }
-        let (to_load, fallback, state) = (paths.clone(), self.fallback.clone(), state.clone());
-        let load = move || cache.load_geoip(Slot::RolledOutGeoip, &to_load);
-        let table = run_low_priority(move || fallback.attempting(&state, load)).await?;
+        let to_load = paths.clone();
+        let load = move |_: &State| cache.load_geoip(Slot::RolledOutGeoip, &to_load);
+        let table = self.fallback.attempting(state.clone(), load).await?;
         let table = Arc::new(table.map_err(|error| error.to_string())?);
         let loaded = RolledOut { files: files.clone(), paths, table };
         self.tables.send_modify(|tables| tables.add(loaded));

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::compiling::{SharedCompiler, run_low_priority};
+use crate::compiling::SharedCompiler;
 use crate::fallback::Fallback;
 use crate::geoip::tables::GeoipTables;
 
@@ -61,9 +61,8 @@ impl BuildProgress {
                 (compiling.clone(), Arc::clone(tables.borrow().table_for(&next)));
             self.lock().latency_since = Some(Instant::now());
             // A failed build counts as finished, because waiting would not change the result.
-            let fallback = fallback.clone();
-            let build = move || fallback.attempting(&next, || compiling.try_next(&next, &geoip));
-            if let Err(error) = run_low_priority(build).await.flatten() {
+            let build = fallback.attempting(next, move |next| compiling.try_next(next, &geoip));
+            if let Err(error) = build.await.flatten() {
                 tracing::warn!(error, "cannot build the next latency table");
             }
             let mut progress = self.lock();
@@ -103,7 +102,7 @@ mod tests {
         let (_, tables) = watch::channel(GeoipTables::new(geo::PlaceTable::empty()));
         let compiling = SharedCompiler::new(0);
         let data = tempfile::tempdir().unwrap();
-        let fallback = Fallback::open(data.path());
+        let fallback = Fallback::open(data.path(), Default::default());
         progress.clone().build_latency_tables(compiling, fallback, states, tables).await;
         assert_eq!(progress.building_ms(&first), None);
         assert_eq!(progress.building_ms(&with_next_table()), Some(0));

@@ -117,7 +117,8 @@ impl RunningNode {
             open_all(cluster, sockets.raft, geoip_watcher).await?;
         let (lost, is_lost) = watch::channel(false);
         let signatures = signatures.with_feed(identity.observer.then_some(&cluster));
-        let (fallback, sampler) = (Fallback::open(&config.data), Sampler::default());
+        let fallback = Fallback::open(&config.data, cluster.disk_watch());
+        let sampler = Sampler::default();
         let rollout =
             GeoipRollout::new(&geoip_watcher, &cluster, &compiling, &fallback, &config.data);
         let sources = Sources::new(&cluster, tables, fallback);

@@ -27,8 +27,6 @@ const LONG_BUILD: Duration = Duration::from_millis(50);
 /// Maximum number of times that the background thread applies new health changes after a long build. The publishing
 /// loop applies any remaining changes when it activates the new serving set.
 const CATCH_UP_ROUNDS: usize = 3;
-/// How long a build waits for the crash journal, which may first store a large state.
-const JOURNAL_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) struct BuildLane {
     builder: Builder,
@@ -148,7 +146,8 @@ impl Builder {
         let is_undo = !Arc::ptr_eq(&inputs.state.config, &active.state.config)
             && inputs.state.applied.iter().next_back().is_some_and(|it| it.past.is_some());
         let priority = if is_first || is_undo { Priority::Normal } else { Priority::Low };
-        let attempt = self.record_attempt(&inputs, priority).await?;
+        let attempt = self.sources.fallback.begin(Arc::clone(&inputs.state), priority).await;
+        let attempt = attempt.map_err(BuildError::Temporary)?;
         let fetched = self.fetch_signatures(&mut inputs, &active.keys).await;
         // Sign everything before serving a new configuration, and always on an observer. For other changes, such as a
         // DNS update, sign only until no name serves its previous answers. Such a change then need not wait for the
@@ -186,18 +185,6 @@ impl Builder {
                 round.map_err(|it| it.to_string()).flatten().map_err(BuildError::Temporary)?;
         }
         Ok(candidate)
-    }
-
-    /// Records the build in the crash journal. Returns `None` if the disk hangs, so that the change is served anyway.
-    async fn record_attempt(
-        &self,
-        inputs: &Inputs,
-        priority: Priority,
-    ) -> Result<Option<Attempt>, BuildError> {
-        let (fallback, state) = (self.sources.fallback.clone(), Arc::clone(&inputs.state));
-        let attempt =
-            timeout(JOURNAL_TIMEOUT, on_thread(priority, move || fallback.attempt(&state)));
-        attempt.await.ok().transpose().map_err(|error| BuildError::Temporary(error.to_string()))
     }
 
     /// Waits until the clock has been compared with the other voters. Called when the signatures have expired, which

@@ -10,8 +10,8 @@ use std::fs::{File, remove_file};
 use std::io::Write as _;
 use std::process::Command;
 
-/// Size of each node's disk, in MiB. The test nodes compact their log below 16 MiB of free space, give up leadership
-/// below 10 MiB, and stop Raft below 5 MiB.
+/// Size of each node's disk, in MiB. The test nodes compact their log and give up leadership below 16 MiB of free
+/// space, and stop Raft below 5 MiB.
 pub(crate) const DISK_MIB: u32 = 32;
 
 /// Returns the reason why this test cannot mount a file system, or `None` if it can.
@@ -74,20 +74,29 @@ fn full_disk_degrades_in_steps_but_dns_continues() {
     let name = cluster.nodes[leader].name.clone();
     let load = Load::start(&[cluster.nodes[leader].dns()]);
 
-    leave_free(&mut cluster, leader, 13);
-    wait_for_node(&cluster, &name, |node, warnings| {
-        node["report"]["space"]["level"] == "low" && warned(warnings, &name, "disk space is low")
-    });
+    let [second, third] = [1, 2].map(|step| (leader + step) % 3);
     let file = cluster.directory().join("traffic.toml").display().to_string();
+
+    // While all voters are low on space, the leader stays and refuses configurations.
+    for node in [second, third, leader] {
+        leave_free(&mut cluster, node, 13);
+        let name = &cluster.nodes[node].name;
+        wait_for_node(&cluster, name, |node, warnings| {
+            node["report"]["space"]["level"] == "low" && warned(warnings, name, "disk space is low")
+        });
+    }
     let refused = cluster.operator.attempt("apply --json -f", &[&file]);
     assert_eq!(refused.code, 1, "{refused:?}");
     assert!(refused.err.contains("\"no_space\""), "{refused:?}");
+    assert!(refused.err.contains(&format!("node {name}, the leader")), "{refused:?}");
     // Small changes are still accepted.
     cluster.operator.run("set-weight iad 7 --wait", &[]);
+    assert_eq!(cluster.leader(), leader);
 
-    leave_free(&mut cluster, leader, 8);
-    wait::until_true("another node to lead", || cluster.leader() != leader);
+    remove_file(cluster.nodes[third].disk().join("ballast")).unwrap();
+    wait::until_true("the voter with enough space to lead", || cluster.leader() == third);
     cluster.operator.run("apply --wait -f", &[&file]);
+    remove_file(cluster.nodes[second].disk().join("ballast")).unwrap();
 
     leave_free(&mut cluster, leader, 0);
     wait_for_node(&cluster, &name, |node, warnings| {

@@ -249,7 +249,7 @@ impl Core {
         }
         let space = *self.space.borrow();
         let (client, seq) = (envelope.client, envelope.seq);
-        if let Some(refusal) = refusal(&space, &envelope.proposal.command) {
+        if let Some(refusal) = refusal(&self.identity.name, &space, &envelope.proposal.command) {
             return self.refused(client, seq, refusal);
         }
         if let Some(refusal) = self.refuse_unsupported(&envelope.proposal).await {

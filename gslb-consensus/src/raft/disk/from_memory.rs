@@ -6,8 +6,11 @@
 //!
 //! The node takes only entries that are already committed, so it neither votes nor acknowledges anything. When Raft runs
 //! again, it catches up as usual, and the view ignores the states that it has already published.
+//!
+//! The node still probes. Its polls go to the leader, which keeps its health votes for as long as the polls advance.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use gslb_sync::IgnorePoison;
@@ -33,6 +36,34 @@ struct Update {
     quorum_age: Option<Duration>,
     /// The applied entries after the one in the request. `None` if the log no longer has them all.
     entries: Option<Vec<EntryV1>>,
+}
+
+/// The members that poll this node.
+#[derive(Default)]
+pub(crate) struct MemoryFollowers(Mutex<BTreeMap<u64, Progress>>);
+
+/// The last poll that showed that a member follows the state.
+struct Progress {
+    applied: u64,
+    at: Instant,
+}
+
+impl MemoryFollowers {
+    /// Records a poll by a member that has applied the log up to `applied`, while this node is at `newest`.
+    fn record_poll(&self, member: u64, applied: u64, newest: u64) {
+        let mut members = self.0.lock().ignore_poison();
+        // A member that cannot apply the next entry repeats its poll, but follows nothing.
+        let is_stuck =
+            applied < newest && members.get(&member).is_some_and(|last| last.applied == applied);
+        if !is_stuck {
+            members.insert(member, Progress { applied, at: Instant::now() });
+        }
+    }
+
+    /// Returns the time since a member was last up to date or catching up, or `None` if it has never polled this node.
+    pub(in crate::raft) fn time_since_progress(&self, member: u64) -> Option<Duration> {
+        self.0.lock().ignore_poison().get(&member).map(|progress| progress.at.elapsed())
+    }
 }
 
 /// Follows the other members whenever this node cannot write, until the node shuts down.
@@ -108,9 +139,9 @@ impl Core {
         Some(leader)
     }
 
-    /// Responds to a poll by a node that has applied the log up to `last`. Waits briefly for a newer entry. Returns
+    /// Responds to a poll by a member that has applied the log up to `last`. Waits briefly for a newer entry. Returns
     /// `None` if this node is no better off, or has another log.
-    pub(in crate::raft) async fn applied_after(&self, last: LogId) -> Option<Vec<u8>> {
+    pub(in crate::raft) async fn applied_after(&self, member: u64, last: LogId) -> Option<Vec<u8>> {
         let mut applied = self.view.watch_applied();
         let newer = async { applied.wait_for(|it| *it > Some(last.index)).await.is_ok() };
         let _ = timeout(self.timers.heartbeat() / 2, newer).await;
@@ -120,9 +151,32 @@ impl Core {
         if !is_purged && purged != Some(last) && entries.first()?.log_id != last {
             return None;
         }
+        self.memory_followers.record_poll(member, last.index, applied);
+
         let new = entries.iter().filter(|it| (last.index + 1..=applied).contains(&it.log_id.index));
         let entries = (!is_purged).then(|| new.map(Wire::to_v1).collect());
         let update = Update { leader: self.leader(), quorum_age: self.quorum_age(), entries };
         postcard::to_stdvec(&update).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn member_follows_while_it_is_up_to_date_or_catching_up() {
+        let followers = MemoryFollowers::default();
+        assert_eq!(followers.time_since_progress(2), None);
+
+        // One poll per second: the member's index, the newest index, and the expected seconds without progress.
+        let polls =
+            [(5, 5, 0), (5, 5, 0), (6, 9, 0), (8, 12, 0), (8, 12, 1), (8, 13, 2), (13, 13, 0)];
+        for (applied, newest, seconds) in polls {
+            followers.record_poll(2, applied, newest);
+            let expected = Some(Duration::from_secs(seconds));
+            assert_eq!(followers.time_since_progress(2), expected, "{applied} of {newest}");
+            tokio::time::advance(Duration::from_secs(1)).await;
+        }
     }
 }

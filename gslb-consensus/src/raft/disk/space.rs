@@ -2,8 +2,8 @@
 //! are `roomy`, `low`, `short` and `full`, from most to least free space.
 //!
 //! ```text
-//!  roomy --> low: snapshot, purge, compact; then refuse configurations
-//!        --> short: transfer leadership to a reachable voter
+//!  roomy --> low: snapshot, purge, compact; then transfer leadership to a roomy voter, or refuse configurations
+//!        --> short: transfer leadership also to a voter that is low
 //!        --> full: stop Raft, keep serving DNS   (each step reverts automatically, with a margin)
 //! ```
 
@@ -18,9 +18,9 @@ const MIB: u64 = 1 << 20;
 /// Free-space thresholds in bytes. A node takes a protective step below each threshold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpaceLimits {
-    /// Threshold below which the node compacts its log and then refuses configurations.
+    /// Threshold below which the node compacts its log. A leader then hands over, or refuses configurations.
     pub low_bytes: u64,
-    /// Threshold below which the node transfers leadership.
+    /// Threshold below which a leader hands over even to a voter that is below `low_bytes`.
     pub short_bytes: u64,
     /// Threshold below which the node stops Raft.
     pub stop_bytes: u64,
@@ -72,11 +72,14 @@ pub fn free_bytes(dir: &Path) -> Option<u64> {
 ///
 /// Small commands are still accepted, because an operator needs health verdicts, weights and overrides especially in
 /// this situation.
-pub(crate) fn refusal(space: &Space, command: &Command) -> Option<Reply> {
+pub(crate) fn refusal(leader: &str, space: &Space, command: &Command) -> Option<Reply> {
     let is_large =
         matches!(command, Command::PutConfig(_) | Command::StageChunk(_) | Command::PutStaged(_));
-    (is_large && space.level >= SpaceLevel::Low)
-        .then(|| Reply::refused(RefusalCode::NoSpace, format!("{space}; nothing was changed")))
+    if !is_large || space.level == SpaceLevel::Roomy {
+        return None;
+    }
+    let message = format!("node {leader}, the leader: {space}; nothing was changed");
+    Some(Reply::refused(RefusalCode::NoSpace, message))
 }
 
 #[cfg(test)]
@@ -115,13 +118,15 @@ mod tests {
         let space = |level| Space { free_bytes: Some(3 << 20), level, wanted_bytes: 5 << 20 };
         let put = PutConfig::new(Arc::new(Config::default()));
         let put = Command::PutConfig(put);
-        assert_eq!(refusal(&space(SpaceLevel::Roomy), &put), None);
-        assert_eq!(refusal(&space(SpaceLevel::Short), &Command::PassTime(PassTime {})), None);
-        let Some(Reply::Refused { code, message, .. }) = refusal(&space(SpaceLevel::Low), &put)
+        assert_eq!(refusal("n1", &space(SpaceLevel::Roomy), &put), None);
+        assert_eq!(refusal("n1", &space(SpaceLevel::Short), &Command::PassTime(PassTime {})), None);
+        let Some(Reply::Refused { code, message, .. }) =
+            refusal("n1", &space(SpaceLevel::Low), &put)
         else {
             panic!("the command was not refused");
         };
         assert_eq!(code.as_str(), "no_space");
+        assert!(message.starts_with("node n1, the leader: disk space is low"), "{message}");
         assert!(message.contains("(3 MiB free). Free up 5 MiB"), "{message}");
     }
 

@@ -38,11 +38,11 @@ pub(crate) async fn run(core: Arc<Core>) {
             }
         }
         core.set_space(space);
-        // Transfer leadership if this node is short of disk space. If all other voters are short too, this node stays
-        // leader and retries later.
-        if space.level >= SpaceLevel::Short
+        // A leader that is low on space refuses configurations for the whole cluster. If no other voter has more space,
+        // this node stays leader and retries later.
+        if space.level > SpaceLevel::Roomy
             && due(handed_over, RETRY_INTERVALS.1)
-            && core.step_down(TransferReason::LowDiskSpace).await
+            && core.step_down(TransferReason::LowDiskSpace(space.level)).await
         {
             handed_over = Some(Instant::now());
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::disk_watch::DiskWatch;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::nodes::DiskPace;
 
@@ -21,6 +22,8 @@ const SLOT: Duration = Duration::from_secs(5);
 pub(crate) struct Stopwatch {
     limit: Duration,
     inner: Mutex<Inner>,
+    /// The watch over all writes to the data directory, which include the commits.
+    pub(crate) watch: DiskWatch,
 }
 
 #[derive(Default)]
@@ -43,14 +46,22 @@ struct Slot {
 impl Stopwatch {
     /// Creates a stopwatch that counts commits longer than `limit` as slow.
     pub(crate) fn new(limit: Duration) -> Self {
-        Self { limit, inner: Mutex::default() }
+        Self { limit, inner: Mutex::default(), watch: DiskWatch::default() }
     }
 
-    pub(crate) fn begin(&self, now: Instant) {
+    /// Runs a blocking commit, and records its duration.
+    pub(crate) fn time<T>(&self, commit: impl FnOnce() -> T) -> T {
+        self.begin(Instant::now());
+        let result = self.watch.timed(commit);
+        self.end(Instant::now());
+        result
+    }
+
+    fn begin(&self, now: Instant) {
         self.with(|inner| inner.in_progress_since = Some(now));
     }
 
-    pub(crate) fn end(&self, now: Instant) {
+    fn end(&self, now: Instant) {
         let limit = self.limit;
         self.with(|inner| {
             let Some(began) = inner.in_progress_since.take() else { return };

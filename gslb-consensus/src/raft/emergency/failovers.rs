@@ -267,7 +267,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         reports: BTreeMap::new(),
         unstable_at: Instant::now(),
         alone: ServedAlone::default(),
-        file: Saved::new(core.failovers().saved.clone()),
+        file: Saved::new(core.failovers().saved.clone(), core.disk.watch.clone()),
     };
     let mut held = core.emergency.store.watch();
     loop {

@@ -31,6 +31,7 @@ use super::cluster::ClusterConfig;
 use super::core::Core;
 use super::errors::StartError;
 use super::transport::client::Messenger;
+use crate::disk_watch::DiskWatch;
 use crate::emergency::{Delivery, EmergencyStore, ServingReporter};
 use crate::follow::Dialer;
 use gslb_state::emergency::{EmergencyId, EmergencyView, RequestTag};
@@ -61,11 +62,15 @@ pub(crate) struct EmergencyPart {
 }
 
 impl EmergencyPart {
-    pub(super) fn open(config: &ClusterConfig, messenger: &Messenger) -> Result<Self, StartError> {
+    pub(super) fn open(
+        config: &ClusterConfig,
+        disk: DiskWatch,
+        messenger: &Messenger,
+    ) -> Result<Self, StartError> {
         let identity = &config.identity;
         let dials_observers = !identity.observer && !messenger.is_simulated();
         let now_ms = config.clock.voters_ms();
-        let store = EmergencyStore::open(&config.data_dir, &identity.cluster_uuid, now_ms);
+        let store = EmergencyStore::open(&config.data_dir, disk, &identity.cluster_uuid, now_ms);
         let failovers = failovers::Memory::load(&config.data_dir);
         store.set_local(failovers.all(), &failovers.local);
         config.feed.probes.send_replace(failovers.for_feed());

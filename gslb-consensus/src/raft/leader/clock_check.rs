@@ -15,7 +15,6 @@ use super::membership_steps::{Liveness, has_caught_up, may_lead};
 use super::wall_clock::has_jumped;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::transport::client::Lane;
-use gslb_state::nodes::SpaceLevel;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -148,12 +147,11 @@ impl Core {
             return false;
         };
         let sight = Liveness { alive: self.alive(&metrics), ..Liveness::default() };
+        // A leader with less disk space would hand the leadership back.
+        let own_level = self.space.borrow().level;
         let can_lead = may_lead(&self.view.state(), &sight, metrics.id, next_leader)
             && has_caught_up(next_leader, &metrics)
-            && self
-                .query_space_level(next_leader)
-                .await
-                .is_some_and(|level| level < SpaceLevel::Short);
+            && self.query_space_level(next_leader).await.is_some_and(|level| level <= own_level);
         if can_lead && let Err(error) = raft.trigger().transfer_leader(next_leader).await {
             tracing::warn!(%error, "leadership was not transferred");
         }

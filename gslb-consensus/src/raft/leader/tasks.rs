@@ -206,7 +206,7 @@ impl Core {
     }
 
     /// Marks the health verdicts of a node as old once no member has reached it for an election timeout. Discards them
-    /// once the node has not responded for [`PROBING_NODE_TIMEOUT`], to any member or to this leader.
+    /// once, for [`PROBING_NODE_TIMEOUT`], no member has reached the node, or the node has not followed the state.
     async fn drop_silent_probing_nodes(self: &Arc<Self>, metrics: &Metrics, leads_since: Instant) {
         let state = self.view.state();
         // A leader that is cut off finds everyone silent, and its commands could be committed after its return.
@@ -219,7 +219,7 @@ impl Core {
             }
             let (node, incarnation, seq) = (*node, probing_node.incarnation, probing_node.seq);
             // A returning node answers Raft before the next ping. Marking it then would only make it repeat its votes.
-            let unanswered = Self::time_since_response(metrics, node).unwrap_or(Duration::MAX);
+            let unanswered = self.time_since_followed(metrics, node).unwrap_or(Duration::MAX);
             let silence = trusts_links.then(|| links.silence(metrics.id, node).min(unanswered));
             let ignores_leader = leads_since.elapsed()
                 > PROBING_NODE_TIMEOUT + self.timers.election()
@@ -245,7 +245,7 @@ impl Core {
         for (node, announcer) in &state.anycast.announcers {
             // Reread the metrics for each node, because the previous command may have taken a while.
             let Some(metrics) = self.metrics() else { return };
-            let silence = Self::time_since_response(&metrics, *node);
+            let silence = self.time_since_followed(&metrics, *node);
             let is_alive = silence.is_some_and(|age| age < ANNOUNCER_TIMEOUT);
             let is_alive = is_alive || state.observers.contains_key(node);
             if announcer.condition == Condition::Gone || *node == metrics.id || is_alive {

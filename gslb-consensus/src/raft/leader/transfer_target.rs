@@ -28,13 +28,21 @@ struct TransferTarget {
 pub(in crate::raft) enum TransferReason {
     /// This node is shutting down or must not remain leader. Any eligible voter may take over.
     Leaving,
-    /// This node is short of disk space. Only a voter with more space may take over.
-    LowDiskSpace,
+    /// This node's disk space has fallen to this level. Only a voter at a better level may take over.
+    LowDiskSpace(SpaceLevel),
+}
+
+impl TransferReason {
+    fn is_solved_by(self, target: &TransferTarget) -> bool {
+        match self {
+            Self::Leaving => true,
+            Self::LowDiskSpace(own) => target.level < own,
+        }
+    }
 }
 
 impl Core {
-    /// Returns the best voter to transfer leadership to, or `None` if no voter qualifies. If the reason is low disk
-    /// space, the voter must not be short of space itself.
+    /// Returns the best voter to transfer leadership to, or `None` if no voter qualifies.
     pub(in crate::raft) async fn best_transfer_target(
         &self,
         metrics: &Metrics,
@@ -76,12 +84,11 @@ impl Core {
 /// Returns the target with the best disk space level, breaking ties by the longest log. Targets that have not caught up
 /// are excluded, because openraft accepts no writes until the transfer completes.
 fn choose(targets: &[TransferTarget], reason: TransferReason) -> Option<u64> {
-    let has_room = |next_leader: &&TransferTarget| {
-        reason == TransferReason::Leaving || next_leader.level < SpaceLevel::Short
-    };
-    let fits = |next_leader: &&TransferTarget| next_leader.caught_up && has_room(next_leader);
-    let order = |next_leader: &&TransferTarget| (next_leader.level, Reverse(next_leader.matched));
-    targets.iter().filter(fits).min_by_key(order).map(|next_leader| next_leader.id)
+    targets
+        .iter()
+        .filter(|target| target.caught_up && reason.is_solved_by(target))
+        .min_by_key(|target| (target.level, Reverse(target.matched)))
+        .map(|target| target.id)
 }
 
 #[cfg(test)]
@@ -118,8 +125,16 @@ mod tests {
             ("all are short", &[next_leader(2, Short, 9), next_leader(3, Full, 9)], None, Some(2)),
         ];
         for (case, targets, if_short, if_leaving) in cases {
-            assert_eq!(choose(targets, TransferReason::LowDiskSpace), if_short, "{case}");
+            assert_eq!(choose(targets, TransferReason::LowDiskSpace(Short)), if_short, "{case}");
             assert_eq!(choose(targets, TransferReason::Leaving), if_leaving, "{case}");
+        }
+    }
+
+    #[test]
+    fn leader_with_low_space_stays_unless_a_voter_accepts_configurations() {
+        for (level, wanted) in [(Roomy, Some(2)), (Low, None), (Short, None)] {
+            let target = TransferTarget { id: 2, level, caught_up: true, matched: Some(9) };
+            assert_eq!(choose(&[target], TransferReason::LowDiskSpace(Low)), wanted, "{level:?}");
         }
     }
 }

@@ -305,7 +305,7 @@ async fn silence(call: Call) -> Answer {
 }
 
 async fn applied(call: Call) -> Answer {
-    let update = call.core.applied_after(read(&call.body)?).await;
+    let update = call.core.applied_after(call.from, read(&call.body)?).await;
     update.ok_or_else(|| Refusal::unavailable("this node cannot continue that log"))
 }
 

@@ -22,9 +22,9 @@ const HANG_MS: u64 = 5_000;
 pub enum SpaceLevel {
     #[default]
     Roomy,
-    /// The log is compacted and new configurations are refused.
+    /// The log is compacted. A leader hands over to a voter with enough space, and otherwise refuses configurations.
     Low,
-    /// The node gives up leadership.
+    /// A leader also hands over to a voter that is `low`.
     Short,
     /// Raft is stopped on this node.
     Full,
@@ -80,9 +80,11 @@ impl fmt::Display for Space {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let step = match self.level {
             SpaceLevel::Roomy => return f.write_str("enough disk space"),
-            SpaceLevel::Low => "disk space is low: configurations are refused",
+            SpaceLevel::Low => {
+                "disk space is low: configurations are refused unless a voter with more space leads"
+            }
             SpaceLevel::Short => {
-                "disk space is very low: configurations are refused, and this node gives up leadership"
+                "disk space is very low: configurations are refused unless a voter with more space leads, and Raft will stop soon"
             }
             SpaceLevel::Full => {
                 "the disk is full: Raft is stopped on this node; it still answers DNS queries"

@@ -276,7 +276,8 @@ fn served(cluster: &Cluster) -> watch::Receiver<Revision> {
 fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Features> {
     let budget = BudgetConfig { memory_bytes: Some(u64::MAX), cpu: Duration::from_secs(60) };
     let (metrics, sampler) = (Metrics::default(), Sampler::with_sample(demand()));
-    let (compiling, fallback) = (SharedCompiler::new(0), Fallback::open(data));
+    let (compiling, fallback) =
+        (SharedCompiler::new(0), Fallback::open(data, cluster.disk_watch()));
     let (files, signatures) = (GeoipFiles::new(&[], &metrics), Signatures::load(data, identity));
     let trials =
         Trials::new(budget, &compiling, &files.tables, &signatures.store, &signatures.keys);

@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use openraft::storage::IOFlushed;
 use tokio::sync::oneshot;
-use tokio::time::Instant;
 
 use super::data_dir::Watermarks;
 use super::database::{Change, Database};
@@ -185,10 +184,8 @@ impl OpenLog {
     /// Makes a batch durable, and notifies the waiters in the order of their jobs.
     fn commit(&mut self, batch: Vec<(Change, Done)>) {
         if self.broken.is_none() {
-            self.stopwatch.begin(Instant::now());
-            let written = self.write(&batch);
-            self.stopwatch.end(Instant::now());
-            if let Err(reason) = written {
+            let stopwatch = Arc::clone(&self.stopwatch);
+            if let Err(reason) = stopwatch.time(|| self.write(&batch)) {
                 tracing::error!(%reason, "cannot write the log; Raft stops on this node");
                 self.broken = Some(reason);
             }
