@@ -3,6 +3,7 @@
 use super::gap_tests::{chain, fill, numbers, trail};
 use super::tests::{entries, grow};
 use super::verify::verify;
+use super::writer::End;
 use super::{Trail, read};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::{Audit, AuditEntry};
@@ -31,7 +32,7 @@ async fn expired_records_are_deleted_and_the_chain_continues() {
             grow(&mut later, 3);
             own.append_for_test(&entries(&later));
             assert!(numbers(dir.path()).into_iter().eq(first..=1_603), "{cutoff:?}");
-            let verdict = verify(dir.path(), &later, &cutoff).unwrap();
+            let verdict = verify(dir.path(), &later, &cutoff, End::COMPLETE).unwrap();
             assert_eq!((verdict.broken, verdict.expired), (None, first - 1));
             assert_eq!(own.gaps(cutoff).await.unwrap(), []);
         }
@@ -53,9 +54,9 @@ async fn excess_deletion_is_detected_and_repaired() {
     let (_dir, other) = trail(&all, 50_000);
     for (cutoff, allowed) in [(through(500), 500), (aged(500), 499)] {
         let (dir, own) = trail(&all[allowed + 1..], 8 << 20);
-        assert_eq!(verify(dir.path(), &audit, &cutoff).unwrap().expired, 0);
+        assert_eq!(verify(dir.path(), &audit, &cutoff, End::COMPLETE).unwrap().expired, 0);
         assert_eq!(fill(&own, &other, cutoff).await, 1, "expired records are not fetched");
-        let verdict = verify(dir.path(), &audit, &cutoff).unwrap();
+        let verdict = verify(dir.path(), &audit, &cutoff, End::COMPLETE).unwrap();
         assert_eq!((verdict.broken, verdict.expired), (None, verdict.first - 1));
     }
 }
@@ -67,7 +68,7 @@ async fn backdated_record_cannot_justify_deletion() {
     all[550] = Arc::new(forged.clone());
     let (dir, own) = trail(&all, 8 << 20);
     own.delete_expired(aged(500)).await.unwrap();
-    let verdict = verify(dir.path(), &audit, &aged(500)).unwrap();
+    let verdict = verify(dir.path(), &audit, &aged(500), End::COMPLETE).unwrap();
     assert_eq!((verdict.first, verdict.broken.unwrap().number), (500, 551));
     // If the forged record's hash is recomputed too, verification fails at the next record instead, which still links
     // to the original hash.
@@ -78,7 +79,10 @@ async fn backdated_record_cannot_justify_deletion() {
     own.delete_expired(aged(500)).await.unwrap();
     assert_eq!(numbers(dir.path())[0], 500);
     let (dir, _) = trail(&all[550..], 8 << 20);
-    assert_eq!(verify(dir.path(), &audit, &aged(500)).unwrap().broken.unwrap().number, 552);
+    assert_eq!(
+        verify(dir.path(), &audit, &aged(500), End::COMPLETE).unwrap().broken.unwrap().number,
+        552
+    );
 }
 
 #[tokio::test]
@@ -93,7 +97,7 @@ async fn new_or_returning_node_fetches_retained_records() {
             assert_eq!(own.gaps(cutoff).await.unwrap(), []);
             own.delete_expired(cutoff).await.unwrap();
             assert!(numbers(dir.path()).into_iter().eq(301..=1_600), "{before_absence}");
-            assert_eq!(verify(dir.path(), &audit, &cutoff).unwrap().broken, None);
+            assert_eq!(verify(dir.path(), &audit, &cutoff, End::COMPLETE).unwrap().broken, None);
         }
     }
 }

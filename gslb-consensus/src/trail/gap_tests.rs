@@ -221,7 +221,7 @@ fn interrupted_split_is_completed_on_open() {
         fs::write(read::path(dir.path(), 10_001).with_extension(extension), copied).unwrap();
         let mut writer = Writer::open(dir.path().to_path_buf()).unwrap();
         assert!(numbers(dir.path()).into_iter().eq((1..=10).chain(21..=30)), "{extension}");
-        assert!(writer.holds(&all[29]) && fs::read_dir(dir.path()).unwrap().count() <= 2);
+        assert!(writer.end().holds(&all[29]) && fs::read_dir(dir.path()).unwrap().count() <= 2);
         let open = gap::find(dir.path(), Cutoff::default()).unwrap().remove(0);
         let missing: Vec<_> = all[10..20].iter().map(|e| AuditEntry::clone(e)).collect();
         writer.insert(&open, &missing).unwrap();

@@ -26,7 +26,7 @@ pub(super) fn entries(audit: &Audit) -> Vec<Arc<AuditEntry>> {
 }
 
 pub(super) fn checked(dir: &Path, audit: &Audit) -> gslb_state::trail::TrailVerification {
-    verify::verify(dir, audit, &Cutoff::default()).unwrap()
+    verify::verify(dir, audit, &Cutoff::default(), super::writer::End::COMPLETE).unwrap()
 }
 
 /// Writes a trail of `records` records, starting a new file after `file_bytes` bytes.
@@ -226,4 +226,23 @@ fn records_are_written_after_disk_recovers() {
     writer.append(&entries(&audit)).unwrap();
     let verdict = checked(&audit_dir, &audit);
     assert_eq!((verdict.broken, verdict.records), (None, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn records_that_the_node_could_not_write_yet_break_no_chain() {
+    let dir = tempfile::tempdir().unwrap();
+    let trail = Trail::open(dir.path()).unwrap();
+    let mut audit = Audit::default();
+    grow(&mut audit, 2);
+    trail.append_for_test(&entries(&audit));
+    grow(&mut audit, 3);
+    let audit = Arc::new(audit);
+
+    let verdict = trail.verify(Arc::clone(&audit), Cutoff::default()).await.unwrap();
+    assert_eq!((verdict.broken, verdict.last, verdict.in_state), (None, 2, 5));
+
+    // A record that was written and has disappeared is still an error.
+    fs::remove_file(super::read::path(dir.path(), 1)).unwrap();
+    let verdict = trail.verify(audit, Cutoff::default()).await.unwrap();
+    assert_eq!(verdict.broken.unwrap().number, 1);
 }

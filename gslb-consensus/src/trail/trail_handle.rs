@@ -2,8 +2,9 @@
 
 use super::fork::Chain;
 use super::gap::{self, FillError, Gap};
-use super::verify::{verify, verify_unwritten};
-use super::{expire, read, writer::Writer};
+use super::verify::verify;
+use super::writer::{End, Writer};
+use super::{expire, read};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::TrailVerification;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
@@ -52,8 +53,8 @@ fn enqueue(waiting: &mut VecDeque<Batch>, batch: Batch) {
 pub struct Trail {
     dir: PathBuf,
     writer: Arc<Mutex<Writer>>,
-    /// Number of successful writes. It wakes the tasks that wait for the files to catch up.
-    written: watch::Sender<u64>,
+    /// The end of the files. Requests must read it here, because the writer stays locked while the disk hangs.
+    end: watch::Sender<End>,
     /// Number of times that records were written after a gap.
     gaps: watch::Sender<u64>,
     /// Lock that readers hold while reading the files, so that no file is renumbered in the meantime.
@@ -63,9 +64,13 @@ pub struct Trail {
 impl Trail {
     pub fn open(dir: &Path) -> io::Result<Self> {
         let writer = Writer::open(dir.to_path_buf())?;
-        let (dir, writer) = (dir.to_path_buf(), Arc::new(Mutex::new(writer)));
-        let (written, gaps) = (watch::Sender::new(0), watch::Sender::new(0));
-        Ok(Self { dir, writer, written, gaps, renumbering: Arc::default() })
+        Ok(Self {
+            dir: dir.to_path_buf(),
+            end: watch::Sender::new(writer.end()),
+            writer: Arc::new(Mutex::new(writer)),
+            gaps: watch::Sender::new(0),
+            renumbering: Arc::default(),
+        })
     }
 
     pub fn dir(&self) -> &Path {
@@ -141,15 +146,12 @@ impl Trail {
             for batch in first.into_iter().chain(arriving.try_iter()) {
                 enqueue(&mut waiting, batch);
             }
-            // Release the writer lock before notifying, because the waiters lock the writer to check its progress.
             let done = self.write_batches(&mut waiting);
+            self.end.send_replace(self.writer().end());
             let gaps = self.writer().gaps();
             self.gaps.send_if_modified(|known| std::mem::replace(known, gaps) != gaps);
             match done {
-                Ok(()) => {
-                    failing = false;
-                    self.written.send_modify(|count| *count += 1);
-                }
+                Ok(()) => failing = false,
                 Err(error) => {
                     if !failing {
                         tracing::error!(%error, "cannot write the audit trail; retrying");
@@ -176,23 +178,30 @@ impl Trail {
         Ok(())
     }
 
-    /// Waits, with a timeout, until the files contain the newest record of `audit`.
-    async fn caught_up(&self, audit: &Audit) {
-        let Some(newest) = audit.after(0).last() else { return };
-        let holds = || self.writer().holds(newest);
-        let mut written = self.written.subscribe();
-        let _ = timeout(CATCH_UP_TIMEOUT, written.wait_for(|_| holds())).await;
+    /// Returns the number of the newest record that has been written, or 0.
+    pub fn last_written(&self) -> u64 {
+        self.end.borrow().number()
     }
 
-    /// Recomputes every hash and link, in the files and in the state, and compares them.
+    /// Waits, with a timeout, until the files contain the newest record of `audit`. Returns the end of the files.
+    async fn catch_up(&self, audit: &Audit) -> End {
+        if let Some(newest) = audit.after(0).last() {
+            let mut end = self.end.subscribe();
+            let _ = timeout(CATCH_UP_TIMEOUT, end.wait_for(|end| end.holds(newest))).await;
+        }
+        *self.end.borrow()
+    }
+
+    /// Recomputes every hash and link, in the files and in the state, and compares them. A record that this node has
+    /// not been able to write yet is no error.
     pub async fn verify(&self, audit: Arc<Audit>, cutoff: Cutoff) -> io::Result<TrailVerification> {
-        self.caught_up(&audit).await;
-        self.read(move |dir| verify(dir, &audit, &cutoff)).await
+        let end = self.catch_up(&audit).await;
+        self.read(move |dir| verify(dir, &audit, &cutoff, end)).await
     }
 
     /// Verifies the files and the state separately, for a node that has not started to [follow](Self::follow) the state.
     pub async fn verify_unwritten(&self, audit: Arc<Audit>) -> io::Result<TrailVerification> {
-        self.read(move |dir| verify_unwritten(dir, &audit)).await
+        self.read(move |dir| verify(dir, &audit, &Cutoff::default(), End::default())).await
     }
 
     /// Deletes expired records. Must not run between [`Self::gaps`] and [`Self::fill`], because a gap refers to a line
@@ -241,7 +250,7 @@ impl Trail {
     /// Verifies the hash chain of the audit files in a directory, without comparing it with the replicated state. Works
     /// even while a node is using the directory.
     pub fn verify_files(dir: &Path) -> io::Result<TrailVerification> {
-        verify(dir, &Audit::default(), &Cutoff::default())
+        verify(dir, &Audit::default(), &Cutoff::default(), End::default())
     }
 
     /// Returns a receiver that is notified when records are written after a gap. The task that fills gaps waits on it.
@@ -285,5 +294,6 @@ impl Trail {
 impl Trail {
     pub(super) fn append_for_test(&self, entries: &[Arc<AuditEntry>]) {
         self.writer().append(entries).unwrap();
+        self.end.send_replace(self.writer().end());
     }
 }

@@ -2,6 +2,7 @@
 
 use super::gap::MAX_GAP_RECORDS;
 use super::read;
+use super::writer::End;
 use gslb_model::digest::hex;
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::{Broken, TrailVerification};
@@ -9,8 +10,14 @@ use gslb_state::{Audit, AuditEntry, AuditHash};
 use std::io;
 use std::path::Path;
 
-/// Verifies the audit records in the files and in the state. The files must contain every record that the state holds.
-pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<TrailVerification> {
+/// Verifies the audit records in the files and in the state. The files must contain every record of the state up to
+/// `written`.
+pub(super) fn verify(
+    dir: &Path,
+    audit: &Audit,
+    cutoff: &Cutoff,
+    written: End,
+) -> io::Result<TrailVerification> {
     let mut verdict = TrailVerification { head: hex(&audit.head), ..TrailVerification::default() };
     let mut chain = Chain::default();
     for (_, path) in read::files(dir)? {
@@ -38,22 +45,15 @@ pub(super) fn verify(dir: &Path, audit: &Audit, cutoff: &Cutoff) -> io::Result<T
     }
     for entry in audit.after(0) {
         verdict.in_state += 1;
+        if !written.holds(entry) {
+            continue;
+        }
         let reason = match chain.hash_of(entry.number) {
             Some(hash) if *hash == entry.hash => continue,
             Some(_) => "the files and the state have different records",
             None => "it is in the state, but not in the files",
         };
         record_error(&mut verdict, entry.number, "the state".to_owned(), reason.to_owned());
-    }
-    Ok(verdict)
-}
-
-/// Verifies a trail whose newest records are only in the state, because the node does not write them yet.
-pub(super) fn verify_unwritten(dir: &Path, audit: &Audit) -> io::Result<TrailVerification> {
-    let mut verdict = verify(dir, &Audit::default(), &Cutoff::default())?;
-    (verdict.head, verdict.in_state) = (hex(&audit.head), audit.after(0).count() as u64);
-    if let Err((number, reason)) = audit.verify() {
-        record_error(&mut verdict, number, "the state".to_owned(), reason);
     }
     Ok(verdict)
 }

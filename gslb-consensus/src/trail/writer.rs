@@ -11,6 +11,26 @@ use std::sync::Arc;
 /// File size in bytes after which the writer starts a new file.
 const FILE_BYTES: u64 = 8 << 20;
 
+/// The position of the newest record that has been written, or `None` while the files are empty.
+#[derive(Clone, Copy, Default)]
+pub(super) struct End(Option<(u32, u64, u64)>);
+
+impl End {
+    /// The end of files that should hold every record.
+    #[cfg(test)]
+    pub(super) const COMPLETE: Self = Self(Some((u32::MAX, u64::MAX, u64::MAX)));
+
+    /// Returns whether this record or a later record has been written.
+    pub(super) fn holds(self, entry: &AuditEntry) -> bool {
+        self.0 >= Some(entry.sort_key())
+    }
+
+    /// Returns the number of the newest written record, or 0.
+    pub(super) fn number(self) -> u64 {
+        self.0.map_or(0, |(_, _, number)| number)
+    }
+}
+
 pub(super) struct Writer {
     dir: PathBuf,
     /// Number and length of the file being appended to. `None` if the next record starts a new file.
@@ -111,9 +131,8 @@ impl Writer {
         self.last.map(|(_, hash)| hash)
     }
 
-    /// Returns whether the files contain this record or a later record.
-    pub(super) fn holds(&self, entry: &AuditEntry) -> bool {
-        self.last.is_some_and(|(position, _)| position >= entry.sort_key())
+    pub(super) fn end(&self) -> End {
+        End(self.last.map(|(position, _)| position))
     }
 
     /// Appends the records that are not yet in the files, and syncs them to disk.
@@ -136,7 +155,7 @@ impl Writer {
     }
 
     fn try_append(&mut self, entries: &[Arc<AuditEntry>]) -> io::Result<()> {
-        let new: Vec<_> = entries.iter().filter(|entry| !self.holds(entry)).collect();
+        let new: Vec<_> = entries.iter().filter(|entry| !self.end().holds(entry)).collect();
         let mut entries = new.into_iter().peekable();
         while let Some(first) = entries.peek() {
             let (follows, has_app) = (self.follows(first), first.app.is_some());

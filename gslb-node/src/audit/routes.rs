@@ -48,9 +48,11 @@ pub(crate) async fn audit(
         lines
     };
     let line = |entry: &AuditEntry| audit_line(entry, &state);
+    let mut missing = None;
     let mut entries = if state_covers_request(&state.audit, since_ms, searched) {
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
     } else {
+        missing = audit.describe_own_gap(&state.audit);
         let from_files = audit.trail.newest(since_ms, searched).await.map_err(storage_error)?;
         // The trail files may briefly lag behind the replicated state, so add the newer records from the state.
         let last = from_files.last().map_or((0, 0, 0), AuditEntry::sort_key);
@@ -66,7 +68,30 @@ pub(crate) async fn audit(
     let has_older = extra > 0 || entries.first().is_some_and(|oldest| oldest.number > 1);
     let is_cut = entries.len() == limit && has_older;
     entries.drain(..if is_cut { extra } else { 0 });
-    Ok(Json(AuditReply { revision: state.revision(), read: label, now_ms, entries, is_cut }))
+    Ok(Json(AuditReply {
+        revision: state.revision(),
+        read: label,
+        now_ms,
+        entries,
+        is_cut,
+        missing,
+    }))
+}
+
+impl AuditTrail {
+    /// Describes the records that are neither in this node's files nor in the state, if there are any.
+    fn describe_own_gap(&self, in_state: &Audit) -> Option<String> {
+        let first_unwritten = self.trail.last_written() + 1;
+        let first_in_state = in_state.after(0).next()?.number;
+        let gap = if first_unwritten < first_in_state {
+            let last = first_in_state - 1;
+            format!("records {first_unwritten} to {last} could not be written")
+        } else {
+            self.repair.unrepaired_gap().filter(|gap| gap.needs_warning)?.message
+        };
+        let node = &self.context.identity.name;
+        Some(format!("the list may be incomplete, because it comes from node {node}, where {gap}"))
+    }
 }
 
 /// Returns whether the replicated state holds all requested records, so that the trail files need not be read.
@@ -101,9 +126,11 @@ fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
 pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
     let state = audit.context.cluster.state();
     let trail = &audit.trail;
-    let verdict = match audit.context.cluster.may_be_replaced() {
-        true => trail.verify_unwritten(Arc::clone(&state.audit)).await,
-        false => trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await,
+    let writes_files = !audit.context.cluster.may_be_replaced();
+    let verdict = if writes_files {
+        trail.verify(Arc::clone(&state.audit), state.audit_cutoff()).await
+    } else {
+        trail.verify_unwritten(Arc::clone(&state.audit)).await
     };
     let mut verdict = verdict.map_err(storage_error)?;
     if verdict.broken.is_none() {
@@ -127,6 +154,14 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
         missing =
             Some(format!("records up to {absent} are missing, and not all of them have expired"));
     }
+    let written = trail.last_written();
+    if writes_files && written < state.audit.count {
+        missing = Some(format!(
+            "the records after {written} are not in its files, because it cannot write them. It adds them when its \
+             disk works again"
+        ));
+    }
+
     let conflicts = audit.context.cluster.takeover_status().conflicts.into_iter();
     let diverged = conflicts.filter(|side| side.reason == ConflictReason::DivergedLogs);
     let differs_from = diverged.flat_map(|side| side.nodes.into_values()).collect();

@@ -42,6 +42,10 @@ pub struct AuditReply {
     /// Whether the limit omits older records that match. Absent if it omits none.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_cut: bool,
+    /// A description of the records that the queried node lacks, and that the list may therefore omit. Absent if it
+    /// lacks none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing: Option<String>,
 }
 
 /// The audit record of an accepted change.

@@ -91,6 +91,10 @@ pub struct AvailabilityReply {
     pub to_ms: u64,
     /// The part of the period without data, in ms. It counts as neither healthy nor unhealthy.
     pub unknown_ms: u64,
+    /// A description of the unknown time for which another member may have data. Absent if every member has confirmed
+    /// that it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing: Option<String>,
     /// The apps. An app has the times of its worst name.
     pub apps: Vec<Availability>,
     /// The steered names that existed in the period, worst first.

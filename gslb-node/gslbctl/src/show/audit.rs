@@ -2,7 +2,7 @@
 
 use super::audit_retention::Retention;
 use super::audit_verify::Verify;
-use crate::print::{Cell, Table, format_timestamps, plural, utc};
+use crate::print::{Cell, Table, Tone, format_timestamps, plural, utc};
 use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{Result, Session};
@@ -72,6 +72,9 @@ impl Audit {
         let reply: AuditReply = session.client()?.get("/v1/audit", &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));
+            if let Some(missing) = &reply.missing {
+                o.styled_line(Tone::Warn, missing);
+            }
             print_staleness(o, reply.revision, &reply.read);
         })?;
         if reply.is_cut {

@@ -49,6 +49,9 @@ fn print(reply: &AvailabilityReply, o: Output) {
             &format!("Unknown: {} without data ({share} of the period).", span(reply.unknown_ms)),
         );
     }
+    if let Some(missing) = &reply.missing {
+        o.paragraph(Tone::Warn, missing);
+    }
     if !reply.apps.is_empty() {
         o.table_below(&table("APP", &reply.apps));
     }

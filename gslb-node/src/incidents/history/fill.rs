@@ -75,7 +75,8 @@ impl Incidents {
             let now_ms = state.record_ms(now_ms(&state));
             drop(state);
             let members = self.context.other_serving_members();
-            if settled.0 == self.history.gaps(now_ms) && settled.1 == members {
+            let requested = self.history.gaps(now_ms);
+            if settled.0 == requested && settled.1 == members {
                 continue;
             }
             let mut is_complete = true;
@@ -88,33 +89,46 @@ impl Incidents {
                     }
                 }
             }
-            match is_complete {
-                true => settled = (self.history.gaps(now_ms), members),
-                false => sleep(RETRY_DELAY).await,
+            if is_complete {
+                self.history.note_missing_everywhere(requested);
+                settled = (self.history.gaps(now_ms), members);
+            } else {
+                sleep(RETRY_DELAY).await;
             }
         }
     }
 
     async fn fill(&self, member: u64, mut gap: Span) -> Result<(), String> {
-        let peer = self.context.cluster.peer(member);
-        while gap.0 < gap.1 {
-            let path = format!("{PEER_PATH}?from_ms={}&to_ms={}", gap.0, gap.1);
-            let (200, body) = peer.download(&path).await.map_err(|error| error.to_string())? else {
-                return Err("the request was refused".to_owned());
-            };
+        while let Some(page) = self.fetch_page(member, gap).await? {
+            gap.0 = page.span.1;
             let history = Arc::clone(&self.history);
-            let store = move || -> io::Result<u64> {
-                let Some(Page { span, records }) = serde_json::from_slice(&body)? else {
-                    return Ok(gap.1);
-                };
-                if span.overlap(gap) != Some(span) {
-                    return Err(io::Error::other("the page is outside the requested period"));
-                }
-                history.append(&records, Some(span)).map(|()| span.1)
-            };
-            let stored = spawn_blocking(store).await.map_err(io::Error::other).flatten();
-            gap.0 = stored.map_err(|error| error.to_string())?;
+            let stored = spawn_blocking(move || history.append(&page.records, Some(page.span)));
+            stored.await.map_err(io::Error::other).flatten().map_err(|error| error.to_string())?;
         }
         Ok(())
+    }
+
+    /// Returns the start of what a member has recorded of `wanted`, or `None` if it has recorded nothing of it.
+    pub(super) async fn fetch_page(
+        &self,
+        member: u64,
+        wanted: Span,
+    ) -> Result<Option<Page>, String> {
+        if wanted.0 >= wanted.1 {
+            return Ok(None);
+        }
+        let path = format!("{PEER_PATH}?from_ms={}&to_ms={}", wanted.0, wanted.1);
+        let response = self.context.cluster.peer(member).download(&path).await;
+        let (200, body) = response.map_err(|error| error.to_string())? else {
+            return Err("the request was refused".to_owned());
+        };
+
+        let decoded = spawn_blocking(move || serde_json::from_slice::<Option<Page>>(&body)).await;
+        let page =
+            decoded.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
+        if page.as_ref().is_some_and(|page| page.span.overlap(wanted) != Some(page.span)) {
+            return Err("the page is outside the requested period".to_owned());
+        }
+        Ok(page)
     }
 }

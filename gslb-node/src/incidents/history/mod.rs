@@ -1,14 +1,16 @@
 //! The history of incidents, answers and endpoints, for up to 400 days.
 //!
 //! ```text
-//! watch --> recorder: differences between states --> flapping --> store --> timeline, report --> routes
-//!                                                     other members <-- fill --'
+//! watch --> recorder: differences between states --> flapping --> store --> excerpt --> timeline, report --> routes
+//!                                                                   ^          ^
+//!                                                    other members -+- fill ---'
 //! ```
 //!
 //! Each member records what it sees, and copies the periods that it has missed from the other members. Unlike the audit
 //! trail, the history does not pass through Raft: the records of a lost site would delay its own failover, and a lost
 //! quorum would leave no trace.
 
+mod excerpt;
 pub(crate) mod fill;
 pub(super) mod flapping;
 pub(super) mod record;

@@ -1,9 +1,11 @@
 //! Sums up the availability, incidents, failovers and drills of each name and app.
 
+use super::Span;
+use super::excerpt::Excerpt;
 use super::record::{Fact, Flapping, Record};
 use super::spans::Spans;
 use super::timeline::Selection;
-use super::{History, Span};
+use crate::context::text::format_span;
 use crate::incidents::conditions::Condition;
 use gslb_api::{Availability, AvailabilityReply};
 use gslb_model::small_code::OrderBy;
@@ -60,15 +62,11 @@ impl Totals {
     }
 }
 
-pub(super) fn report(
-    history: &History,
-    period: Span,
-    selection: &Selection,
-) -> io::Result<AvailabilityReply> {
-    let recorded = history.recorded().within(period);
+pub(super) fn report(history: &Excerpt, selection: &Selection) -> io::Result<AvailabilityReply> {
+    let Excerpt { period, ref recorded, .. } = *history;
     let mut names: BTreeMap<DnsName, Totals> = BTreeMap::new();
-    history.replay(period, |record| add(&mut names, record, period, &recorded))?;
-    names.values_mut().for_each(|totals| totals.advance(period.1, &recorded));
+    history.replay(|record| add(&mut names, record, period, recorded))?;
+    names.values_mut().for_each(|totals| totals.advance(period.1, recorded));
     let has_existed =
         |totals: &Totals| totals.exists || totals.healthy_ms + totals.unhealthy_ms > 0;
     names.retain(|name, totals| has_existed(totals) && selection.includes(name, &totals.condition));
@@ -83,7 +81,21 @@ pub(super) fn report(
         lines.order_by_key(|line| std::cmp::Reverse((line.unhealthy_ms, line.incidents)));
     }
     let unknown_ms = period.1 - period.0 - recorded.duration_in(period);
-    Ok(AvailabilityReply { from_ms: period.0, to_ms: period.1, unknown_ms, apps, names })
+    let missing = describe_own_gaps(history);
+    Ok(AvailabilityReply { from_ms: period.0, to_ms: period.1, unknown_ms, missing, apps, names })
+}
+
+/// Describes the part of the unknown time for which another member may have records, if there is any.
+fn describe_own_gaps(history: &Excerpt) -> Option<String> {
+    let own_ms: u64 = history.own_gaps().iter().map(|gap| gap.1 - gap.0).sum();
+    if own_ms == 0 {
+        return None;
+    }
+    let duration = format_span(own_ms / 1_000);
+    Some(format!(
+        "The report comes from node {}. Another member may have data for {duration} of the unknown time.",
+        history.node
+    ))
 }
 
 fn add(names: &mut BTreeMap<DnsName, Totals>, record: Record, period: Span, recorded: &Spans) {

@@ -1,8 +1,9 @@
 //! API handlers for the timeline and the availability report.
 
+use super::excerpt::Excerpt;
 use super::report::report as sum_up;
 use super::timeline::{Selection, timeline};
-use super::{DAY_MS, History, Span};
+use super::{DAY_MS, Span};
 use crate::context::{ApiError, Params, Result, now_ms};
 use crate::incidents::Incidents;
 use axum::Json;
@@ -22,9 +23,7 @@ pub(crate) async fn events(
     Params(params): Params<PeriodParams>,
 ) -> Result<Json<EventsReply>> {
     let limit = params.limit.unwrap_or(EVENTS_MAX).min(EVENTS_MAX);
-    let list = move |history: &History, period, selection: &Selection| {
-        timeline(history, period, selection, limit)
-    };
+    let list = move |history: &Excerpt, selection: &Selection| timeline(history, selection, limit);
     incidents.read(params, list).await
 }
 
@@ -33,8 +32,8 @@ pub(crate) async fn report(
     incidents: Arc<Incidents>,
     Params(params): Params<PeriodParams>,
 ) -> Result<Json<AvailabilityReply>> {
-    let sum_up = |history: &History, period, selection: &Selection| {
-        sum_up(history, period, selection).map(|reply| {
+    let sum_up = |history: &Excerpt, selection: &Selection| {
+        sum_up(history, selection).map(|reply| {
             let has_names = !reply.names.is_empty();
             (reply, has_names)
         })
@@ -47,7 +46,7 @@ impl Incidents {
     async fn read<T: Send + 'static>(
         &self,
         params: PeriodParams,
-        work: impl FnOnce(&History, Span, &Selection) -> io::Result<(T, bool)> + Send + 'static,
+        work: impl FnOnce(&Excerpt, &Selection) -> io::Result<(T, bool)> + Send + 'static,
     ) -> Result<Json<T>> {
         let state = self.context.cluster.state();
         if self.context.cluster.is_observer() {
@@ -58,11 +57,12 @@ impl Incidents {
         // A period excludes its end.
         let period = period(&params, state.record_ms(now_ms(&state)) + 1)?;
         let selection = Selection { name: params.name, app: params.app };
-        let (history, selected) = (Arc::clone(&self.history), selection.clone());
-        let permit = Arc::clone(&history.readers).acquire_owned().await;
+        let selected = selection.clone();
+        let permit = Arc::clone(&self.history.readers).acquire_owned().await;
+        let history = self.excerpt(period).await;
         let read = spawn_blocking(move || {
             let _permit = permit;
-            work(&history, period, &selected)
+            work(&history, &selected)
         });
         let failed =
             |error| ApiError::internal(format!("cannot read the history of incidents: {error}"));

@@ -59,6 +59,8 @@ pub(crate) struct History {
     directory: Box<Path>,
     /// The recorded periods, including the part of the current one that is not on disk yet.
     recorded: Mutex<Spans>,
+    /// The periods of which this node has copied whatever any other member has.
+    requested: Mutex<Vec<Span>>,
     summaries: Mutex<Summaries>,
     /// The start of the oldest day that the size limit leaves room for, in ms since 1970.
     floor_ms: Mutex<u64>,
@@ -70,9 +72,15 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn new(directory: &Path) -> Self {
-        let (recorded, summaries, floor_ms, writing) = Default::default();
-        let readers = Arc::new(Semaphore::new(2));
-        Self { directory: directory.into(), recorded, summaries, floor_ms, writing, readers }
+        Self {
+            directory: directory.into(),
+            recorded: Mutex::default(),
+            requested: Mutex::default(),
+            summaries: Mutex::default(),
+            floor_ms: Mutex::default(),
+            writing: Mutex::default(),
+            readers: Arc::new(Semaphore::new(2)),
+        }
     }
 
     pub(super) fn files(&self, kind: Kind) -> DayFiles {
@@ -126,6 +134,16 @@ impl History {
     pub(super) fn recorded(&self) -> Spans {
         let kept = Span(self.floor_ms(), u64::MAX);
         self.recorded.lock().ignore_poison().within(kept)
+    }
+
+    /// Notes that no other member has further records of these periods.
+    pub(super) fn note_missing_everywhere(&self, periods: Vec<Span>) {
+        *self.requested.lock().ignore_poison() = periods;
+    }
+
+    /// Returns whether every other member has confirmed that it has no records for a gap either.
+    pub(super) fn is_missing_everywhere(&self, gap: Span) -> bool {
+        self.requested.lock().ignore_poison().iter().any(|period| period.overlap(gap) == Some(gap))
     }
 
     /// Notes in memory that a period is recorded.
@@ -188,13 +206,5 @@ impl History {
         records.extend(summaries.pending().filter(|it| it.at_ms / DAY_MS == day).cloned());
         records.order_by_key(|record| record.at_ms);
         Ok(records)
-    }
-
-    /// Calls `each` with the records before the end of `period`. It starts early enough to include a baseline.
-    pub(super) fn replay(&self, period: Span, mut each: impl FnMut(Record)) -> io::Result<()> {
-        for day in (period.0.max(self.floor_ms()) / DAY_MS).saturating_sub(1)..=period.1 / DAY_MS {
-            self.day(day)?.into_iter().filter(|it| it.at_ms < period.1).for_each(&mut each);
-        }
-        Ok(())
     }
 }

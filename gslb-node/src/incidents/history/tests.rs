@@ -1,5 +1,6 @@
 //! Tests the history from successive states to the timeline and the report.
 
+use super::excerpt::Excerpt;
 use super::flapping::RECORDS_MAX;
 use super::report::report;
 use super::store::{Kind, RETENTION_DAYS};
@@ -44,14 +45,18 @@ impl Node {
 
     fn events(&self, scene: &Scene, name: &str) -> Vec<String> {
         let selection = Selection { name: Some(name.parse().unwrap()), app: None };
-        let (reply, _) = timeline(&self.history, whole(scene), &selection, 1_000).unwrap();
+        let (reply, _) = timeline(&self.excerpt(scene), &selection, 1_000).unwrap();
         let detail =
             |text: &str| if text.starts_with("incident") { String::new() } else { text.to_owned() };
         reply.events.iter().map(|it| format!("{} | {}", it.what, detail(&it.detail))).collect()
     }
 
+    fn excerpt(&self, scene: &Scene) -> Excerpt {
+        Excerpt::new(&self.history, whole(scene), "n1")
+    }
+
     fn report(&self, scene: &Scene) -> AvailabilityReply {
-        report(&self.history, whole(scene), &Selection::default()).unwrap()
+        report(&self.excerpt(scene), &Selection::default()).unwrap()
     }
 }
 
@@ -168,7 +173,7 @@ fn the_timeline_of_a_name_has_only_its_failures_and_changes() {
         events[7].contains("endpoints in iad | ") && events[7].contains("drain"),
         "{events:#?}"
     );
-    let (cut, _) = timeline(&node.history, whole(&scene), &Selection::default(), 5).unwrap();
+    let (cut, _) = timeline(&node.excerpt(&scene), &Selection::default(), 5).unwrap();
     assert_eq!((cut.events.len(), cut.omitted), (5, 8));
 }
 
@@ -331,7 +336,7 @@ fn deployments_do_not_hide_a_failover() {
     let Availability { failovers, failover_total_ms, .. } = *of_app(&node.report(&scene), "a0");
     assert_eq!((failovers, failover_total_ms), (2, 4_000));
     let selection = Selection { name: "a0.g.example".parse().ok(), app: None };
-    let answers = timeline(&node.history, whole(&scene), &selection, 6).unwrap().0.answers;
+    let answers = timeline(&node.excerpt(&scene), &selection, 6).unwrap().0.answers;
     let periods = answers.iter().map(|it| (scene.0.time_ms - it.from_ms, it.regions[0].as_str()));
     assert_eq!(Vec::from_iter(periods), [(1_000, "iad"), (0, "fra")]);
 }
@@ -386,7 +391,7 @@ fn the_timeline_of_an_app_has_the_changes_that_were_recorded_with_its_first_name
     scene.drain("a1-fra");
     node.look(&scene);
     let selection = Selection { name: None, app: "a1".parse().ok() };
-    let (reply, _) = timeline(&node.history, whole(&scene), &selection, 100).unwrap();
+    let (reply, _) = timeline(&node.excerpt(&scene), &selection, 100).unwrap();
     assert!(reply.events.iter().any(|it| it.detail == "CHG-1"), "{reply:?}");
 }
 
@@ -416,4 +421,41 @@ fn shedding_and_an_undone_move_have_a_start_and_an_end_with_their_causes() {
     assert!(!causes[0].contains("first bad probe"), "{events:#?}");
     assert!(causes[1].ends_with("| fra no longer sheds traffic"), "{events:#?}");
     assert!(causes[3].contains("| the move was undone"), "{events:#?}");
+}
+
+#[test]
+fn gap_is_the_clusters_only_once_every_member_has_confirmed_it() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(1));
+    scene.0.time_ms += 60_000;
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    let first_event = |node: &Node| node.events(&scene, "a0.g.example").remove(0);
+    assert!(first_event(&node).contains("node n1 has no records of that time"));
+    assert!(node.report(&scene).missing.unwrap().contains("from node n1"));
+
+    node.history.note_missing_everywhere(node.history.gaps(scene.0.time_ms));
+    assert!(first_event(&node).contains("no member was recording"));
+    assert_eq!(node.report(&scene).missing, None);
+}
+
+#[test]
+fn member_that_cannot_write_reports_the_records_of_another_member() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut sick = Node::start(&dir.path().join("sick"));
+    let mut healthy = Node::start(&dir.path().join("healthy"));
+    sick.look(&scene);
+    healthy.look(&scene);
+    healthy.wait(&mut scene, 20);
+    scene.fail(0..3, "fra");
+    healthy.look(&scene);
+    healthy.wait(&mut scene, 100);
+
+    let mut excerpt = sick.excerpt(&scene);
+    let [gap] = excerpt.own_gaps()[..] else { panic!("{:?}", excerpt.own_gaps()) };
+    excerpt.add(healthy.history.page(gap).unwrap().unwrap());
+
+    let all = Selection::default();
+    assert_eq!(report(&excerpt, &all).unwrap(), healthy.report(&scene));
+    let events = |excerpt| timeline(excerpt, &all, 100).unwrap().0.events;
+    assert_eq!(events(&excerpt), events(&healthy.excerpt(&scene)));
 }

@@ -1,7 +1,8 @@
 //! Lists the events of a period for a name, an app or the whole cluster.
 
+use super::Span;
+use super::excerpt::Excerpt;
 use super::record::{Fact, Flapping, Record, Scope};
-use super::{History, Span};
 use crate::context::text::{format_list, format_span, without_dot};
 use crate::incidents::conditions::{Condition, Conditions};
 use crate::incidents::describe::describe_answer;
@@ -11,9 +12,6 @@ use gslb_model::moment::utc;
 use gslb_model::{AppId, DnsName, RegionId};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::io;
-
-/// A shorter period without data is not listed, in ms. The current moment is always in such a period.
-const LISTED_GAP_MS: u64 = 5_000;
 
 /// Selects the names whose history is requested.
 #[derive(Clone, Debug, Default)]
@@ -35,8 +33,7 @@ impl Selection {
 
 /// Returns the newest `limit` events, and whether any recorded name was selected.
 pub(super) fn timeline(
-    history: &History,
-    period: Span,
+    history: &Excerpt,
     selection: &Selection,
     limit: usize,
 ) -> io::Result<(EventsReply, bool)> {
@@ -46,8 +43,8 @@ pub(super) fn timeline(
         events.push_back(event);
         events.drain(..events.len().saturating_sub(limit));
     };
-    let gaps = history.recorded().gaps(period).into_iter();
-    let mut gaps = gaps.filter(|gap| gap.1 - gap.0 >= LISTED_GAP_MS).peekable();
+    let period = history.period;
+    let mut gaps = history.gaps().into_iter().peekable();
     // The selected names keep their last condition after a removal, which later records may still concern.
     let (mut selected, mut listed) = (Conditions::new(), HashMap::new());
     let mut answers =
@@ -55,9 +52,9 @@ pub(super) fn timeline(
     // A change precedes the names that it adds to an app, so it may turn out to concern the selection.
     let mut undecided = Vec::<Record>::new();
     let mut regions = LastRegions::default();
-    history.replay(period, |record| {
+    history.replay(|record| {
         while let Some(gap) = gaps.next_if(|gap| gap.0 <= record.at_ms) {
-            add(describe_gap(gap));
+            add(describe_gap(history, gap));
             answers.start(gap.0, None);
         }
         answers.note(record.at_ms.max(period.0), &record.fact);
@@ -73,7 +70,7 @@ pub(super) fn timeline(
         }
     })?;
     for gap in gaps {
-        add(describe_gap(gap));
+        add(describe_gap(history, gap));
         answers.start(gap.0, None);
     }
     let omitted = total - events.len();
@@ -202,9 +199,17 @@ fn is_repeated(record: &Record, listed: &mut HashMap<String, String>) -> bool {
     *phase == Phase::Updated && record.flapping.is_none() && last.as_ref() == Some(text)
 }
 
-fn describe_gap(Span(at_ms, until_ms): Span) -> PastEvent {
+fn describe_gap(history: &Excerpt, gap: Span) -> PastEvent {
+    let Span(at_ms, until_ms) = gap;
     let what = format!("no complete data until {}", utc(until_ms));
-    let detail = "no member was recording with a quorum".to_owned();
+    let detail = if history.is_missing_everywhere(gap) {
+        "no member was recording with a quorum".to_owned()
+    } else {
+        format!(
+            "node {} has no records of that time, but another member may have them",
+            history.node
+        )
+    };
     PastEvent { at_ms, kind: PastEventKind::Unknown, what, detail }
 }
 
