@@ -116,9 +116,11 @@ impl ErrorHistory {
         }
     }
 
-    /// Leaves out the time since the last counters, because its requests are unknown.
-    pub(crate) fn skip_interval(&mut self) {
-        self.counters = None;
+    /// Leaves out the time from the last counters until `end`, because its requests are unknown.
+    pub(crate) fn skip_until(&mut self, end: Instant) {
+        if let Some((at, _)) = &mut self.counters {
+            *at = end;
+        }
     }
 
     fn total(&self) -> Count {

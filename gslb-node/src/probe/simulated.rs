@@ -3,7 +3,8 @@
 
 use super::alternatives::Alternatives;
 use super::board::{OwnVerdict, Rule};
-use super::error_rate::{ErrorHistory, aged};
+use super::check::balancer::counted::{BalancerCounters, CounterHistory};
+use super::error_rate::aged;
 use super::observation::Observation;
 use super::verdict::{Surroundings, Verdict};
 use gslb_api::BalancerLoad;
@@ -81,8 +82,15 @@ pub(super) fn surroundings<'v>(
 /// The servers behind the endpoints of a pool, which are identified by their position.
 pub(crate) trait Servers {
     fn probe(&mut self, node: usize, endpoint: usize, check: &Check) -> Observation;
-    /// Returns the requests and errors that a load balancer has counted.
-    fn counters(&self, endpoint: usize) -> (u64, u64);
+    fn counters(&self, endpoint: usize) -> Counters;
+}
+
+/// What a load balancer has counted since its last reload.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Counters {
+    pub(crate) requests: u64,
+    pub(crate) errors: u64,
+    pub(crate) uptime_s: u64,
 }
 
 /// One node's probes of one endpoint with one monitor.
@@ -92,7 +100,7 @@ struct Task {
     subject: Subject,
     monitor: Arc<Monitor>,
     verdict: Verdict,
-    errors: ErrorHistory,
+    history: CounterHistory,
     load: Option<BalancerLoad>,
     began_s: u64,
     due_s: u64,
@@ -119,7 +127,7 @@ impl Probers {
                     subject: (&it.id).into(),
                     monitor: Arc::clone(leaf),
                     verdict: Verdict::new(start),
-                    errors: ErrorHistory::default(),
+                    history: CounterHistory::default(),
                     load: None,
                     began_s: 0,
                     due_s: 0,
@@ -142,7 +150,7 @@ impl Probers {
             {
                 task.verdict.restore(cause, &task.monitor, now);
             }
-            (task.errors, task.load, task.running) = Default::default();
+            (task.history, task.load, task.running) = Default::default();
             (task.began_s, task.due_s) = (second + 10, second + 10);
         }
     }
@@ -155,9 +163,15 @@ impl Probers {
             if task.due_s <= second && task.running.is_none() {
                 let mut result = servers.probe(task.node, task.endpoint, &task.monitor.check);
                 if result.ok && matches!(task.monitor.check, Check::Balancer(_)) {
-                    let (requests, errors) = servers.counters(task.endpoint);
-                    let latest_errors = Some(task.errors.record(now, requests, errors));
-                    result.load = Some(BalancerLoad { latest_errors, ..BalancerLoad::default() });
+                    let Counters { requests, errors, uptime_s } = servers.counters(task.endpoint);
+                    let counters = BalancerCounters::new(requests, errors);
+                    let uptime = Some(Duration::from_secs(uptime_s));
+                    task.history.update_rates(
+                        now,
+                        counters,
+                        uptime,
+                        result.load.insert(BalancerLoad::default()),
+                    );
                 }
                 (task.began_s, task.due_s) = (second, second + result.took.as_secs());
                 (task.load, task.running) = (result.load, Some(result));

@@ -14,7 +14,7 @@ mod world;
 
 use cluster::Cluster;
 use gslb_tools::random::seeds;
-use situation::{Kind, Situation};
+use situation::{Cause, Kind, Region, Situation};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use world::World;
@@ -135,6 +135,33 @@ fn automatic_moves_help_clients_in_random_situations() {
     assert!(mean(|it| it.failed_s[0]) < mean(|it| it.failed_s[1]) * 0.9, "{worst}");
     let longest = outcomes.iter().max_by(|a, b| a.needless_s.total_cmp(&b.needless_s)).unwrap();
     assert!(mean(|it| it.needless_s) < 35.0, "{}", longest.describe());
+}
+
+#[test]
+fn clients_leave_a_bad_release_and_return_however_often_its_balancer_is_reloaded() {
+    for seed in seeds(0..5) {
+        for reload_s in [None, Some(2), Some(5), Some(10), Some(15), Some(36)] {
+            let region = Region { demand: 50.0, capacity: 400.0, usual_s: 0.05 };
+            let start_s = 120 + seed % 10;
+            let situation = Situation {
+                regions: vec![region; 2],
+                ttl_s: 30,
+                keeps_connections: 0.0,
+                tail: 0.0,
+                has_balancers: true,
+                reload_s,
+                causes: vec![Cause::bad_release(start_s..start_s + 300)],
+                ..Situation::draw(seed)
+            };
+            let run = with_cluster(&situation, true);
+
+            let first_move = run.away.iter().position(|share| *share > 0.0);
+            let delay_s = first_move.and_then(|second| (second as u64).checked_sub(start_s));
+            let context = format!("{situation:?}\n{}", run.timeline);
+            assert!(delay_s.is_some_and(|delay_s| delay_s <= 34), "{delay_s:?}\n{context}");
+            assert_eq!(run.away.last(), Some(&0.0), "{context}");
+        }
+    }
 }
 
 #[test]

@@ -80,10 +80,17 @@ pub(super) struct Situation {
     /// Whether the health page waits in the queue of an overloaded region.
     pub(super) page_shows_load: bool,
     pub(super) has_balancers: bool,
+    /// The time between two reloads of the load balancers, which reset their counters.
+    pub(super) reload_s: Option<u64>,
     pub(super) causes: Vec<Cause>,
 }
 
 impl Cause {
+    /// Returns a release that fails 30 % of the requests of the first region.
+    pub(super) fn bad_release(during_s: Range<u64>) -> Self {
+        Self { kind: Kind::BadRelease, region: 0, size: 0.3, during_s, ramp_s: 0 }
+    }
+
     fn draw(dice: &mut Dice, regions: usize, earliest_s: u64) -> Self {
         let (kind, size, duration_s, may_ramp) = pick(
             &mut dice.0,
@@ -153,6 +160,8 @@ impl Situation {
             // Without either sign of an overload, the manual requires declared capacities.
             page_shows_load: one_in(&mut dice.0, 2) || !has_balancers,
             has_balancers,
+            // An ingress controller reloads its load balancer for each change of a pod.
+            reload_s: pick(&mut dice.0, &[None, None, None, None, Some(5), Some(36)]),
             causes,
         }
     }

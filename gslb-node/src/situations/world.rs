@@ -1,7 +1,7 @@
 //! The clients and servers of a situation, and the ideal operator. Nothing here uses a rule of the product.
 
 use super::situation::{Kind, Policy, REGIONS_MAX, Situation};
-use crate::probe::simulated::{Dice, Servers};
+use crate::probe::simulated::{Counters, Dice, Servers};
 use crate::probe::{Evidence, Failure, Observation, Passed};
 use gslb_model::Check;
 use gslb_tools::random::Random;
@@ -51,7 +51,7 @@ pub(super) struct World<'s> {
     connected: [PerRegion; REGIONS_MAX],
     failing: PerRegion,
     is_overloaded: [bool; REGIONS_MAX],
-    counters: [(u64, u64); REGIONS_MAX],
+    counters: [Counters; REGIONS_MAX],
     pub(super) requests: f64,
     pub(super) failed: f64,
 }
@@ -131,6 +131,17 @@ impl<'s> World<'s> {
         self.effects = now;
     }
 
+    fn age_balancers(&mut self, second: u64) {
+        let is_reloaded =
+            self.situation.reload_s.is_some_and(|period| second.is_multiple_of(period));
+        for counters in &mut self.counters {
+            if is_reloaded {
+                *counters = Counters::default();
+            }
+            counters.uptime_s += 1;
+        }
+    }
+
     fn response_s(&self, region: usize) -> f64 {
         let Effects { delay_s, latency_s, .. } = &self.effects;
         self.situation.regions[region].usual_s + delay_s[region] + latency_s[region]
@@ -139,6 +150,7 @@ impl<'s> World<'s> {
     /// Sends the requests of one second. Returns the share of the clients that are away from their usual region.
     pub(super) fn advance(&mut self, second: u64, answers: &Answers) -> f64 {
         self.apply_causes(second);
+        self.age_balancers(second);
         for (continent, region) in std::mem::take(&mut self.expiries[second as usize]) {
             self.cached[continent][region] -= 1.0 / CACHES as f64;
             self.fill(continent, &answers.shares[continent], (second + answers.ttl_s) as usize);
@@ -172,8 +184,8 @@ impl<'s> World<'s> {
             if !now.is_down[at] {
                 let errors = self.dice.poisson(offered * failing + now.stray[at]);
                 let successes = self.dice.poisson(offered * (1.0 - failing));
-                self.counters[at].0 += successes + errors;
-                self.counters[at].1 += errors;
+                self.counters[at].requests += successes + errors;
+                self.counters[at].errors += errors;
             }
         }
         away / total
@@ -240,7 +252,7 @@ impl Servers for World<'_> {
         )
     }
 
-    fn counters(&self, region: usize) -> (u64, u64) {
+    fn counters(&self, region: usize) -> Counters {
         self.counters[region]
     }
 }

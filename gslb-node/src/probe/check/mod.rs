@@ -12,7 +12,7 @@
 //! limited in size and time, and only ends up in a short reason text.
 
 mod agent;
-mod balancer;
+pub(super) mod balancer;
 mod dns;
 mod grpc;
 mod http;

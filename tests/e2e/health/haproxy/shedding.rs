@@ -5,23 +5,23 @@ use crate::health::checks::base_file;
 use crate::health::degraded::run_next_step;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::{programs, traffic, wait};
+use std::net::IpAddr;
 
-#[test]
-fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
-    let [fra, iad] = [(); 2].map(|()| {
-        Haproxy::start(|at| {
-            format!(
-                "frontend www\n bind {at}:9000\n default_backend web\nbackend web\n server one {at}:{HEALTHY_PORT}\n \
-                 server broken {at}:9001\nfrontend broken\n bind {at}:9001\n http-request return status 500\n"
-            )
-        })
-    });
+/// Returns the proxies of a load balancer that fails every second request.
+fn half_broken(at: IpAddr) -> String {
+    format!(
+        "frontend www\n bind {at}:9000\n default_backend web\nbackend web\n server one {at}:{HEALTHY_PORT}\n \
+         server broken {at}:9001\nfrontend broken\n bind {at}:9001\n http-request return status 500\n"
+    )
+}
+
+/// Starts a node that prefers `fra` to `iad`, and probes both at the given intervals.
+fn start_cluster(fra: &Haproxy, iad: &Haproxy, interval: &str, recheck: &str) -> Cluster {
     let mut file = base_file();
     file.region("iad");
     file.monitor("m", "haproxy")
-        .interval("300ms")
-        .recheck("100ms")
+        .interval(interval)
+        .recheck(recheck)
         .raw("backend = 'web'\ndegrade = 'auto'");
     file.pool("web").monitor("m");
     file.endpoint("web-fra", "fra").address(fra.address);
@@ -31,6 +31,32 @@ fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
     file.name("www.shop.example", "web").policy("p");
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&file.finish());
+    cluster
+}
+
+#[test]
+fn errors_count_although_no_process_is_probed_twice() {
+    let Some(()) = programs::need(&["haproxy"]) else { return };
+    let [mut fra, iad] = [(); 2].map(|()| Haproxy::start(half_broken));
+    let cluster = start_cluster(&fra, &iad, "3s", "3s");
+
+    wait::until_true("clients to move", || {
+        fra.reload(&half_broken(fra.address));
+        // Each process has the same counters, so their differences show nothing.
+        for _ in 0..40 {
+            fra.request(9_000, "/");
+        }
+        traffic::www().ask(cluster.nodes[0].dns()).data() == [iad.address.to_string()]
+    });
+    let probes = cluster.operator.run("health --probes", &[]).out;
+    assert!(!probes.contains("replicas"), "{probes}");
+}
+
+#[test]
+fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
+    let Some(()) = programs::need(&["haproxy"]) else { return };
+    let [fra, iad] = [(); 2].map(|()| Haproxy::start(half_broken));
+    let cluster = start_cluster(&fra, &iad, "300ms", "100ms");
 
     let output = |command: &str| {
         (0..20).for_each(|_| _ = fra.request(9_000, "/"));

@@ -11,7 +11,7 @@ const MIN_WINDOW: Duration = Duration::from_secs(20);
 
 /// A load balancer's cumulative counters since it started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct BalancerCounters {
+pub(in crate::probe) struct BalancerCounters {
     pub(super) requests: u64,
     /// Number of requests that ended with a server error.
     pub(super) errors: u64,
@@ -28,6 +28,11 @@ pub(super) struct Delivered {
 }
 
 impl BalancerCounters {
+    #[cfg(test)]
+    pub(in crate::probe) fn new(requests: u64, errors: u64) -> Self {
+        Self { requests, errors, ..Self::default() }
+    }
+
     /// Returns the increase since an earlier sample, or `None` if a counter has fallen.
     pub(super) fn since(self, earlier: Self) -> Option<Self> {
         let delivered = self.delivered.zip(earlier.delivered).and_then(|(now, earlier)| {
@@ -54,14 +59,22 @@ impl BalancerCounters {
     }
 }
 
+#[derive(Clone, Copy)]
+struct Sample {
+    at: Instant,
+    total: BalancerCounters,
+    /// The time that `total` covers. It omits the time between a reading and a restart, whose requests are unknown.
+    counted_ms: u64,
+}
+
 #[derive(Default)]
-pub(super) struct CounterHistory {
+pub(in crate::probe) struct CounterHistory {
     readings: Readings,
     /// The sum of all increases that count.
     total: BalancerCounters,
     /// Two earlier samples of the total. Rates are computed against the older sample. The newer sample periodically
     /// takes the place of the older one.
-    samples: Option<[(Instant, BalancerCounters); 2]>,
+    samples: Option<[Sample; 2]>,
     errors: ErrorHistory,
 }
 
@@ -70,29 +83,37 @@ impl CounterHistory {
         self.readings.shows_replicas(now)
     }
 
-    /// Records a sample of the counters, and fills in the request rate, error rate and response time of `load`.
-    pub(super) fn update_rates(
+    /// Records the counters of a process with the given uptime, and fills in the request rate, error rate and response
+    /// time of `load`.
+    pub(in crate::probe) fn update_rates(
         &mut self,
         at: Instant,
         counters: BalancerCounters,
+        uptime: Option<Duration>,
         load: &mut BalancerLoad,
     ) {
-        if let Some(added) = self.readings.advance(at, counters) {
-            self.total.add(added);
+        if let Some(increase) = self.readings.advance(at, counters, uptime) {
+            if let Some(restarted_at) = increase.restarted_at {
+                self.errors.skip_until(restarted_at);
+            }
+            self.total.add(increase.counters);
         } else {
             self.samples = None;
-            self.errors.skip_interval();
+            self.errors.skip_until(at);
         }
-        load.latest_errors = Some(self.errors.record(at, self.total.requests, self.total.errors));
-        let now = (at, self.total);
+        let latest = self.errors.record(at, self.total.requests, self.total.errors);
+        load.latest_errors = Some(latest);
+
+        let now = Sample { at, total: self.total, counted_ms: latest.total.span_ms };
         let [old, new] = self.samples.get_or_insert([now; 2]);
-        if now.0.saturating_duration_since(new.0) >= MIN_WINDOW {
-            (*old, *new) = (*new, now);
+        if at.saturating_duration_since(new.at) >= MIN_WINDOW {
+            *old = std::mem::replace(new, now);
         }
+
         let BalancerCounters { requests, errors, time_ms, .. } =
-            self.total.since(old.1).unwrap_or_default();
-        let took = now.0.saturating_duration_since(old.0).as_secs();
-        load.requests_per_second = requests.checked_div(took);
+            self.total.since(old.total).unwrap_or_default();
+        let counted_s = (now.counted_ms - old.counted_ms) / 1_000;
+        load.requests_per_second = requests.checked_div(counted_s);
         if requests >= MIN_REQUESTS {
             load.errors_permille = u16::try_from(errors.saturating_mul(1_000) / requests).ok();
             load.response_ms = load.response_ms.or((time_ms > 0).then_some(time_ms / requests));
@@ -115,7 +136,7 @@ mod tests {
             let mut load = BalancerLoad::default();
             let counters =
                 BalancerCounters { requests, errors, time_ms: requests * 7, delivered: None };
-            history.update_rates(begin + Duration::from_secs(at_s), counters, &mut load);
+            history.update_rates(begin + Duration::from_secs(at_s), counters, None, &mut load);
             (load.requests_per_second, load.errors_permille, load.response_ms)
         };
         assert_eq!(rates(0, 1_000, 900), (None, None, None), "the first sample has no baseline");
@@ -127,6 +148,19 @@ mod tests {
             "old samples have left the window"
         );
         assert_eq!(rates(50, 30, 30), (None, None, None), "a restart reset the counters");
+    }
+
+    #[test]
+    fn rates_of_a_reloaded_balancer_cover_only_the_time_since_each_reload() {
+        let mut history = CounterHistory::default();
+        let mut load = BalancerLoad::default();
+        let start = Instant::now();
+        for (second, uptime_s) in [(0, 3), (10, 4), (20, 1), (30, 2)] {
+            let counters = BalancerCounters::new(uptime_s * 100, uptime_s * 30);
+            let uptime = Some(Duration::from_secs(uptime_s));
+            history.update_rates(start + Duration::from_secs(second), counters, uptime, &mut load);
+        }
+        assert_eq!((load.requests_per_second, load.errors_permille), (Some(100), Some(300)));
     }
 
     #[test]
@@ -145,7 +179,7 @@ mod tests {
                     time_ms: 0,
                     delivered,
                 };
-                history.update_rates(Instant::now(), counters, &mut load);
+                history.update_rates(Instant::now(), counters, None, &mut load);
             }
             assert_eq!(load.errors_permille, Some(expected), "{responses} responses");
         }

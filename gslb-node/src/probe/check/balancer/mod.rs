@@ -1,7 +1,7 @@
 //! Load balancer checks. They read from a statistics page whether the balancer accepts clients, which share of its
 //! servers is up, and how high its load is.
 
-mod counted;
+pub(in crate::probe) mod counted;
 mod envoy;
 mod haproxy;
 mod nginx;
@@ -97,7 +97,7 @@ impl BalancerProbe {
         let (mut history, now) = (self.history.lock().ignore_poison(), clock::now());
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
-            history.update_rates(now, stats.counters, &mut stats.load);
+            history.update_rates(now, stats.counters, stats.uptime, &mut stats.load);
         }
         let is_blind = self.is_auto && !stats.counts_errors;
         let notes = [

@@ -2,6 +2,9 @@
 //!
 //! The counters belong to one process. They fall at a restart, and jump in both directions if several replicas share
 //! the probed address. The difference between two processes is their history, and must not count as new requests.
+//!
+//! A process that started after the previous reading has no history, so all its requests count. This is the only way to
+//! see the requests of a load balancer that is reloaded more often than it is probed.
 
 use super::counted::BalancerCounters;
 use std::time::{Duration, Instant};
@@ -11,6 +14,16 @@ const DOUBTFUL_READINGS: u8 = 12;
 const OTHERS_MAX: usize = 16;
 /// The time for which a jump is a sign of replicas.
 const EVIDENCE_TIME: Duration = Duration::from_secs(600);
+
+/// The amount by which an uptime in whole seconds can exceed the true one.
+const UPTIME_ERROR: Duration = Duration::from_secs(1);
+
+/// The requests that a reading adds to those of the earlier readings.
+pub(super) struct Increase {
+    pub(super) counters: BalancerCounters,
+    /// The start of the period of these requests, if a restart has made it later than the previous reading.
+    pub(super) restarted_at: Option<Instant>,
+}
 
 #[derive(Default)]
 pub(super) struct Readings {
@@ -26,13 +39,37 @@ pub(super) struct Readings {
 }
 
 impl Readings {
-    /// Records a reading, and returns the increase since the previous one if both come from the same process.
+    /// Records a reading from a process with the given uptime. Returns `None` if its new requests are unknown.
     pub(super) fn advance(
         &mut self,
         at: Instant,
         now: BalancerCounters,
-    ) -> Option<BalancerCounters> {
+        uptime: Option<Duration>,
+    ) -> Option<Increase> {
         let (before, last) = self.last.replace((at, now))?;
+        let elapsed = at.saturating_duration_since(before);
+
+        if let Some(uptime) = uptime
+            && uptime <= elapsed + UPTIME_ERROR
+        {
+            // The next reading may still come from an older replica.
+            self.steady = 0;
+            let restarted_at = before + elapsed.saturating_sub(uptime);
+            return Some(Increase { counters: now, restarted_at: Some(restarted_at) });
+        }
+
+        let counters = self.difference(at, elapsed, last, now)?;
+        Some(Increase { counters, restarted_at: None })
+    }
+
+    /// Returns the difference between two successive readings, if both come from the same process.
+    fn difference(
+        &mut self,
+        at: Instant,
+        elapsed: Duration,
+        last: BalancerCounters,
+        now: BalancerCounters,
+    ) -> Option<BalancerCounters> {
         let has_returned =
             self.others.iter().any(|it| now.since(*it).is_some() && last.since(*it).is_none());
         self.others.retain(|it| now.since(*it).is_none());
@@ -45,7 +82,7 @@ impl Readings {
             (self.rate, self.steady) = (None, 0);
             return None;
         };
-        let seconds = at.saturating_duration_since(before).as_secs_f64().max(0.001);
+        let seconds = elapsed.as_secs_f64().max(0.001);
         let expected = self.rate.replace(added.requests as f64 / seconds).unwrap_or(0.0) * seconds;
         self.steady = self.steady.saturating_add(1);
         // The first answer of an older replica looks like a burst of requests.
@@ -67,8 +104,8 @@ mod tests {
         let (mut readings, mut at, mut sum) = (Readings::default(), Instant::now(), 0);
         for (requests, errors) in all {
             at += Duration::from_secs(10);
-            let counters = BalancerCounters { requests, errors, ..BalancerCounters::default() };
-            sum += readings.advance(at, counters).map_or(0, |it| it.errors);
+            let counters = BalancerCounters::new(requests, errors);
+            sum += readings.advance(at, counters, None).map_or(0, |added| added.counters.errors);
         }
         (sum, readings.shows_replicas(at))
     }
@@ -95,5 +132,53 @@ mod tests {
         assert_eq!(errors(restart), (30, false));
         let standby = (0..15).map(|at| (at, 0)).chain([(5_000, 2_500)]);
         assert_eq!(errors(standby), (2_500, false));
+    }
+
+    /// Reads a load balancer every 10 s for ten minutes. It has 100 requests and 30 errors per second, and is reloaded
+    /// every `period_s`. Returns the number of discarded readings, and whether replicas have shown.
+    fn with_reloads(period_s: u64, phase_s: u64) -> (usize, bool) {
+        let mut readings = Readings::default();
+        let start = Instant::now();
+        let mut discarded = 0;
+        let mut shows_replicas = false;
+        for second in (0..600).step_by(10) {
+            let at = start + Duration::from_secs(second);
+            let uptime_s = (second + phase_s) % period_s;
+            let counters = BalancerCounters::new(uptime_s * 100, uptime_s * 30);
+            match readings.advance(at, counters, Some(Duration::from_secs(uptime_s))) {
+                Some(added) => assert!(added.counters.errors <= 11 * 30, "an error counts twice"),
+                None => discarded += 1,
+            }
+            shows_replicas |= readings.shows_replicas(at);
+        }
+        (discarded, shows_replicas)
+    }
+
+    #[test]
+    fn reloads_are_no_replicas_and_lose_no_reading() {
+        for period_s in 2..90 {
+            for phase_s in 0..period_s.min(10) {
+                let (discarded, shows_replicas) = with_reloads(period_s, phase_s);
+                // The first reading has no predecessor, and the first difference has no rate to be compared with.
+                assert!(discarded <= 2 && !shows_replicas, "every {period_s} s, from {phase_s} s");
+            }
+        }
+    }
+
+    #[test]
+    fn past_errors_of_a_replica_do_not_count_beside_one_that_is_reloaded() {
+        let mut readings = Readings::default();
+        let start = Instant::now();
+        for turn in 0..60 {
+            let (requests, errors, uptime_s) = if turn % 3 == 0 {
+                (20, 0, 4)
+            } else {
+                (90_000 + turn * 50, 900, 7_000 + turn * 10)
+            };
+            let counters = BalancerCounters::new(requests, errors);
+            let at = start + Duration::from_secs(turn * 10);
+            let added = readings.advance(at, counters, Some(Duration::from_secs(uptime_s)));
+            assert_eq!(added.map_or(0, |added| added.counters.errors), 0, "reading {turn}");
+        }
     }
 }

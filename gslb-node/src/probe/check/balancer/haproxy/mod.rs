@@ -72,6 +72,7 @@ pub(super) fn parse(
         warning,
         load,
         counters,
+        uptime: proxies.iter().filter_map(|proxy| proxy.backend.as_ref()?.uptime).max(),
         counts_errors: selected
             .iter()
             .any(|it| it.backend.as_ref().is_some_and(|it| it.errors.is_some())),

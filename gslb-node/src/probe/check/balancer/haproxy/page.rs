@@ -2,6 +2,7 @@
 
 use csv::StringRecord;
 use std::collections::HashMap;
+use std::time::Duration;
 
 use crate::probe::failure::Failure;
 
@@ -60,6 +61,8 @@ pub(super) struct Backend {
     /// `None` in TCP mode.
     pub(super) errors: Option<u64>,
     pub(super) response_ms: u64,
+    /// The time since HAProxy started. `None` if the backend has been down, because its timer then started again.
+    pub(super) uptime: Option<Duration>,
 }
 
 pub(super) struct Server {
@@ -194,6 +197,8 @@ impl Row<'_> {
 
     fn backend(&self) -> Backend {
         let classes = ["hrsp_1xx", "hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"];
+        let was_always_up = self.status() == "UP" && self.sum(&["chkdown", "downtime"]) == 0;
+        let since_last_change = self.optional("lastchg").map(Duration::from_secs);
         Backend {
             is_unpublished: self.text("status").contains("(UNPUB)"),
             weight: self.number("weight"),
@@ -203,6 +208,7 @@ impl Row<'_> {
             responses: self.sum(&classes),
             errors: self.optional("hrsp_5xx"),
             response_ms: self.number("rtime"),
+            uptime: if was_always_up { since_last_change } else { None },
         }
     }
 
