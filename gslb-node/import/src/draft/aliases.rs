@@ -18,6 +18,9 @@ const PLAIN_GROUP: &str = "plain-addresses";
 /// The longest TTL of an alias whose source passes on the TTL of a target outside the imported zones.
 const FOREIGN_TTL_MAX: u32 = 60;
 
+const NESTED_NOTE: &str = "an alias is answered with a CNAME record where the name has no other records, so that the \
+    steered name behind it keeps its locations and shares";
+
 #[derive(Debug)]
 pub(super) struct Alias {
     origin: Origin,
@@ -65,7 +68,13 @@ impl Draft {
             if aliases.contains_key(&end) {
                 self.left_out(&origin, "its aliases form a loop");
             } else if let Some(other) = self.names.get(&end) {
-                self.add_name(Steered { name, origin, ttl, flatten: true, ..other.clone() });
+                // Flattening ignores the locations and shares of a nested name.
+                let flatten = !self.has_nested_name(other, &aliases);
+                let copy = Steered { name, origin, ttl, flatten, ..other.clone() };
+                if !flatten {
+                    self.harmless_guess(&copy.origin, NESTED_NOTE);
+                }
+                self.add_name(copy);
             } else {
                 let endpoints = vec![Endpoint::new("aliases", Target::Alias(end))];
                 self.add_name(Steered {
@@ -77,6 +86,14 @@ impl Draft {
             }
         }
         aliases.keys().for_each(|owner| self.merge_plain_addresses(owner));
+    }
+
+    /// Returns whether an endpoint of a steered name is another steered name of the import.
+    fn has_nested_name(&self, steered: &Steered, aliases: &BTreeMap<DnsName, Alias>) -> bool {
+        steered.endpoints.iter().any(|endpoint| match &endpoint.target {
+            Target::Alias(host) => self.names.contains_key(&self.past_cnames(host, aliases)),
+            Target::Address(_) => false,
+        })
     }
 
     /// Follows static CNAME records and aliases from `start`. Returns the end of the chain if the chain reaches a

@@ -182,6 +182,15 @@ impl Steered {
         }
     }
 
+    /// Returns whether a region divides its clients among several host names. A standby has no share.
+    pub(crate) fn has_competing_aliases(&self) -> bool {
+        let mut regions = BTreeSet::new();
+        self.endpoints
+            .iter()
+            .filter(|endpoint| endpoint.is_alias() && endpoint.weight != Some(0))
+            .any(|endpoint| !regions.insert((endpoint.pool, &endpoint.region)))
+    }
+
     pub fn fallback(&self) -> &[Endpoint] {
         match &self.all_down {
             AllDown::Fallback(endpoints) => endpoints,

@@ -367,3 +367,25 @@ of-www 3600 IN ALIAS www
     assert_eq!(ttls, [45, 45, 200, 60]);
     imported.assert_written(&["ttl = 45\nttl_min = 45"]);
 }
+
+#[test]
+fn alias_keeps_the_shares_of_the_host_names_behind_it() {
+    let zone = r#"$ORIGIN example.com.
+@ 3600 IN SOA ns1.example.net. host 1 2 3 4 5
+foreign 60 IN LUA CNAME "pickwrandom({{95, 'a.us-east-1.elb.amazonaws.com'}, {5, 'b.us-east-1.elb.amazonaws.com'}})"
+of-foreign 60 IN ALIAS foreign
+inner 60 IN LUA A "pickwrandom({{95, '192.0.2.1'}, {5, '198.51.100.1'}})"
+outer 60 IN LUA CNAME "pickwrandom({{1, 'inner.example.com'}, {1, 'cdn.example.net'}})"
+of-outer 60 IN ALIAS outer
+"#;
+    let imported = import("powerdns", &[("example.com.zone", zone)]);
+    let config = &imported.config;
+    let name = |text: &str| &config.names[&text.parse::<gslb_model::DnsName>().unwrap()];
+
+    let flattened = name("of-foreign.example.com");
+    assert!(config.resolves_aliases(flattened));
+    assert_eq!(config.policies[flattened.policy.as_ref().unwrap()].max_answers, 1);
+
+    assert!(!config.resolves_aliases(name("of-outer.example.com")));
+    imported.assert_harmless(&["keeps its locations and shares"]);
+}

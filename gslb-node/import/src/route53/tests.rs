@@ -293,6 +293,29 @@ fn only_an_alias_to_cloudfront_outside_a_wildcard_becomes_a_cname() {
 }
 
 #[test]
+fn weighted_load_balancers_of_one_region_never_share_an_answer() {
+    let alias = |owner: &str, host: &str, routing: &str| {
+        format!(
+            "{owner} 60 AWS ALIAS A {host}.us-east-1.elb.amazonaws.com. Z2 false ; AWS {routing} identifier=\"{host}\"\n"
+        )
+    };
+    let weighted = |weight: u8| format!("routing=\"WEIGHTED\" weight={weight}");
+    // The owner, the two weights, and the most addresses in an answer.
+    for (owner, weights, max_answers) in
+        [("www", [95, 5], 1), ("@", [95, 5], 1), ("www", [1, 1], 1), ("www", [1, 0], 8)]
+    {
+        let records = alias(owner, "stable", &weighted(weights[0]))
+            + &alias(owner, "canary", &weighted(weights[1]));
+        let config = imported(&cli53("example.com", "a.example.org", &records)).config;
+
+        let name = config.names.values().next().unwrap();
+        let policy = name.policy.as_ref().map(|id| &config.policies[id]);
+        assert!(config.resolves_aliases(name), "{records}");
+        assert_eq!(policy.map_or(8, |policy| policy.max_answers), max_answers, "{records}");
+    }
+}
+
+#[test]
 fn record_without_health_check_is_always_up() {
     let records = r#"
 www 60 A 192.0.2.1 ; AWS routing="FAILOVER" failover="PRIMARY" healthCheckId="fra" identifier="main"

@@ -139,6 +139,11 @@ impl Draft {
                 let region = (!is_one_answer).then_some(&endpoint.region);
                 *sizes.entry((endpoint.pool, region, endpoint.rtype())).or_default() += 1;
             }
+            // The source picks one host name for each answer. With the addresses of several host names in one answer,
+            // their weights would have no effect.
+            if steered.has_competing_aliases() {
+                steered.max_answers = Some(1);
+            }
             let requested = steered.max_answers.unwrap_or(u32::MAX);
             if sizes.values().any(|size| requested.min(*size) > answer_limit) {
                 let reason = format!("each answer is limited to {answer_limit} of its addresses");
