@@ -44,34 +44,61 @@ impl Separators {
         self.ambiguous.push(Ambiguous { row, line, text: text.to_owned(), is_comma, grouped_ms });
     }
 
+    /// Returns whether the comma in a cell such as `1,150` separates thousands.
+    fn groups_with_commas(&self) -> bool {
+        self.points.decimal > self.commas.decimal || self.lacks_decimals(self.commas, self.points)
+    }
+
+    /// Returns whether the point in a cell such as `1.150` separates thousands. `ping` prints three decimals, so whole
+    /// numbers in the other cells are no evidence for that.
+    fn groups_with_points(&self) -> bool {
+        let mut decimal_commas = self.commas.decimal;
+        if !self.groups_with_commas() {
+            decimal_commas += self.commas.ambiguous;
+        }
+        decimal_commas > self.points.decimal + self.points.ambiguous
+    }
+
+    /// Returns whether no cell proves that a separator is decimal, and at least half of the cells do without it.
+    fn lacks_decimals(&self, separator: Uses, other: Uses) -> bool {
+        separator.decimal == 0 && other.ambiguous + self.integers >= separator.ambiguous
+    }
+
+    fn is_grouped(&self, cell: &Ambiguous) -> bool {
+        if cell.is_comma { self.groups_with_commas() } else { self.groups_with_points() }
+    }
+
+    /// Returns whether the other cells leave a doubt that a cell has a decimal separator.
+    fn is_doubtful(&self, cell: &Ambiguous) -> bool {
+        let (own, other) =
+            if cell.is_comma { (self.commas, self.points) } else { (self.points, self.commas) };
+        self.is_grouped(cell) || other.decimal > 0 || self.lacks_decimals(own, other)
+    }
+
     /// Calls `correct` with the row and the RTT in ms of each cell that has a thousands separator. Returns a note,
     /// unless the other cells show that all separators are decimal.
     pub(super) fn resolve(self, mut correct: impl FnMut(usize, u32)) -> Option<Fault> {
-        let mut notes = Vec::new();
-        for Ambiguous { row, line, text, is_comma, grouped_ms } in &self.ambiguous {
-            let (same, other) =
-                if *is_comma { (self.commas, self.points) } else { (self.points, self.commas) };
-            let is_grouped = other.decimal > same.decimal
-                || (same.decimal == 0 && other.ambiguous + self.integers >= same.ambiguous);
-            if is_grouped {
-                correct(*row, *grouped_ms);
-            }
-            if is_grouped || other.decimal > 0 {
-                notes.push((
-                    *line,
-                    text,
-                    f64::from(*grouped_ms) / if is_grouped { 1.0 } else { 1_000.0 },
-                ));
-            }
+        for cell in self.ambiguous.iter().filter(|cell| self.is_grouped(cell)) {
+            correct(cell.row, cell.grouped_ms);
         }
-        let (line, text, ms) = notes.first()?;
-        let more = if notes.len() > 1 {
-            format!(", the first of {} such cells", notes.len())
-        } else {
-            String::new()
+
+        let mut doubtful = self.ambiguous.iter().filter(|cell| self.is_doubtful(cell));
+        let first = doubtful.next()?;
+        let more = match doubtful.count() {
+            0 => String::new(),
+            others => format!(", the first of {} such cells", others + 1),
         };
-        let message =
-            format!("read {text:?} as {ms} ms{more}: write RTTs without a thousands separator");
-        Some(Fault { line: Some(*line), ..Fault::new("", message) })
+        let Ambiguous { text, grouped_ms, .. } = first;
+        let message = if self.is_grouped(first) {
+            format!(
+                "read {text:?} as {grouped_ms} ms{more}: write RTTs without a thousands separator"
+            )
+        } else {
+            let ms = f64::from(*grouped_ms) / 1_000.0;
+            format!(
+                "read {text:?} as {ms} ms{more}: if it means {grouped_ms} ms, remove the separator"
+            )
+        };
+        Some(Fault { line: Some(first.line), ..Fault::new("", message) })
     }
 }

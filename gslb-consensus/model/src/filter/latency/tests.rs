@@ -273,7 +273,12 @@ proptest! {
 fn thousands_separator_is_recognized_by_the_other_cells() {
     for (others, cell, tenths, has_note) in [
         (["12.5", "95"], "1,150", 11_500, true),
-        (["12,5", "95"], "1.150", 11_500, true),
+        (["12,5", "95,5"], "1.150", 11_500, true),
+        (["12,345", "95,125"], "1.150", 11_500, true),
+        (["12,5", "95"], "1.150", 12, true),
+        (["18.702", "12,5"], "12.345", 123, true),
+        (["12", "95"], "12.345", 123, true),
+        (["12.5", "95"], "12.345", 123, false),
         (["12", "95"], "1,150 ms", 11_500, true),
         (["12.345", "95.125"], "1,150", 11_500, true),
         (["12,5", "95"], "1,150", 12, false),
@@ -292,7 +297,10 @@ fn thousands_separator_is_recognized_by_the_other_cells() {
             format!("clients;region;ms\nDE;fra;{first}\nDE;iad;{second}\nAU;fra;{cell}\n")
         };
         let (config, notes) = read_with_notes(table(cell).as_bytes()).unwrap();
-        let plain = read(table(&format!("{}.{}", tenths / 10, tenths % 10)).as_bytes()).unwrap();
+        // The reference cell has the separator of the first cell, so that it changes no other reading.
+        let separator = if first.contains(',') { ',' } else { '.' };
+        let reference = format!("{}{separator}{}", tenths / 10, tenths % 10);
+        let plain = read(table(&reference).as_bytes()).unwrap();
         assert_eq!(config, plain, "{cell} beside {others:?}");
         assert_eq!(notes.iter().any(|it| it.contains("rtt.csv:")), has_note, "{cell}: {notes:?}");
     }
