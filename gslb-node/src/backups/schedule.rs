@@ -1,10 +1,10 @@
-//! Saves periodic backups in a directory, and removes the oldest backups.
+//! Saves periodic backups in a directory, and removes those beyond `keep`.
 
 use gslb_backup::{About, Archive, BackupFile, PendingBackup};
 use gslb_consensus::raft::free_bytes;
 use gslb_state::State;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 use std::{fs, io};
 use tokio::task::spawn_blocking;
 
@@ -91,7 +91,7 @@ fn about_file(path: &Path) -> Option<About> {
     Some(BackupFile::open(path).ok()?.backup.about)
 }
 
-/// Writes a backup unless one of the same revision exists, and removes the oldest backups beyond `keep`.
+/// Writes a backup unless one of the same revision exists, and removes the backups beyond `keep`.
 fn save_backup(
     config: &BackupConfig,
     reserve_bytes: u64,
@@ -124,14 +124,42 @@ fn save_backup(
             .map_err(|error| error.to_string())?
             .ok_or("the backup cannot be read back")?;
     }
-    let mut all = list(dir, &about.cluster).map_err(dir_error)?;
-    // A later revision is from before a loss of all data, after which the nodes have formed an empty cluster.
-    let is_own =
-        |it: About| it.cluster_uuid == about.cluster_uuid && it.revision() <= about.revision();
-    all.retain(|path| about_file(path).is_some_and(is_own));
-    let surplus = all.len().saturating_sub(config.keep);
-    all.into_iter().take(surplus).try_for_each(fs::remove_file).map_err(dir_error)?;
+    rotate(config, &about).map_err(dir_error)?;
     result
+}
+
+/// Removes the backups beyond `keep` that precede the one that `newest` describes.
+fn rotate(config: &BackupConfig, newest: &About) -> io::Result<()> {
+    let mut paths = Vec::new();
+    let mut times = Vec::new();
+    for path in list(&config.dir, &newest.cluster)? {
+        let Some(about) = about_file(&path) else { continue };
+        // A later revision is from before a loss of all data, after which the nodes have formed an empty cluster.
+        if about.cluster_uuid != newest.cluster_uuid || about.revision() > newest.revision() {
+            continue;
+        }
+        // A copy of the file has a later time than its header.
+        let modified =
+            fs::metadata(&path)?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
+        times.push(modified.min(Duration::from_millis(about.made_ms)));
+        paths.push(path);
+    }
+
+    while paths.len() > config.keep {
+        let position = least_needed(&times, config.every);
+        times.remove(position);
+        fs::remove_file(paths.remove(position))?;
+    }
+    Ok(())
+}
+
+/// Returns the position of the backup to remove, given the times of all backups, oldest first.
+///
+/// The neighbours of a scheduled backup are at least two intervals apart. If they are closer, early backups have
+/// crowded that period, and it loses one before the oldest period does.
+fn least_needed(times: &[Duration], every: Duration) -> usize {
+    let is_crowded = |[before, _, after]: &[Duration; 3]| after.abs_diff(*before) < every * 3 / 2;
+    times.array_windows().rposition(is_crowded).map_or(0, |before| before + 1)
 }
 
 /// Returns an error if saving the GeoIP files would leave less than `reserve_bytes` free. The Raft log may be on the
@@ -183,7 +211,7 @@ mod tests {
             cluster_uuid: String::new(),
             node: "n1".to_owned(),
             version: String::new(),
-            made_ms: 0,
+            made_ms: (u64::from(history) * 1_000 + index) * 60_000,
             history,
             index,
             key_id: None,
@@ -219,6 +247,30 @@ mod tests {
         fs::write(&remaining[1], "torn").unwrap();
         save_backup(&config(&dir), 0, archive(1, 2)).unwrap();
         assert_eq!(load(&remaining[1]), backup(1, 2));
+    }
+
+    #[test]
+    fn early_backups_replace_each_other_instead_of_earlier_days() {
+        // The hours at which backups are saved, and those that `every = "1d"` and `keep = 3` leave.
+        let cases: [(&[u64], [u64; 3]); 6] = [
+            (&[0, 24, 48, 72, 96], [48, 72, 96]),
+            (&[0, 24, 48, 49, 50, 51, 52], [0, 24, 52]),
+            (&[0, 24, 48, 49, 50, 74, 98], [50, 74, 98]),
+            (&[0, 24, 48, 68, 69, 70], [24, 48, 70]),
+            (&[0, 1, 2, 3, 27, 51], [0, 27, 51]),
+            (&[0, 20, 40, 60, 80], [40, 60, 80]),
+        ];
+        for (hours, expected) in cases {
+            let dir = tempfile::tempdir().unwrap();
+            let every = Duration::from_hours(24);
+            let config = BackupConfig { every, keep: 3, ..config(dir.path()) };
+            for hour in hours {
+                save_backup(&config, 0, archive(0, hour * 60)).unwrap();
+            }
+            let kept = list(dir.path(), "lab").unwrap();
+            let kept: Vec<u64> = kept.iter().map(|path| load(path).about.index / 60).collect();
+            assert_eq!(kept, expected, "{hours:?}");
+        }
     }
 
     #[test]
