@@ -48,6 +48,22 @@ pub async fn lookup(
     })
 }
 
+/// Returns whether a server answers A or AAAA queries for a name with authority. Some load balancers answer no other
+/// type, not even SOA (RFC 4074 4).
+///
+/// # Errors
+/// Fails if the server does not respond to the A query.
+pub async fn answers_addresses(server: SocketAddr, name: &Name) -> Result<bool, QueryError> {
+    let has_records = async |rtype| -> Result<bool, QueryError> {
+        let answer = lookup(server, name, rtype, QueryMode::Authoritative).await?;
+        Ok(answer.metadata.authoritative && !answer.answers.is_empty())
+    };
+    if has_records(RecordType::A).await? {
+        return Ok(true);
+    }
+    Ok(has_records(RecordType::AAAA).await.unwrap_or(false))
+}
+
 /// Builds a query message. The message ID is set when the query is sent.
 pub fn query(name: &Name, rtype: RecordType, mode: QueryMode) -> Message {
     let mut query = Message::new(0, MessageType::Query, OpCode::Query);

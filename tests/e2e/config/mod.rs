@@ -5,6 +5,7 @@
 mod apps;
 mod budgets;
 mod changes;
+mod delegations;
 mod mistaken_apply;
 mod mistakes;
 mod ordinary_mistakes;

@@ -12,7 +12,7 @@ use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
 use gslb_data_path::compile::signing::key_tag;
-use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
+use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup};
 use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
@@ -115,6 +115,7 @@ async fn examine_with(
         let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
         let without_addresses = |host: &Name| (host.clone(), BTreeSet::new());
         evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect_map();
+        evidence.address_servers = find_address_servers(&zone, &evidence).await;
         let mut findings = Findings(evaluate(&zone, &evidence));
         findings.0.retain(|finding| finding.what != "ds");
         compare_ds_with_keys(&zone, &evidence, &mut findings).await;
@@ -122,6 +123,16 @@ async fn examine_with(
     };
     query_nodes(&zone, &served.status, &mut evidence).await;
     Ok(evaluate(&zone, &evidence))
+}
+
+/// Returns the servers that answer address queries for the apex, although they have returned no SOA record.
+async fn find_address_servers(zone: &Name, evidence: &Evidence) -> BTreeSet<SocketAddr> {
+    let without_soa = evidence.servers.iter().filter(|(_, view)| view.serial.is_none());
+    let queries = without_soa.map(async |(server, _)| {
+        let has_addresses = answers_addresses(*server, zone).await.unwrap_or(false);
+        has_addresses.then_some(*server)
+    });
+    join_all(queries).await.into_iter().flatten().collect()
 }
 
 /// Checks the DS records of a zone whose keys only its servers know.

@@ -193,6 +193,10 @@ fn check_servers(evidence: &Evidence, findings: &mut Findings) {
     for (server, view) in &evidence.servers {
         let mut check = findings.check("answer");
         match (&view.error, view.serial) {
+            _ if evidence.address_servers.contains(server) => check.warn(
+                format!("{server} answers only address queries, and has no SOA record"),
+                "resolvers cannot cache its empty answers: add SOA and NS records if the device allows that",
+            ),
             (Some(error), _) => check.failed_query(
                 Level::Fault,
                 format!("{server}: {error}"),

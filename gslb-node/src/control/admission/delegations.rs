@@ -8,7 +8,7 @@ use crate::context::text::first_and_more;
 use crate::control::changes::Changes;
 use futures::future::join_all;
 use gslb_data_path::compile::signing::key_tag;
-use gslb_dns_client::exchange::{QueryMode, error_rcode, lookup};
+use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup};
 use gslb_dns_client::parent;
 use gslb_model::digest::sha256;
 use gslb_model::record::rtype;
@@ -17,6 +17,7 @@ use gslb_state::Command;
 use gslb_state::is_nonempty_and_all;
 use gslb_state::records::Edit;
 use gslb_state::safety::{Risk, Rule};
+use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RecordType};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -29,7 +30,7 @@ const ADDRESSES_MAX: usize = 16;
 const DIGEST_SHA256: u8 = 2;
 
 enum Response {
-    /// The server has the zone. Holds the RDATA of its DNSKEY records, if they were requested and received.
+    /// The server has the zone, or addresses for its apex. Holds the RDATA of its DNSKEY records, if they were requested and received.
     Serves(Option<Vec<Vec<u8>>>),
     Lacks(String),
     Unknown(String),
@@ -141,16 +142,28 @@ async fn query(address: IpAddr, child: &DnsName, wants_keys: bool) -> Response {
         return Response::Unknown("cannot be queried".to_owned());
     };
     let server = (address, 53).into();
-    let answer = match lookup(server, &name, RecordType::SOA, QueryMode::Authoritative).await {
-        Ok(answer) => answer,
-        Err(error) => return Response::Unknown(format!("does not answer at {address} ({error})")),
-    };
-    let has_soa = answer.answers.iter().any(|it| it.record_type() == RecordType::SOA);
-    if !(answer.metadata.authoritative && has_soa) {
-        let code = error_rcode(&answer).unwrap_or_else(|| "without the zone".to_owned());
-        return Response::Lacks(format!("answers {code} at {address}"));
+    // Both queries run at once, so that a silent server costs only one timeout.
+    let (soa, addresses) = tokio::join!(
+        lookup(server, &name, RecordType::SOA, QueryMode::Authoritative),
+        answers_addresses(server, &name)
+    );
+    match (soa, addresses) {
+        (Ok(answer), _) if has_own_soa(&answer) => {}
+        (_, Ok(true)) => {}
+        (Ok(answer), Ok(false)) => {
+            let code = error_rcode(&answer).unwrap_or_else(|| "without the zone".to_owned());
+            return Response::Lacks(format!("answers {code} at {address}"));
+        }
+        (Err(error), _) | (_, Err(error)) => {
+            return Response::Unknown(format!("does not answer at {address} ({error})"));
+        }
     }
     Response::Serves(if wants_keys { parent::keys(server, &name).await.ok() } else { None })
+}
+
+fn has_own_soa(answer: &Message) -> bool {
+    answer.metadata.authoritative
+        && answer.answers.iter().any(|record| record.record_type() == RecordType::SOA)
 }
 
 fn judge(child: &DnsName, ds: &[&[u8]], responses: &[(DnsName, Response)]) -> Option<Outcome> {
