@@ -4,6 +4,7 @@ use gslb_state::nodes::Shortage;
 #[cfg(unix)]
 use rustix::io::Errno;
 use std::io::{self, ErrorKind};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// The reason why a server provided no usable answer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
@@ -46,4 +47,28 @@ pub fn shortage(error: &io::Error) -> Option<Shortage> {
         ErrorKind::OutOfMemory => Some(Shortage::Memory),
         _ => None,
     }
+}
+
+/// Determines the cause of a shortage on the way to `address`.
+///
+/// TCP reports a missing source address, as with IPv6 disabled by sysctl, with the same error as exhausted ports. UDP
+/// has different errors for the two.
+pub fn shortage_towards(shortage: Shortage, address: SocketAddr) -> Shortage {
+    if shortage == Shortage::Ports
+        && look_up_route(address).is_err_and(|error| error.kind() == ErrorKind::AddrNotAvailable)
+    {
+        return Shortage::AddressFamily;
+    }
+    shortage
+}
+
+/// Connects a UDP socket, which selects a route and a source address, and sends nothing.
+///
+/// # Errors
+/// Fails if this machine has no route, no source address or no socket for `address`.
+pub fn look_up_route(mut address: SocketAddr) -> io::Result<()> {
+    let any: IpAddr =
+        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+    address.set_port(address.port().max(1));
+    UdpSocket::bind((any, 0))?.connect(address)
 }

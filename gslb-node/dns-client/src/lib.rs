@@ -10,4 +10,4 @@ pub mod parent;
 pub mod stub;
 pub mod transport;
 
-pub use error::{QueryError, QueryErrorKind, shortage};
+pub use error::{QueryError, QueryErrorKind, look_up_route, shortage, shortage_towards};

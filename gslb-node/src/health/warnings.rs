@@ -116,11 +116,11 @@ pub(crate) fn shortage_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
     let note = |NodeReport { name, shortage, .. }: &NodeReport| {
         let remedy = match (*shortage)? {
             Shortage::Descriptors => "Raise its limit (LimitNOFILE=, ulimit -n, fs.file-max)",
-            Shortage::Ports => {
-                "Check what uses the ports (ss -s, net.ipv4.ip_local_port_range), and its addresses"
-            }
+            Shortage::Ports => "Check what uses the ports (ss -s, net.ipv4.ip_local_port_range)",
             Shortage::Memory => "Free memory on its machine",
-            Shortage::AddressFamily => "Enable the family, or limit the monitor to other `sites`",
+            Shortage::AddressFamily => {
+                "Enable that version on its machine, or limit the monitor to other `sites`"
+            }
         };
         let lack = (*shortage)?.describe();
         Some(Finding::of_node(

@@ -2,11 +2,11 @@
 //! network.
 
 use gslb_api::Shortage;
-use gslb_dns_client::shortage;
+use gslb_dns_client::{look_up_route, shortage, shortage_towards};
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::iter::successors;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
 use super::tls;
 
@@ -64,35 +64,35 @@ impl Failure {
         let reason = chain().last().map(ToString::to_string).unwrap_or_default();
         let io_errors = chain().filter_map(|error| error.downcast_ref::<io::Error>());
         if let Some(shortage) = io_errors.clone().find_map(shortage) {
-            let reason = format!("this node has {}", shortage.describe());
-            return Self { reason, evidence: Evidence::Shortage(shortage) };
+            return Self::from_shortage(shortage);
         }
         let evidence = io_errors.map(|it| Evidence::from_kind(it.kind())).max().unwrap_or_default();
         Self { reason, evidence }
     }
 
-    /// Counts a missing route as silence if this node has a route, because the error then comes from further away.
+    /// Refines the errors of the kernel that have several causes, by looking up the route to `address`.
     pub(super) fn towards(self, address: SocketAddr) -> Self {
-        let is_unrouted = matches!(self.evidence, Evidence::NoRoute | Evidence::HostUnreachable);
-        if is_unrouted && has_route(address) {
-            Self { evidence: Evidence::Silence, ..self }
-        } else {
-            self
+        match self.evidence {
+            Evidence::Shortage(shortage) => {
+                Self::from_shortage(shortage_towards(shortage, address))
+            }
+            // This node has a route, so the error comes from further away.
+            Evidence::NoRoute | Evidence::HostUnreachable if look_up_route(address).is_ok() => {
+                Self { evidence: Evidence::Silence, ..self }
+            }
+            _ => self,
         }
+    }
+
+    fn from_shortage(shortage: Shortage) -> Self {
+        let reason = format!("this node has {}", shortage.describe());
+        Self { reason, evidence: Evidence::Shortage(shortage) }
     }
 
     /// Returns this failure with the step that succeeded before it, as in "HTTP 200, then connection reset".
     pub(super) fn after(self, step: &str) -> Self {
         Self { reason: format!("{step}, then {}", self.reason), ..self }
     }
-}
-
-/// Connects a UDP socket, which looks up the route and sends nothing.
-fn has_route(mut address: SocketAddr) -> bool {
-    let any: IpAddr =
-        if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-    address.set_port(address.port().max(1));
-    UdpSocket::bind((any, 0)).and_then(|socket| socket.connect(address)).is_ok()
 }
 
 impl Evidence {

@@ -4,7 +4,7 @@
 use futures::future::{BoxFuture, Either};
 use futures::stream::{FuturesUnordered, StreamExt};
 use gslb_api::Shortage;
-use gslb_dns_client::shortage;
+use gslb_dns_client::{shortage, shortage_towards};
 use gslb_sync::IgnorePoison;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -137,7 +137,7 @@ impl Reference {
 async fn connect(addresses: Vec<SocketAddr>) -> Reach {
     let tries = addresses.into_iter().map(|address| async move {
         let Err(error) = TcpStream::connect(address).await else { return Reach::Reached };
-        match shortage(&error) {
+        match shortage(&error).map(|shortage| shortage_towards(shortage, address)) {
             _ if error.kind() == ErrorKind::ConnectionRefused => Reach::Reached,
             // A family that this node never had must not hide the failure of the other family.
             Some(Shortage::AddressFamily) | None => Reach::Unreachable,

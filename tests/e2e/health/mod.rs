@@ -6,6 +6,7 @@ mod addresses;
 mod balancers;
 pub(crate) mod checks;
 mod degraded;
+mod disabled_ipv6;
 mod elections;
 mod endpoint_monitors;
 mod endpoint_sites;

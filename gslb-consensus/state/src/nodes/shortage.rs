@@ -8,11 +8,11 @@ use serde::{Deserialize, Serialize};
 pub enum Shortage {
     /// File descriptors.
     Descriptors,
-    /// Ephemeral ports, or a source address. The kernel reports both with the same error.
+    /// Ephemeral ports.
     Ports,
     /// Kernel memory for sockets.
     Memory,
-    /// The kernel's support for IPv4 or IPv6.
+    /// The kernel's support for IPv4 or IPv6, or a source address of that family.
     AddressFamily,
 }
 
@@ -21,9 +21,9 @@ impl Shortage {
     pub fn describe(self) -> &'static str {
         match self {
             Self::Descriptors => "no free file descriptor",
-            Self::Ports => "no free port or source address",
+            Self::Ports => "no free port",
             Self::Memory => "no memory for sockets",
-            Self::AddressFamily => "no kernel support for the address family",
+            Self::AddressFamily => "no usable address of one IP version, usually IPv6",
         }
     }
 }

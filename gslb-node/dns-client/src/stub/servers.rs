@@ -156,7 +156,7 @@ impl Servers {
         if let Some(shortage) =
             result.as_ref().ok().and_then(|it| crate::shortage(it.as_ref().err()?))
         {
-            return Err(LookupError::Shortage(shortage));
+            return Err(LookupError::Shortage(crate::shortage_towards(shortage, server)));
         }
         let mut contacts = self.contacts.lock().ignore_poison();
         let Ok(result) = result else {
