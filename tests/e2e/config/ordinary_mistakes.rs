@@ -84,6 +84,8 @@ fn repeated_clear_keeps_the_weight_of_another_author(cluster: &Cluster) {
     assert!(is_in(0));
     let history = on_call.json("history")["changes"].clone();
     assert_prints(&job, "set-weight fra --clear", &[], 0, "no changes");
+    let repeated = on_call.json("set-weight fra --clear");
+    assert!(repeated["effect"]["summary"].is_string(), "{repeated}");
     assert!(history.is_array() && on_call.json("history")["changes"] == history);
 }
 

@@ -3,7 +3,7 @@
 
 use super::Changes;
 use super::address_overrides::{address_notes, covered_endpoints};
-use super::already_removed::{already_cleared, already_declared, already_removed};
+use super::already_removed::{AlreadyRemoved, already_cleared, already_declared, already_removed};
 use super::effect::Summary;
 use super::forcing::{permanent_notes, switched_notes};
 use super::harm::{find_harm, lead_with};
@@ -112,18 +112,29 @@ async fn ordinary_change(
         return Ok(Json(repaired));
     }
     let principal = operator.principal.clone();
-    let removed = match already_declared(changes, request, &operator.origin).await {
-        Some(declared) => declared,
-        None => match commit_change(changes, operator, request).await {
-            Err(refusal) => already_removed(changes, &principal.name, request, refusal).await?,
-            done => return done,
-        },
+    let authorize = |removed: &AlreadyRemoved| {
+        changes.context.cluster.state().authorize(
+            &principal.name,
+            &principal.grant,
+            &removed.proposal,
+        )
     };
-    changes.context.cluster.state().authorize(
-        &principal.name,
-        &principal.grant,
-        &removed.proposal,
-    )?;
+
+    if let Some(declared) = already_declared(changes, request, &operator.origin).await {
+        authorize(&declared)?;
+        // The reply has the same fields as that of the first `set-weight --clear`.
+        let state = changes.context.cluster.served_state();
+        let case = Case::new(state.clone(), declared.proposal.clone(), operator);
+        let Summary { effect, stays, .. } = changes.summary_on(state.into(), &case).await;
+        return Ok(Json(Applied { effect, stays, ..declared.into_applied() }));
+    }
+
+    let refusal = match commit_change(changes, operator, request).await {
+        Ok(applied) => return Ok(applied),
+        Err(refusal) => refusal,
+    };
+    let removed = already_removed(changes, &principal.name, request, refusal).await?;
+    authorize(&removed)?;
     Ok(Json(removed.into_applied()))
 }
 
