@@ -4,6 +4,7 @@
 use super::alternatives::Alternatives;
 use super::board::{OwnVerdict, Rule};
 use super::check::balancer::counted::{BalancerCounters, CounterHistory};
+use super::check::balancer::readings::Age;
 use super::error_rate::aged;
 use super::observation::Observation;
 use super::verdict::{Surroundings, Verdict};
@@ -165,11 +166,11 @@ impl Probers {
                 if result.ok && matches!(task.monitor.check, Check::Balancer(_)) {
                     let Counters { requests, errors, uptime_s } = servers.counters(task.endpoint);
                     let counters = BalancerCounters::new(requests, errors);
-                    let uptime = Some(Duration::from_secs(uptime_s));
+                    let age = Some(Age::exact(uptime_s));
                     task.history.update_rates(
                         now,
                         counters,
-                        uptime,
+                        age,
                         result.load.insert(BalancerLoad::default()),
                     );
                 }

@@ -36,12 +36,29 @@ fn start_cluster(fra: &Haproxy, iad: &Haproxy, interval: &str, recheck: &str) ->
 
 #[test]
 fn errors_count_although_no_process_is_probed_twice() {
+    shed_during_reloads(|_| {});
+}
+
+#[test]
+fn errors_count_although_each_process_starts_with_its_backend_down() {
+    // So it is with servers that HAProxy finds through DNS.
+    shed_during_reloads(|haproxy| {
+        for state in ["maint", "ready"] {
+            haproxy.command(&format!(
+                "set server web/one state {state}; set server web/broken state {state}"
+            ));
+        }
+    });
+}
+
+fn shed_during_reloads(after_reload: fn(&Haproxy)) {
     let Some(()) = programs::need(&["haproxy"]) else { return };
     let [mut fra, iad] = [(); 2].map(|()| Haproxy::start(half_broken));
-    let cluster = start_cluster(&fra, &iad, "3s", "3s");
+    let cluster = start_cluster(&fra, &iad, "4s", "4s");
 
     wait::until_true("clients to move", || {
         fra.reload(&half_broken(fra.address));
+        after_reload(&fra);
         // Each process has the same counters, so their differences show nothing.
         for _ in 0..40 {
             fra.request(9_000, "/");

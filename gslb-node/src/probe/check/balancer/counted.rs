@@ -3,7 +3,7 @@
 use gslb_api::BalancerLoad;
 use std::time::{Duration, Instant};
 
-use super::readings::Readings;
+use super::readings::{Age, Readings};
 use crate::probe::error_rate::{ErrorHistory, MIN_REQUESTS};
 
 /// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
@@ -83,16 +83,16 @@ impl CounterHistory {
         self.readings.shows_replicas(now)
     }
 
-    /// Records the counters of a process with the given uptime, and fills in the request rate, error rate and response
+    /// Records the counters of a process of the given age, and fills in the request rate, error rate and response
     /// time of `load`.
     pub(in crate::probe) fn update_rates(
         &mut self,
         at: Instant,
         counters: BalancerCounters,
-        uptime: Option<Duration>,
+        age: Option<Age>,
         load: &mut BalancerLoad,
     ) {
-        if let Some(increase) = self.readings.advance(at, counters, uptime) {
+        if let Some(increase) = self.readings.advance(at, counters, age) {
             if let Some(restarted_at) = increase.restarted_at {
                 self.errors.skip_until(restarted_at);
             }
@@ -157,8 +157,8 @@ mod tests {
         let start = Instant::now();
         for (second, uptime_s) in [(0, 3), (10, 4), (20, 1), (30, 2)] {
             let counters = BalancerCounters::new(uptime_s * 100, uptime_s * 30);
-            let uptime = Some(Duration::from_secs(uptime_s));
-            history.update_rates(start + Duration::from_secs(second), counters, uptime, &mut load);
+            let age = Some(Age::exact(uptime_s));
+            history.update_rates(start + Duration::from_secs(second), counters, age, &mut load);
         }
         assert_eq!((load.requests_per_second, load.errors_permille), (Some(100), Some(300)));
     }

@@ -5,7 +5,7 @@ pub(in crate::probe) mod counted;
 mod envoy;
 mod haproxy;
 mod nginx;
-mod readings;
+pub(in crate::probe) mod readings;
 mod stats;
 mod upstreams;
 
@@ -97,7 +97,7 @@ impl BalancerProbe {
         let (mut history, now) = (self.history.lock().ignore_poison(), clock::now());
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
-            history.update_rates(now, stats.counters, stats.uptime, &mut stats.load);
+            history.update_rates(now, stats.counters, stats.age, &mut stats.load);
         }
         let is_blind = self.is_auto && !stats.counts_errors;
         let notes = [

@@ -15,8 +15,40 @@ const OTHERS_MAX: usize = 16;
 /// The time for which a jump is a sign of replicas.
 const EVIDENCE_TIME: Duration = Duration::from_secs(600);
 
-/// The amount by which an uptime in whole seconds can exceed the true one.
-const UPTIME_ERROR: Duration = Duration::from_secs(1);
+/// The amount by which an age in whole seconds can differ from the true one.
+const AGE_ERROR: Duration = Duration::from_secs(1);
+
+/// The age of a process, according to a timer that starts again at each outage of a backend.
+#[derive(Clone, Copy)]
+pub(in crate::probe) struct Age {
+    pub(super) at_least: Duration,
+    pub(super) outages: u64,
+}
+
+impl Age {
+    #[cfg(test)]
+    pub(in crate::probe) fn exact(seconds: u64) -> Self {
+        Self { at_least: Duration::from_secs(seconds), outages: 0 }
+    }
+
+    /// Returns what the timers of two backends of one process show together.
+    pub(super) fn combine(self, other: Self) -> Self {
+        Self {
+            at_least: self.at_least.max(other.at_least),
+            outages: self.outages.min(other.outages),
+        }
+    }
+
+    /// Returns whether the process has started since a reading that was taken `elapsed` ago.
+    fn has_started_since(self, earlier: Option<Self>, elapsed: Duration) -> bool {
+        if self.outages == 0 {
+            return self.at_least <= elapsed + AGE_ERROR;
+        }
+        // Without a further outage, the timer of the same process would have kept running.
+        let has_new_outage = earlier.is_none_or(|earlier| self.outages > earlier.outages);
+        !has_new_outage && self.at_least.saturating_add(2 * AGE_ERROR) <= elapsed
+    }
+}
 
 /// The requests that a reading adds to those of the earlier readings.
 pub(super) struct Increase {
@@ -27,7 +59,7 @@ pub(super) struct Increase {
 
 #[derive(Default)]
 pub(super) struct Readings {
-    last: Option<(Instant, BalancerCounters)>,
+    last: Option<(Instant, BalancerCounters, Option<Age>)>,
     /// The requests per second between the last two readings, unless the counters jumped.
     rate: Option<f64>,
     /// The last counters of other processes, oldest first.
@@ -39,22 +71,22 @@ pub(super) struct Readings {
 }
 
 impl Readings {
-    /// Records a reading from a process with the given uptime. Returns `None` if its new requests are unknown.
+    /// Records a reading from a process of the given age. Returns `None` if its new requests are unknown.
     pub(super) fn advance(
         &mut self,
         at: Instant,
         now: BalancerCounters,
-        uptime: Option<Duration>,
+        age: Option<Age>,
     ) -> Option<Increase> {
-        let (before, last) = self.last.replace((at, now))?;
+        let (before, last, last_age) = self.last.replace((at, now, age))?;
         let elapsed = at.saturating_duration_since(before);
 
-        if let Some(uptime) = uptime
-            && uptime <= elapsed + UPTIME_ERROR
+        if let Some(age) = age
+            && age.has_started_since(last_age, elapsed)
         {
             // The next reading may still come from an older replica.
             self.steady = 0;
-            let restarted_at = before + elapsed.saturating_sub(uptime);
+            let restarted_at = before + elapsed.saturating_sub(age.at_least);
             return Some(Increase { counters: now, restarted_at: Some(restarted_at) });
         }
 
@@ -145,7 +177,7 @@ mod tests {
             let at = start + Duration::from_secs(second);
             let uptime_s = (second + phase_s) % period_s;
             let counters = BalancerCounters::new(uptime_s * 100, uptime_s * 30);
-            match readings.advance(at, counters, Some(Duration::from_secs(uptime_s))) {
+            match readings.advance(at, counters, Some(Age::exact(uptime_s))) {
                 Some(added) => assert!(added.counters.errors <= 11 * 30, "an error counts twice"),
                 None => discarded += 1,
             }
@@ -165,6 +197,31 @@ mod tests {
         }
     }
 
+    /// Returns the errors that readings every 10 s add up to. Each has the errors, the timer and the outages of a page.
+    fn errors_with_outages(pages: &[(u64, u64, u64)]) -> u64 {
+        let mut readings = Readings::default();
+        let mut at = Instant::now();
+        let mut sum = 0;
+        for &(errors, timer_s, outages) in pages {
+            at += Duration::from_secs(10);
+            let age = Age { at_least: Duration::from_secs(timer_s), outages };
+            let added = readings.advance(at, BalancerCounters::new(errors, errors), Some(age));
+            sum += added.map_or(0, |added| added.counters.errors);
+        }
+        sum
+    }
+
+    #[test]
+    fn reloads_are_recognised_if_each_process_starts_with_an_outage() {
+        assert_eq!(errors_with_outages(&[(30, 3, 1), (30, 3, 1), (20, 2, 1)]), 50);
+    }
+
+    #[test]
+    fn an_outage_of_the_backend_is_no_reload() {
+        let flapping = [(900, 500, 0), (900, 0, 1), (900, 9, 1), (900, 3, 2), (900, 1, 4)];
+        assert_eq!(errors_with_outages(&flapping), 0);
+    }
+
     #[test]
     fn past_errors_of_a_replica_do_not_count_beside_one_that_is_reloaded() {
         let mut readings = Readings::default();
@@ -177,7 +234,7 @@ mod tests {
             };
             let counters = BalancerCounters::new(requests, errors);
             let at = start + Duration::from_secs(turn * 10);
-            let added = readings.advance(at, counters, Some(Duration::from_secs(uptime_s)));
+            let added = readings.advance(at, counters, Some(Age::exact(uptime_s)));
             assert_eq!(added.map_or(0, |added| added.counters.errors), 0, "reading {turn}");
         }
     }

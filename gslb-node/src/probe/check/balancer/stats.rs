@@ -1,9 +1,9 @@
 //! The values that every load balancer's page is reduced to, and the verdict that follows from them.
 
 use gslb_api::BalancerLoad;
-use std::time::Duration;
 
 use super::counted::BalancerCounters;
+use super::readings::Age;
 use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::Passed;
 
@@ -20,8 +20,8 @@ pub(super) struct Stats {
     pub(super) warning: Option<String>,
     pub(super) load: BalancerLoad,
     pub(super) counters: BalancerCounters,
-    /// The age of the process that the counters belong to, in whole seconds. `None` if the page does not show it.
-    pub(super) uptime: Option<Duration>,
+    /// The age of the process that the counters belong to. `None` if the page does not show it.
+    pub(super) age: Option<Age>,
     /// Whether the page has a counter of failed requests.
     pub(super) counts_errors: bool,
 }

@@ -15,6 +15,7 @@ mod tests;
 use gslb_api::BalancerLoad;
 
 use super::counted::BalancerCounters;
+use super::readings::Age;
 use super::stats::{Stats, out_of_service};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
@@ -72,7 +73,7 @@ pub(super) fn parse(
         warning,
         load,
         counters,
-        uptime: proxies.iter().filter_map(|proxy| proxy.backend.as_ref()?.uptime).max(),
+        age: proxies.iter().filter_map(|proxy| proxy.backend.as_ref()?.age).reduce(Age::combine),
         counts_errors: selected
             .iter()
             .any(|it| it.backend.as_ref().is_some_and(|it| it.errors.is_some())),

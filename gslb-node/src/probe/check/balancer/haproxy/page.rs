@@ -4,6 +4,7 @@ use csv::StringRecord;
 use std::collections::HashMap;
 use std::time::Duration;
 
+use crate::probe::check::balancer::readings::Age;
 use crate::probe::failure::Failure;
 
 /// Upper bound for counters. The sum over all rows of a page then cannot overflow.
@@ -61,8 +62,8 @@ pub(super) struct Backend {
     /// `None` in TCP mode.
     pub(super) errors: Option<u64>,
     pub(super) response_ms: u64,
-    /// The time since HAProxy started. `None` if the backend has been down, because its timer then started again.
-    pub(super) uptime: Option<Duration>,
+    /// What the backend's timers show about the age of the process.
+    pub(super) age: Option<Age>,
 }
 
 pub(super) struct Server {
@@ -197,8 +198,10 @@ impl Row<'_> {
 
     fn backend(&self) -> Backend {
         let classes = ["hrsp_1xx", "hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"];
-        let was_always_up = self.status() == "UP" && self.sum(&["chkdown", "downtime"]) == 0;
-        let since_last_change = self.optional("lastchg").map(Duration::from_secs);
+        let age = self.optional("lastchg").map(|since_change_s| Age {
+            at_least: Duration::from_secs(since_change_s.saturating_add(self.number("downtime"))),
+            outages: self.number("chkdown"),
+        });
         Backend {
             is_unpublished: self.text("status").contains("(UNPUB)"),
             weight: self.number("weight"),
@@ -208,7 +211,7 @@ impl Row<'_> {
             responses: self.sum(&classes),
             errors: self.optional("hrsp_5xx"),
             response_ms: self.number("rtime"),
-            uptime: if was_always_up { since_last_change } else { None },
+            age,
         }
     }
 
