@@ -48,20 +48,27 @@ pub async fn lookup(
     })
 }
 
-/// Returns whether a server answers A or AAAA queries for a name with authority. Some load balancers answer no other
-/// type, not even SOA (RFC 4074 4).
+/// Returns whether a server answers A or AAAA queries for the apex of a zone with authority. Some load balancers answer
+/// no other type, not even SOA (RFC 4074 4).
+///
+/// The answer is empty if only the names below the apex have addresses. It then counts unless its SOA record shows that
+/// it comes from another zone.
 ///
 /// # Errors
 /// Fails if the server does not respond to the A query.
 pub async fn answers_addresses(server: SocketAddr, name: &Name) -> Result<bool, QueryError> {
-    let has_records = async |rtype| -> Result<bool, QueryError> {
+    let is_answered = async |rtype| -> Result<bool, QueryError> {
         let answer = lookup(server, name, rtype, QueryMode::Authoritative).await?;
-        Ok(answer.metadata.authoritative && !answer.answers.is_empty())
+        let is_from_another_zone = answer
+            .authorities
+            .iter()
+            .any(|record| record.record_type() == RecordType::SOA && record.name != *name);
+        Ok(answer.metadata.authoritative && error_rcode(&answer).is_none() && !is_from_another_zone)
     };
-    if has_records(RecordType::A).await? {
+    if is_answered(RecordType::A).await? {
         return Ok(true);
     }
-    Ok(has_records(RecordType::AAAA).await.unwrap_or(false))
+    Ok(is_answered(RecordType::AAAA).await.unwrap_or(false))
 }
 
 /// Builds a query message. The message ID is set when the query is sent.

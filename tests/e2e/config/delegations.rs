@@ -5,7 +5,7 @@ use gslb_tests::client::Query;
 use gslb_tests::hosts::Hosts;
 use gslb_tests::wait;
 use hickory_proto::op::{Message, MessageType, ResponseCode};
-use hickory_proto::rr::rdata::A;
+use hickory_proto::rr::rdata::{A, SOA};
 use hickory_proto::rr::{RData, Record, RecordType};
 use std::net::UdpSocket;
 
@@ -14,6 +14,8 @@ use std::net::UdpSocket;
 enum Reply {
     Address,
     NoRecords,
+    /// No records, and the SOA record of the parent zone.
+    NoRecordsInParent,
     Error(ResponseCode),
     Silence,
 }
@@ -35,6 +37,11 @@ fn start_server(address: &str, to_address_queries: Reply, to_others: Reply) {
                     message.add_answer(Record::from_rdata(question.name().clone(), 30, address));
                 }
                 Reply::NoRecords => {}
+                Reply::NoRecordsInParent => {
+                    let parent = question.name().base_name();
+                    let soa = SOA::new(parent.clone(), parent.clone(), 1, 60, 60, 60, 60);
+                    message.add_authority(Record::from_rdata(parent, 30, RData::SOA(soa)));
+                }
                 Reply::Error(code) => message.metadata.response_code = code,
                 Reply::Silence => continue,
             }
@@ -57,8 +64,11 @@ fn delegation_to_a_server_that_answers_only_address_queries_is_accepted() {
     for (number, to_others) in (1..).zip(working) {
         start_server(&format!("127.0.3.{number}"), Reply::Address, to_others);
     }
+    // This server has addresses only for the names below the apex.
+    start_server("127.0.3.5", Reply::NoRecords, Reply::NoRecords);
     start_server("127.0.4.1", refused, refused);
     start_server("127.0.4.2", no_such_name, no_such_name);
+    start_server("127.0.4.3", Reply::NoRecordsInParent, Reply::NoRecordsInParent);
 
     let cluster = traffic::cluster(1);
     cluster.apply(&delegating_to("127.0.3.1"));
@@ -71,14 +81,14 @@ fn delegation_to_a_server_that_answers_only_address_queries_is_accepted() {
         cluster.operator.attempt("apply --dry-run --probe -f", &[&file])
     };
 
-    for broken in ["127.0.4.1", "127.0.4.2"] {
+    for broken in ["127.0.4.1", "127.0.4.2", "127.0.4.3"] {
         wait::until_matches(
             "a refusal",
             || try_server(broken),
             |output| output.code == 1 && format!("{output:?}").contains("breaks the delegation"),
         );
     }
-    for working in ["127.0.3.2", "127.0.3.3", "127.0.3.4"] {
+    for working in ["127.0.3.2", "127.0.3.3", "127.0.3.4", "127.0.3.5"] {
         let output = try_server(working);
         assert!(output.code == 0 && !output.out.contains("delegation of"), "{output:?}");
     }

@@ -30,7 +30,7 @@ pub(super) struct Evidence {
     pub(super) unqueried: BTreeSet<Name>,
     /// The answers from each address that a resolver would query.
     pub(super) servers: BTreeMap<SocketAddr, ChildView>,
-    /// The servers that have addresses for the apex, but no SOA record. Empty if the cluster serves the zone.
+    /// The servers that answer address queries, but have no SOA record. Empty if the cluster serves the zone.
     pub(super) address_servers: BTreeSet<SocketAddr>,
     pub(super) key: Option<ZoneKeyLine>,
     /// The time of the queries, in seconds since the Unix epoch.

@@ -30,7 +30,8 @@ const ADDRESSES_MAX: usize = 16;
 const DIGEST_SHA256: u8 = 2;
 
 enum Response {
-    /// The server has the zone, or addresses for its apex. Holds the RDATA of its DNSKEY records, if they were requested and received.
+    /// The server has the zone, or answers its address queries. Holds the RDATA of its DNSKEY records, if they were
+    /// requested and received.
     Serves(Option<Vec<Vec<u8>>>),
     Lacks(String),
     Unknown(String),
