@@ -102,8 +102,8 @@ impl Inputs<'_> {
                 }
                 let line = self.name_line(steered, &group, unused_regions.clone(), status);
                 let merged = match names.remove(name) {
-                    Some(other) if is_main => with_worst_state(line, other),
-                    Some(other) => with_worst_state(other, line),
+                    Some(other) if is_main => with_other_clients(line, other),
+                    Some(other) => with_other_clients(other, line),
                     None => line,
                 };
                 names.insert(name, merged);
@@ -230,8 +230,20 @@ fn shedding_pools(state: &State) -> BTreeSet<PoolId> {
     pools
 }
 
-/// Returns `line`, with the state of the name's clients in `other` if that state is worse.
-fn with_worst_state(mut line: NameLine, other: NameLine) -> NameLine {
+/// Adds the answers that other clients of a name get to its line, and their state if that is worse.
+fn with_other_clients(mut line: NameLine, other: NameLine) -> NameLine {
+    line.status.more_answers += other.status.more_answers;
+    for answer in other.status.answers {
+        if line.status.answers.contains(&answer) {
+            continue;
+        }
+        if line.status.answers.len() < ANSWERS_LISTED_MAX {
+            line.status.answers.push(answer);
+        } else {
+            line.status.more_answers += 1;
+        }
+    }
+
     if other.status.state.rank() < line.status.state.rank() {
         (line.status.state, line.status.problem) = (other.status.state, other.status.problem);
     }
