@@ -1,9 +1,9 @@
 //! Disk faults: a full, a slow and a failing disk.
 
 use crate::scene::Scene;
+use gslb_tests::hosts::Hosts;
 use gslb_tests::injection::Injection;
-use std::fs::{File, remove_file};
-use std::io::Write as _;
+use std::fs::remove_file;
 
 /// Duration of each sync on a slow disk, in ms. It exceeds half of the heartbeat interval of every timer preset.
 const SLOW_MS: u32 = 700;
@@ -11,18 +11,10 @@ const SLOW_MS: u32 = 700;
 /// The C library's text for the injected error.
 const EIO: &str = "Input/output error";
 
-/// Writes a file that takes all free space of its disk.
-pub(crate) fn fill(ballast: &std::path::Path) {
-    let mut file = File::create(ballast).expect("the ballast file can be created");
-    let block = vec![0_u8; 256 << 10];
-    while file.write_all(&block).is_ok() {}
-}
-
 pub(crate) fn full(scene: &mut Scene<'_>) {
     let (leader, (other, _)) = scene.roles();
     let name = scene.name(leader);
-    let ballast = scene.cluster.nodes[leader].disk().join("ballast");
-    fill(&ballast);
+    let ballast = Hosts::fill_disk(&scene.cluster.nodes[leader].disk());
     scene.wait_for_changes();
     let warning = format!(
         "node {name}: the disk is full: Raft is stopped on this node; it still answers DNS queries"

@@ -51,8 +51,9 @@ fn main() -> ExitCode {
     let options = Options::parse();
     let faults = options.faults();
     if options.passed.list {
-        // All faults share one cluster, so they are one test.
-        return options.passed.print_list(["faults", "sick"]);
+        // All faults share one cluster, so they are one test. Sick nodes mostly wait, so their scenarios run in parallel.
+        let tests = ["faults".to_owned()].into_iter().chain(sick::default_names());
+        return options.passed.print_list(tests);
     } else if let Some(name) = options.sick_scenarios() {
         if let Some(reason) = gslb_tests::programs::missing(&["strace", "prlimit", "sysctl"]) {
             gslb_tests::programs::skip("sick", &reason);

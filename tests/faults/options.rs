@@ -17,7 +17,7 @@ Examples (each after `cargo test -p gslb-tests --test faults --`):
                            every fault once
   --minutes 10             all faults, repeated for ten minutes
   disk- slow-link          only faults whose name contains one of these strings
-  sick                     five scenarios with sick nodes; `sick-` runs all, `sick-fulldisk` some
+  sick                     six scenarios with sick nodes; `sick-` runs all, `sick-fulldisk` some
   --timers region          with the timers of a cluster within one region")]
 pub(crate) struct Options {
     /// Inject only the faults whose name contains one of these strings [default: all].

@@ -18,8 +18,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 pub(crate) const NODES: usize = 3;
-/// Size of each node's data disk, in MiB. The nodes compact their log below 16 MiB of free space, give up leadership
-/// below 10 MiB, and stop Raft below 5 MiB.
+/// Size of each node's data disk, in MiB. The nodes compact their log and give up leadership below 16 MiB of free
+/// space, and stop Raft below 5 MiB.
 const DISK_MIB: u32 = 40;
 /// Number of clients that change and read weights. Each node is the first choice of two clients.
 const CLIENTS: usize = 2 * NODES;

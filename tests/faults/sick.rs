@@ -1,10 +1,12 @@
 //! Nodes that run but are sick: the leader, a majority or all of them have the same local problem.
 //!
 //! In each scenario, healthy endpoints keep their clients, a failed endpoint leaves the answers, an emergency drain is
-//! served, and the nodes heal by themselves.
+//! served, and the nodes heal by themselves. The sickness outlasts every timeout after which a node loses its votes. In
+//! that time the cluster writes nothing, a private endpoint fails over, and a traffic file is applied.
 
-use crate::disk;
 use gslb_slowdown::scaled;
+use gslb_test_traffic::TrafficFile;
+use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::hosts::{Hosts, ip};
@@ -32,6 +34,7 @@ enum Sickness {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Victims {
     Leader,
+    Follower,
     /// The leader and one follower.
     Majority,
     /// Both followers, which keep answering the heartbeats of a healthy leader.
@@ -44,6 +47,7 @@ impl Victims {
     fn places(self) -> (Range<usize>, usize) {
         match self {
             Self::Leader => (0..1, 2),
+            Self::Follower => (1..2, 2),
             Self::Majority => (0..2, 2),
             Self::Followers => (1..3, 0),
             Self::All => (0..3, 2),
@@ -54,8 +58,9 @@ impl Victims {
 use Sickness::{BlockedLog, FailingDisk, FullDisk, HangingDisk, NoFiles, NoPorts};
 
 /// The scenarios that the name `sick` selects.
-const SELECTION: [(Sickness, Victims); 5] = [
+const SELECTION: [(Sickness, Victims); 6] = [
     (FullDisk, Victims::Leader),
+    (HangingDisk, Victims::Follower),
     (HangingDisk, Victims::Followers),
     (FailingDisk, Victims::All),
     (BlockedLog, Victims::All),
@@ -63,17 +68,36 @@ const SELECTION: [(Sickness, Victims); 5] = [
 ];
 
 const LIMIT: Duration = Duration::from_secs(30);
+/// How long each sickness lasts at least.
+const DURATION: Duration = Duration::from_secs(45);
+/// The last part of that time, in which the log entries are counted.
+const IDLE_TIME: Duration = Duration::from_secs(15);
+/// The address that the private names fail over to.
+const SPARE: &str = "192.0.2.99";
+
+fn name_of((sickness, victims): (Sickness, Victims)) -> String {
+    format!("sick-{sickness:?}-{victims:?}").to_lowercase()
+}
+
+pub(crate) fn default_names() -> impl Iterator<Item = String> {
+    SELECTION.into_iter().map(name_of)
+}
 
 /// Returns the scenarios that a name selects, such as `sick`, `sick-` or `sick-fulldisk-all`.
 fn select(name: &str) -> Vec<(Sickness, Victims)> {
-    let victims = [Victims::Leader, Victims::Majority, Victims::Followers, Victims::All];
+    let victims =
+        [Victims::Leader, Victims::Follower, Victims::Majority, Victims::Followers, Victims::All];
     let all = [HangingDisk, FullDisk, FailingDisk, BlockedLog, NoPorts, NoFiles]
         .into_iter()
         .flat_map(|it| victims.map(|who| (it, who)));
     let is_named = |it: &(Sickness, Victims)| match name {
         "sick" => SELECTION.contains(it),
-        _ => format!("sick-{:?}-{:?}", it.0, it.1).to_lowercase().starts_with(name),
+        _ => name_of(*it).starts_with(name),
     };
+    // One whole name is the start of another.
+    if let Some(scenario) = all.clone().find(|scenario| name_of(*scenario) == name) {
+        return vec![scenario];
+    }
     all.filter(is_named).collect()
 }
 
@@ -81,24 +105,31 @@ struct Lab {
     cluster: Cluster,
     hosts: Arc<Hosts>,
     servers: [Endpoint; 3],
+    /// For each node, a server that only this node probes.
+    private_servers: [Endpoint; 3],
+    /// The number of traffic files that have been sent.
+    files: u32,
 }
 
 /// Runs the scenarios that `name` selects, and panics if one fails. Returns whether there were any.
 pub(crate) fn run(name: &str, timers: &'static str) -> bool {
     let hosts = Arc::new(Hosts::new(3));
     let servers = [0, 1, 2].map(|_| Endpoint::start(hosts.own_address()));
+    let private_servers = [0, 1, 2].map(|_| Endpoint::start(hosts.own_address()));
     let setup =
         Setup { hosts: Some(Arc::clone(&hosts)), disk_mib: Some(40), timers, ..Setup::default() };
     let mut cluster = Cluster::init(&["n1", "n2", "n3"], &setup);
     for node in &cluster.nodes {
-        let references = format!("references = [\"{}\"]\n", servers[2].address());
+        let settings =
+            format!("site = {:?}\nreferences = [\"{}\"]\n", node.name, servers[2].address());
         node.edit_config(|text| {
-            references + &text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
+            settings + &text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
         });
     }
     cluster.start();
-    cluster.apply(&traffic::file(&servers));
-    let mut lab = Lab { cluster, hosts, servers };
+    let mut lab = Lab { cluster, hosts, servers, private_servers, files: 0 };
+    let file = lab.next_traffic_file();
+    lab.cluster.apply(&file);
     for (sickness, victims) in select(name) {
         lab.wait_until_healed();
         let [failover, drain] = lab.play(sickness, victims).map(|it| it.map(|it| it.as_secs()));
@@ -111,6 +142,73 @@ pub(crate) fn run(name: &str, timers: &'static str) -> bool {
 }
 
 impl Lab {
+    /// Returns the usual traffic file with one private name for each node. Each call changes a TTL.
+    fn next_traffic_file(&mut self) -> String {
+        self.files += 1;
+        let mut file = TrafficFile::extending(traffic::file(&self.servers));
+        // No scenario drains these two regions.
+        file.region("own");
+        file.policy("own-first");
+        file.filter("failover").strings("order", ["own", "sin"]);
+        for (node, server) in self.cluster.nodes.iter().zip(&self.private_servers) {
+            let site = &node.name;
+            file.monitor(site, "http").interval("400ms").cooldown("0ms").strings("sites", [site]);
+            file.pool(site).monitor(site);
+            file.endpoint(format!("{site}-own"), "own")
+                .address("192.0.2.98")
+                .probe(server.address());
+            file.endpoint(format!("{site}-spare"), "sin").address(SPARE).value("monitor", false);
+            file.name(format!("{site}.shop.example."), site)
+                .policy("own-first")
+                .ttl(60 + self.files);
+        }
+        file.finish()
+    }
+
+    /// Returns whether a node answers the private name of `owner` with the spare address.
+    fn gives_spare(&self, node: usize, owner: usize) -> bool {
+        let query = Query::new(&format!("{}.shop.example.", self.cluster.nodes[owner].name), "A");
+        query.ask(self.cluster.nodes[node].dns()).data() == [SPARE]
+    }
+
+    /// Lets the sickness continue until it has lasted long enough, and checks that the cluster is idle at its end.
+    fn expect_no_log_entries(&self, operator: &Operator, since: Instant, region: usize) {
+        self.expect_steady(region, (DURATION - IDLE_TIME).saturating_sub(since.elapsed()));
+        let revision = || operator.json("status")["revision"].clone();
+        let before = revision();
+        self.expect_steady(region, IDLE_TIME);
+        assert_eq!(revision(), before, "the idle cluster has written\n{}", self.cluster.logs());
+    }
+
+    /// Fails the private server of a sick node. Without a quorum, only that node can follow.
+    fn expect_private_failover(&self, owner: usize, has_quorum: bool) {
+        assert!(!(0..3).any(|node| self.gives_spare(node, owner)), "a healthy server lost clients");
+        let start = Instant::now();
+        self.private_servers[owner].answer_with(503);
+        for node in (0..3).filter(|node| has_quorum || *node == owner) {
+            wait::until_true("the private name to fail over", || self.gives_spare(node, owner));
+        }
+        assert!(start.elapsed() < scaled(LIMIT / 2), "{:?}", start.elapsed());
+    }
+
+    /// Checks that all nodes serve a new file within the default timeout of `--wait`, or else that the apply fails.
+    fn expect_apply(&mut self, operator: &Operator, has_quorum: bool) {
+        let text = self.next_traffic_file();
+        let applied =
+            operator.attempt("apply --wait -f", &[&self.cluster.write("next.toml", text)]);
+        assert_eq!(applied.code == 0, has_quorum, "{applied:?}");
+    }
+
+    /// Checks that a member which cannot write reports the cluster's history, and no broken audit trail.
+    fn expect_complete_records(&self, sick: usize) {
+        let operator = only(&self.cluster, sick);
+        let events = operator.run("events --since 40s", &[]).out;
+        assert!(!events.contains("no complete data"), "{events}");
+        let events = operator.run("events --since 1h", &[]).out;
+        assert!(events.contains("-own is down"), "{events}");
+        operator.run("audit verify", &[]);
+    }
+
     /// Returns the times that the failover and the drain took, if they were possible.
     fn play(&mut self, sickness: Sickness, victims: Victims) -> [Option<Duration>; 2] {
         let leader = self.cluster.leader();
@@ -118,6 +216,7 @@ impl Lab {
         let sick = Vec::from_iter(sick.map(|it| (leader + it) % 3));
         let operator = only(&self.cluster, (leader + contact) % 3);
         let injections = Vec::from_iter(sick.iter().map(|it| self.infect(*it, sickness)));
+        let since = Instant::now();
         let is_all = victims == Victims::All;
         let can_probe = !(is_all && matches!(sickness, NoPorts | NoFiles));
         let has_api = !(is_all && sickness == NoFiles);
@@ -146,9 +245,26 @@ impl Lab {
             self.expect_status(&operator, sickness, victims);
             took
         });
+
+        if has_api {
+            let is_of_disk = matches!(sickness, HangingDisk | FullDisk | FailingDisk);
+            let has_quorum = !is_of_disk || sick.len() == 1;
+            self.expect_no_log_entries(&operator, since, active + 1);
+            if !matches!(sickness, NoPorts | NoFiles) {
+                self.expect_private_failover(sick[0], has_quorum);
+            }
+            self.expect_apply(&operator, has_quorum);
+            if is_of_disk && has_quorum {
+                self.expect_complete_records(sick[0]);
+            }
+        } else {
+            self.expect_steady(0, DURATION.saturating_sub(since.elapsed()));
+        }
+
         drop(injections);
         sick.iter().for_each(|it| self.cure(*it, sickness));
         self.servers[0].answer_with(200);
+        self.private_servers[sick[0]].answer_with(200);
         if has_api {
             operator.until("the drain to be committed", "status", |it| {
                 let codes = it["codes"].to_string();
@@ -196,7 +312,7 @@ impl Lab {
         let _ = std::fs::remove_file(&log);
         let id = self.cluster.nodes[node].process().id();
         match sickness {
-            HangingDisk => return Some(Injection::slow_disk(id, 600_000, &log)),
+            HangingDisk => return Some(Injection::hanging_disk(id, &log)),
             FailingDisk => return Some(Injection::failing_disk(id, &log)),
             BlockedLog => {
                 return Some(Injection::blocked_file(
@@ -205,7 +321,7 @@ impl Lab {
                     &log,
                 ));
             }
-            FullDisk => disk::fill(&self.cluster.nodes[node].disk().join("ballast")),
+            FullDisk => drop(Hosts::fill_disk(&self.cluster.nodes[node].disk())),
             NoPorts => self.reserve_ports(node, "1024-65535"),
             NoFiles => limit_files(id, 3),
         }

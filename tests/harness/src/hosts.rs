@@ -10,8 +10,10 @@
 
 use crate::node::RAFT_PORT;
 use crate::programs;
+use std::fs::File;
+use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Environment variable that marks a process as already running in its own namespaces.
@@ -180,6 +182,15 @@ impl Hosts {
         let mut mount = Command::new("mount");
         let status = mount.args(["-t", "tmpfs", "-o", &size, "gslb"]).arg(directory).status();
         assert!(status.is_ok_and(|status| status.success()), "a tmpfs of {mib} MiB");
+    }
+
+    /// Writes a file that takes all free space of a small disk, and returns its path.
+    pub fn fill_disk(directory: &Path) -> PathBuf {
+        let ballast = directory.join("ballast");
+        let mut file = File::create(&ballast).expect("the ballast file can be created");
+        let block = vec![0_u8; 256 << 10];
+        while file.write_all(&block).is_ok() {}
+        ballast
     }
 
     fn nft(&self, index: usize, rule: &str) {

@@ -21,6 +21,12 @@ impl Injection {
         Self::start(process, &format!("delay_enter={}", ms * 1_000), log)
     }
 
+    /// Makes the syncs, positioned writes and renames of a process hang. Its log and its sockets keep working.
+    pub fn hanging_disk(process: u32, log: &Path) -> Self {
+        let calls = format!("{SYNCS},pwrite64,/^rename");
+        Self::attach(Command::new("strace"), process, &calls, "delay_enter=600000000", log)
+    }
+
     /// Makes every write of a process to `file` hang.
     pub fn blocked_file(process: u32, file: &Path, log: &Path) -> Self {
         let mut command = Command::new("strace");
