@@ -4,9 +4,7 @@ use super::checks::base_file;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::hosts::Hosts;
-use gslb_tests::node::Node;
 use gslb_tests::{traffic, wait};
-use std::process::Command;
 use std::sync::Arc;
 
 const FRA: &str = "192.0.2.1";
@@ -30,15 +28,6 @@ fn file([fra, iad]: &[Endpoint; 2]) -> String {
     file.finish()
 }
 
-/// Scrapes a node, whose metrics are on the loopback address of its host.
-fn metrics(host: &str, node: &Node) -> String {
-    let url = format!("http://{}/metrics", node.plain());
-    let curl = Command::new("ip").args(["netns", "exec", host, "curl", "-sS", &url]).output();
-    let output = curl.unwrap();
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
-}
-
 #[test]
 fn broken_path_moves_one_continent_and_sets_its_metric() {
     let Some(()) = Hosts::enter(&["curl"]) else { return };
@@ -53,12 +42,12 @@ fn broken_path_moves_one_continent_and_sets_its_metric() {
     cluster.apply(&file(&servers));
     let expect = |in_asia: &str| {
         let metric = r#"gslb_path_broken{pool="web",region="fra",continent="Asia"} 1"#;
-        for (index, node) in cluster.nodes.iter().enumerate() {
+        for node in &cluster.nodes {
             for (clients, address) in [(ASIA, in_asia), (EUROPE, FRA)] {
                 traffic::www().subnet(clients).until(node.dns(), |it| it.data() == [address]);
             }
             wait::until_true("the metric to match the answers", || {
-                metrics(hosts.name(index), node).contains(metric) == (in_asia == IAD)
+                node.metrics().unwrap().contains(metric) == (in_asia == IAD)
             });
         }
     };

@@ -18,6 +18,8 @@
 //! endpoint   a mock HTTP endpoint with a configurable status
 //! name_server BIND, Knot, NSD and PowerDNS as primaries and secondaries
 //! client     a DNS client over UDP and TCP, with EDNS and client subnets
+//! alerts     scrapes nodes, and evaluates the shipped alert rules with promtool
+//! page       the files and commands on a page of the manual
 //! browser    Chromium, controlled through WebDriver
 //! load       the pure parts of the load generator in bench/
 //! standalone support for tests with their own main function
@@ -33,6 +35,7 @@
     reason = "the harness is test code: a panic on unexpected input fails the test"
 )]
 
+pub mod alerts;
 pub mod browser;
 mod cgroup;
 pub mod client;
@@ -47,6 +50,7 @@ pub mod machine;
 pub mod name_server;
 pub mod node;
 pub mod operator;
+pub mod page;
 pub mod process;
 pub mod receiver;
 pub mod registers;

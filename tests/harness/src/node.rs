@@ -104,6 +104,18 @@ impl Node {
         (head.lines().next().unwrap_or_default().to_owned(), body.to_owned())
     }
 
+    /// Returns the node's metrics, or `None` if the node does not listen. A node on its own host needs curl.
+    pub fn metrics(&self) -> Option<String> {
+        let Some(host) = &self.host else {
+            TcpStream::connect(self.plain()).ok()?;
+            return Some(self.get("/metrics").1);
+        };
+        let url = format!("http://{}/metrics", self.plain());
+        let curl = Command::new("ip").args(["netns", "exec", host, "curl", "-s", &url]).output();
+        let output = curl.expect("curl can be started");
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    }
+
     pub fn raft(&self) -> String {
         SocketAddr::new(self.address, RAFT_PORT).to_string()
     }

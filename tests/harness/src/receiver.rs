@@ -5,7 +5,7 @@ use gslb_sync::IgnorePoison;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
@@ -39,8 +39,11 @@ pub struct Receiver {
 impl Receiver {
     /// Starts a server that initially answers with status 200. It runs until the process ends.
     pub fn start() -> Self {
-        let listener =
-            TcpListener::bind((loopback::fresh(), 0)).expect("a loopback address can be bound");
+        Self::start_at(loopback::fresh())
+    }
+
+    pub fn start_at(address: IpAddr) -> Self {
+        let listener = TcpListener::bind((address, 0)).expect("a local address can be bound");
         let address = listener.local_addr().expect("a bound socket has an address");
         let shared = Arc::new((AtomicU16::new(200), Mutex::default()));
         let receiver = Self { address, shared: Arc::clone(&shared) };

@@ -11,13 +11,10 @@ mod recording;
 mod situations;
 
 use crate::failures::disk::mount_error;
+pub(super) use gslb_tests::alerts::rules;
 use gslb_tests::{loopback, programs, tree};
 use recording::Situation;
 use std::collections::BTreeSet;
-
-pub(super) fn rules() -> String {
-    std::fs::read_to_string(tree::root().join("deploy/monitoring/alerts.yml")).unwrap()
-}
 
 /// Returns the values of all lines in the rules that start with `key`.
 fn values_of_key<'r>(rules: &'r str, key: &str) -> BTreeSet<&'r str> {
@@ -46,7 +43,7 @@ fn each_alert_fires_only_for_its_failure() {
     let recorded = threads.map(|thread| thread.join());
     let situations: Vec<Situation> = recorded.into_iter().flat_map(Result::unwrap).collect();
     let rules = rules();
-    promtool::check_alerts(&rules, &situations).unwrap_or_else(|output| panic!("{output}"));
+    promtool::check_alerts(&situations).unwrap_or_else(|output| panic!("{output}"));
     let provoked: BTreeSet<&str> =
         situations.iter().flat_map(|situation| &situation.firing).copied().collect();
     let all = values_of_key(&rules, "- alert:");

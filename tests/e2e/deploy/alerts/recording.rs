@@ -1,66 +1,11 @@
-//! Scrapes nodes as Prometheus does, and records the alerts that each situation must raise.
+//! Records the scrapes of each situation, and the alerts that it must raise.
 
 use super::promtool::check_alerts;
+use gslb_tests::alerts::Scrape;
 use gslb_tests::node::Node;
 use gslb_tests::wait;
-use std::collections::{BTreeMap, BTreeSet};
-use std::net::TcpStream;
+use std::collections::BTreeSet;
 use std::slice;
-use std::time::Instant;
-
-/// A metric's name, and its labels as they appear between the braces.
-type Series = (String, String);
-
-/// The samples of all nodes of a cluster at one time.
-#[derive(Clone, Debug)]
-pub(super) struct Scrape {
-    pub(super) at: Instant,
-    pub(super) samples: BTreeMap<Series, f64>,
-}
-
-impl Scrape {
-    /// Scrapes the metrics that the alert rules mention. Adds the label `instance` and the series `up`.
-    pub(super) fn new(nodes: &[Node]) -> Self {
-        let (rules, mut samples) = (super::rules(), BTreeMap::new());
-        for node in nodes {
-            let instance = format!("instance={:?}", node.name);
-            let is_up = TcpStream::connect(node.plain()).is_ok();
-            samples.insert(("up".to_owned(), instance.clone()), f64::from(is_up));
-            let text = if is_up { node.get("/metrics").1 } else { String::new() };
-            for (series, value) in text
-                .lines()
-                .filter(|line| !line.starts_with('#'))
-                .filter_map(|line| line.rsplit_once(' '))
-            {
-                let (name, labels) = series.split_once('{').unwrap_or((series, ""));
-                if rules.contains(name) {
-                    let labels = format!("{instance},{}", labels.trim_end_matches('}'));
-                    samples.insert((name.to_owned(), labels), value.parse().unwrap());
-                }
-            }
-        }
-        Self { at: Instant::now(), samples }
-    }
-
-    /// Returns the values of all series of a metric.
-    pub(super) fn values(&self, metric: &str) -> Vec<f64> {
-        let samples = self.samples.iter().filter(|((name, _), _)| name == metric);
-        samples.map(|(_, value)| *value).collect()
-    }
-
-    /// Returns whether any series of a metric has a value that satisfies `predicate`.
-    pub(super) fn has(&self, metric: &str, predicate: impl Fn(f64) -> bool) -> bool {
-        self.values(metric).into_iter().any(predicate)
-    }
-
-    pub(super) fn is_set(&self, metric: &str) -> bool {
-        self.has(metric, |value| value > 0.0)
-    }
-
-    pub(super) fn is_behind(&self) -> bool {
-        self.values("gslb_revision_applied") > self.values("gslb_revision_served")
-    }
-}
 
 /// A state of a cluster, and the alerts that must fire if the state persists.
 pub(super) struct Situation {
@@ -103,7 +48,7 @@ impl Recording {
             }
             let earlier = start.clone().unwrap_or_else(|| scrape.clone());
             let situation = Situation { name, firing: firing.clone(), earlier, scrape };
-            check_alerts(&super::rules(), slice::from_ref(&situation))
+            check_alerts(slice::from_ref(&situation))
                 .inspect_err(|output| println!("{name} has not settled: {output}"))?;
             Ok(situation)
         }));

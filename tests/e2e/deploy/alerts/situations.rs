@@ -1,6 +1,6 @@
 //! Provokes the failures for which alerts are shipped. Each function in [`CLUSTERS`] uses one cluster.
 
-use super::recording::{Recording, Scrape, Situation};
+use super::recording::{Recording, Situation};
 use crate::dns::secondary_zones::{secondary_zone_toml, wait_for_serial, with_key, zone};
 use crate::failures::crashes::Load;
 use crate::failures::disk::{DISK_MIB, leave_free};
@@ -8,6 +8,7 @@ use crate::failures::takeover::{return_with_changes, take_over_with_last_node};
 use crate::traffic::{self, www};
 use gslb_slowdown::scaled_count;
 use gslb_test_traffic::TrafficFile;
+use gslb_tests::alerts::Scrape;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;

@@ -3,7 +3,6 @@
 //! A traffic file keeps its names, addresses and policies, so the answers must be those that the page shows. Only its
 //! probes are redirected, to one mock server per region.
 
-use super::page::{self, Step};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
@@ -11,6 +10,7 @@ use gslb_tests::endpoint::Endpoint;
 use gslb_tests::loopback;
 use gslb_tests::node::DNS_PORT;
 use gslb_tests::operator::{CommandOutput, list};
+use gslb_tests::page::{self, Step};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Table;
 

@@ -1,10 +1,9 @@
 //! Runs the tutorial, the README's traffic file and the recipes on one shared cluster.
 //!
-//! `page` extracts the files and commands of a page, and `lab` replays them. The functions here then fail regions, and
-//! check what the page's text promises.
+//! `page` extracts the files and commands of a page, and `lab` replays them. The functions here then check the
+//! promises that are particular to a page. `tests/days` checks the failovers of all recipes.
 
 mod lab;
-mod page;
 mod script_check;
 
 use gslb_tests::client::Query;
@@ -15,22 +14,19 @@ const NAME: &str = "www.gslb.example.com.";
 
 const FRA: &str = "192.0.2.10";
 const IAD: &str = "198.51.100.10";
-const SIN: &str = "203.0.113.10";
-const AMS: &str = "203.0.113.10";
 
 const CANARY: &str = "192.0.2.20";
 
 const GERMANY: &str = "194.25.0.0/24";
 const USA: &str = "12.0.0.0/24";
-const JAPAN: &str = "133.11.0.0/24";
 
 #[test]
 fn tutorial_readme_and_recipes_answer_as_documented() {
     let mut lab = Lab::start();
     tutorial(&mut lab);
     readme(&mut lab);
-    active_standby(&mut lab);
-    nearest_region(&mut lab);
+    lab.follow("docs/recipes/active-standby.md");
+    lab.follow("docs/recipes/nearest-region.md");
     geo_default(&mut lab);
     fixed_split(&mut lab);
     canary(&mut lab);
@@ -39,7 +35,7 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     sticky_sessions(&mut lab);
     data_residency(&mut lab);
     latency(&mut lab);
-    apex_load_balancer(&mut lab);
+    lab.follow("docs/recipes/apex-load-balancer.md");
     database(&mut lab);
     lab.followed.insert("docs/recipes/elected-leader.md".to_owned()); // in health::elections
     lab.followed.insert(script_check::PAGE.to_owned()); // has its own test
@@ -68,29 +64,10 @@ fn readme(lab: &mut Lab) {
     lab.expect(&client(USA), FRA);
 }
 
-fn active_standby(lab: &mut Lab) {
-    lab.follow("docs/recipes/active-standby.md");
-    lab.expect(&client(USA), FRA);
-    lab.set_down(&["fra"]);
-    lab.expect(&client(USA), IAD);
-    lab.set_down(&[]);
-    lab.expect(&client(USA), FRA);
-}
-
-fn nearest_region(lab: &mut Lab) {
-    lab.follow("docs/recipes/nearest-region.md");
-    lab.set_down(&["fra"]);
-    lab.expect(&client(GERMANY), IAD);
-    lab.expect(&client(JAPAN), SIN);
-}
-
 fn geo_default(lab: &mut Lab) {
     lab.follow("docs/recipes/geo-default.md");
     // The test's own loopback address has no location.
     lab.expect(&Query::new(NAME, "A"), IAD);
-    lab.set_down(&["sin"]);
-    lab.expect(&client(JAPAN), IAD);
-    lab.expect(&client(GERMANY), FRA);
 }
 
 fn fixed_split(lab: &mut Lab) {
@@ -105,14 +82,9 @@ fn fixed_split(lab: &mut Lab) {
 
 fn canary(lab: &mut Lab) {
     lab.follow("docs/recipes/canary.md");
-    let count = |lab: &Lab, address: &str| {
-        (0..1_000).filter(|_| lab.answer(&Query::new(NAME, "A")) == [address]).count()
-    };
     // The expected count is 50, with a standard deviation of 7.
-    let to_canary = count(lab, CANARY);
+    let to_canary = (0..1_000).filter(|_| lab.answer(&Query::new(NAME, "A")) == [CANARY]).count();
     assert!((15..=95).contains(&to_canary), "{to_canary} of 1,000 answers");
-    lab.set_down(&["fra"]);
-    wait::until_true("all answers to go to stable in iad", || count(lab, IAD) == 1_000);
 }
 
 fn blue_green(lab: &mut Lab) {
@@ -123,8 +95,8 @@ fn blue_green(lab: &mut Lab) {
 
 fn internal_clients(lab: &mut Lab) {
     lab.follow("docs/recipes/internal-clients.md");
-    lab.set_down(&["fra"]);
-    lab.expect(&client("10.1.0.0/24"), IAD);
+    // A client subnet does not make a client internal.
+    lab.expect(&client("10.1.0.0/24"), FRA);
 }
 
 fn sticky_sessions(lab: &mut Lab) {
@@ -145,8 +117,6 @@ fn sticky_sessions(lab: &mut Lab) {
 
 fn data_residency(lab: &mut Lab) {
     lab.follow("docs/recipes/data-residency.md");
-    lab.set_down(&["fra"]);
-    lab.expect(&client(GERMANY), AMS);
     // With both European regions down, Europeans still do not get the healthy region.
     lab.set_down(&["fra", "ams"]);
     lab.expect(&client(GERMANY), FRA);
@@ -158,14 +128,6 @@ fn latency(lab: &mut Lab) {
     // The page's table changes the answer only for Japan.
     lab.expect(&client(GERMANY), FRA);
     lab.expect(&client(USA), IAD);
-    lab.set_down(&["iad"]);
-    lab.expect(&client(JAPAN), SIN);
-}
-
-fn apex_load_balancer(lab: &mut Lab) {
-    lab.follow("docs/recipes/apex-load-balancer.md");
-    lab.set_down(&["fra"]);
-    lab.expect(&Query::new("example.com.", "A"), IAD);
 }
 
 fn database(lab: &mut Lab) {

@@ -1,10 +1,10 @@
 //! Runs the recipe for a script or database check, with its commands and `deploy/balancers/heartbeat.sh`.
 
-use super::page::{self, Step};
 use super::{FRA, IAD};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::list;
+use gslb_tests::page::{self, Step};
 use gslb_tests::process::Process;
 use gslb_tests::{loopback, programs, tree};
 use std::process::Command;

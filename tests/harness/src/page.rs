@@ -1,10 +1,10 @@
 //! Extracts the files and the terminal sessions from a page of the manual.
 
-use gslb_tests::tree;
+use crate::tree;
 
 /// A part of a page that the reader acts on.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub enum Step {
     /// A `toml` block: a traffic file, or sections that replace those of the previous file.
     Traffic(String),
     /// A `zone` block: records to add to the parent zone.
@@ -14,7 +14,7 @@ pub(super) enum Step {
 }
 
 /// Returns the steps of a page in their order. `path` is relative to the workspace root.
-pub(super) fn steps(path: &str) -> Vec<Step> {
+pub fn steps(path: &str) -> Vec<Step> {
     parse(&std::fs::read_to_string(tree::root().join(path)).unwrap())
 }
 
