@@ -88,7 +88,7 @@ pub(crate) fn from_junit(xml: &str) -> Option<Vec<TestResult>> {
             outcome,
             seconds: case.attribute("time")?.parse().ok()?,
             detail,
-            is_end_to_end: ["e2e", "faults", "trial"].contains(&binary),
+            is_end_to_end: ["days", "e2e", "faults", "trial"].contains(&binary),
         })
     };
     let report = roxmltree::Document::parse(xml).ok()?;

@@ -1,0 +1,68 @@
+//! The planned maintenance of `fra`, with the commands of the runbook.
+
+use crate::lab::{DETECTION_TIME, FRA, Lab};
+use crate::rows::Variant;
+use crate::screens;
+use gslb_tests::operator::find;
+use gslb_tests::tree;
+use std::time::Duration;
+
+const RUNBOOKS: [&str; 2] = ["docs/runbooks/site-maintenance.md", "docs/runbooks/region-down.md"];
+
+pub(crate) fn run(lab: &mut Lab) {
+    let first_scrape = lab.scrape();
+    lab.require(|| lab.warnings_and_incidents());
+
+    // The servers with an elected leader switch over by their own command.
+    lab.change(|world| world.move_writers_from(&world.servers_in("fra")));
+    for database in lab.databases() {
+        let command = from_runbook("switchover db.gslb.example.com iad --reason CHG-7 --wait");
+        lab.run(&command.replace("db.gslb.example.com", &database.name()));
+    }
+    lab.clients.settle(DETECTION_TIME);
+
+    lab.change(|world| world.drained = world.servers_in("fra"));
+    lab.run(from_runbook("drain fra --for 4h --reason CHG-7 --plan"));
+    lab.run(from_runbook("drain fra --for 4h --reason CHG-7 --wait"));
+    lab.run(from_runbook("node drain fra-1 --reason CHG-7"));
+    lab.clients.settle(Duration::ZERO);
+
+    lab.stop_node(FRA);
+    lab.stop_servers("fra");
+    wait_until_noticed(lab);
+    for alert in lab.alerts(&first_scrape).iter().filter(|alert| screens::is_critical(alert)) {
+        lab.record(lab.rows_of_alert(alert));
+    }
+
+    lab.start_node(FRA);
+    lab.start_servers();
+    lab.run(from_runbook("node clear fra-1"));
+    lab.change(|world| world.drained.clear());
+    lab.run(from_runbook("set-weight fra 20% --wait"));
+    lab.run(from_runbook("clear fra --wait"));
+    lab.run(from_runbook("set-weight fra --clear --wait"));
+    lab.clients.settle(DETECTION_TIME);
+    lab.require(|| lab.warnings_and_incidents());
+}
+
+/// Waits until the stopped servers are down, except those that only the stopped node could probe.
+fn wait_until_noticed(lab: &Lab) {
+    let stopped = lab.world.servers.iter().filter(|(row, server)| {
+        row.variant != Variant::PrivateChecks && lab.world.stopped.contains(&server.address)
+    });
+    let ids: Vec<String> = stopped.map(|(row, server)| row.own_id(&server.label)).collect();
+    lab.cluster.operator.until("the stopped servers to be down", "health", |health| {
+        ids.iter().all(|id| find(&health["endpoints"], "id", id)["agreed_up"] == false)
+    });
+    lab.clients.watch(Duration::ZERO);
+}
+
+/// Returns the arguments of a command, which a runbook must contain.
+fn from_runbook(arguments: &str) -> &str {
+    let pages = RUNBOOKS.map(|path| std::fs::read_to_string(tree::root().join(path)).unwrap());
+    assert!(
+        pages.concat().contains(&format!("gslbctl {arguments}")),
+        "no runbook has {arguments:?}"
+    );
+    arguments
+}
