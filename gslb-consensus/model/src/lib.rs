@@ -38,7 +38,6 @@ pub mod moment;
 pub mod monitor;
 pub mod percent;
 mod released;
-pub mod small_code;
 #[doc(hidden)]
 pub mod stored;
 pub mod text;

@@ -12,7 +12,6 @@ use std::sync::Arc;
 
 use super::held::Changes;
 use gslb_identity::write_atomic;
-use gslb_model::small_code::CollectMap;
 use gslb_state::emergency::EmergencyChange;
 use gslb_state::{Encoding, decode_message, encode_message};
 
@@ -78,7 +77,7 @@ impl ChangeFile {
         if cluster_uuid != self.cluster_uuid {
             return Err(format!("it belongs to cluster {cluster_uuid}"));
         }
-        Ok(changes.into_iter().map(|change| (change.id, change)).collect_map())
+        Ok(changes.into_iter().map(|change| (change.id, change)).collect())
     }
 
     /// Replaces the file durably.

@@ -1,6 +1,5 @@
 //! Encodes each state change once and broadcasts it to all followers of the feed.
 
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -195,8 +194,8 @@ impl FeedBroadcast {
         let verdicts = changes.verdicts_with_alternatives(&self.state()).into_iter();
         let (addresses, endpoints): (BTreeMap<_, _>, _) =
             verdicts.partition(|(subject, _)| subject.address.is_some());
-        let endpoints =
-            endpoints.into_iter().map(|(subject, up)| (subject.endpoint, up)).collect_map();
+        let endpoints: BTreeMap<_, _> =
+            endpoints.into_iter().map(|(subject, up)| (subject.endpoint, up)).collect();
         let frames = [
             (Frame::Local(Arc::new(changes.for_observers())), LOCAL_CHANGES),
             (Frame::Probes(endpoints), PROBES),

@@ -1,6 +1,5 @@
 //! Serves a node's GeoIP files to the observers that follow the node. Observers request each file by its hash.
 
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -38,7 +37,8 @@ impl PlaceFileStore {
         };
         let named: Vec<(GeoIpFileInfo, (PathBuf, Stamp))> =
             paths.iter().map(name).collect::<io::Result<_>>()?;
-        let known = named.iter().map(|(file, entry)| (file.sha256, entry.clone())).collect_map();
+        let known: BTreeMap<_, _> =
+            named.iter().map(|(file, entry)| (file.sha256, entry.clone())).collect();
         *self.files.lock().ignore_poison() = known;
         self.places.send_replace(GeoIpEdition {
             edition: edition.to_owned(),

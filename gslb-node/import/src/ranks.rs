@@ -6,7 +6,6 @@
 use crate::clients::Clients;
 use crate::draft::{Endpoint, Filter, GeoRule, Steered};
 use geo::Selector;
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 const SUBNET_TIES_NOTE: &str =
@@ -58,7 +57,7 @@ impl Ranks {
         let regions: Vec<String> = (0..groups.len()).map(|number| number.to_string()).collect();
         let has_ties = rows.iter().any(|row| tiers(row, 0..row.len()).len() < row.len());
         let has_one_rank = rows.iter().all(|row| tiers(row, 0..row.len()).len() == 1);
-        let by_region = Self(self.0.keys().cloned().zip(rows).collect_map());
+        let by_region = Self(self.0.keys().cloned().zip(rows).collect());
         let mut guesses = Vec::new();
         let mut filters = Vec::from_iter(by_region.subnet_filter(&regions, &mut guesses));
         filters.extend(by_region.location_filter(&regions));

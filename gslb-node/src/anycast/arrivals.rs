@@ -4,7 +4,6 @@ use crate::capacity::Capacity;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use geo::Country;
 use gslb_api::SiteShare;
-use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use std::collections::BTreeMap;
 use tokio::time::timeout;
@@ -33,7 +32,7 @@ pub(crate) async fn sites_reached(
         share: (queries / total * 1_000.0).round() / 1_000.0,
     };
     let mut shares: Vec<SiteShare> = sites.into_iter().map(share).collect();
-    shares.order_by(|a, b| b.share.total_cmp(&a.share));
+    shares.sort_by(|a, b| b.share.total_cmp(&a.share));
     shares
 }
 
@@ -47,7 +46,7 @@ pub(crate) async fn clients_of_site(
     let nodes: Vec<u64> = at_site.map(|(node, _)| *node).collect();
     let demand = timeout(DEMAND_TIMEOUT, capacity.demand()).await.ok()?;
     let mut countries: Vec<_> = demand.arrivals.by_country(&nodes).into_iter().collect();
-    countries.order_by(|a, b| b.1.total_cmp(&a.1));
+    countries.sort_by(|a, b| b.1.total_cmp(&a.1));
     let total: f64 = countries.iter().map(|(_, queries)| queries).sum();
     let name = |(country, _): &(Option<Country>, f64)| {
         country.map_or_else(|| "unknown places".to_owned(), |country| country.to_string())

@@ -13,7 +13,6 @@ use crate::context::now_ms;
 use crate::context::text::node_name;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
-use gslb_model::small_code::OrderBy;
 use gslb_state::audit_retention::Cutoff;
 use gslb_sync::IgnorePoison;
 use std::sync::{Arc, Mutex};
@@ -118,7 +117,7 @@ impl AuditTrail {
     async fn fill_gap(&self, mut gap: Gap) -> Option<UnrepairedGap> {
         let leader = self.context.cluster.status().leader;
         let mut others = self.context.other_members();
-        others.order_by_key(|id| Some(*id) == leader);
+        others.sort_by_key(|id| Some(*id) == leader);
         let is_interior = gap.first > 1;
         let mut failed = Vec::new();
         let whole_gap = gap.to_string();

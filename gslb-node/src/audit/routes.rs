@@ -10,7 +10,6 @@ use gslb_api::{
 };
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
-use gslb_model::small_code::OrderBy;
 use gslb_state::audit_retention::Limits;
 use gslb_state::sso::is_actor;
 use gslb_state::takeover::ConflictReason;
@@ -59,7 +58,7 @@ pub(crate) async fn audit(
         let rest = state.audit.entries.iter().filter(|e| e.number == 0 || e.sort_key() > last);
         let mut lines: Vec<AuditLine> =
             from_files.iter().map(line).chain(rest.map(|e| line(e))).collect();
-        lines.order_by_key(|line| (line.revision, line.number));
+        lines.sort_by_key(|line| (line.revision, line.number));
         newest(&mut lines.into_iter())
     };
     if let Some(app) = params.app.as_ref().filter(|_| entries.is_empty()) {

@@ -2,7 +2,6 @@
 
 use super::Capacity;
 use gslb_api::{BalancerLoad, LatestErrors, ProbeLine, ProbePhase};
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{Check, EndpointId, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -128,7 +127,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
             continue;
         }
         // Use the median of the loads that the nodes measured.
-        loads.order_by_key(|load| (load.connections, load.errors_permille));
+        loads.sort_by_key(|load| (load.connections, load.errors_permille));
         let port = state.config.monitors.get(monitor).and_then(|monitor| monitor.port());
         let counted = counted.entry((region, target, port)).or_default();
         let latest_errors = newest_errors(&loads);
@@ -140,7 +139,7 @@ pub(crate) fn by_region(state: &State, probes: &[ProbeResult]) -> RegionLoads {
         let loads: Option<Vec<BalancerLoad>> = loads.into_iter().collect();
         Some((id.clone(), combined(&loads?)))
     });
-    complete.collect_map()
+    complete.collect()
 }
 
 /// Returns the newest error rate that the nodes have read from one load balancer, with the first change they saw.

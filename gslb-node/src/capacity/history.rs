@@ -10,7 +10,6 @@ use axum::http::StatusCode;
 use gslb_api::{BalancerLoad, ErrorCode, LoadParams, LoadReply, PoolHistory, RegionHistory};
 use gslb_clock as clock;
 use gslb_data_path::demand::Loads;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
@@ -46,13 +45,13 @@ impl Capacity {
             nodes.extend(observers);
             let answers = answers_by_region(&nodes, |counts| counts.last_minute as f64).into_iter();
             let answers = answers.map(|(region, count)| (region.to_owned(), count as u64));
-            let answers = answers.filter(|(_, count)| *count > 0).collect_map();
+            let answers: BTreeMap<_, _> = answers.filter(|(_, count)| *count > 0).collect();
             let rtt_us = response_times(&state, &self.probes.measures);
             let (at, pools) = (ended.saturating_sub(1) * 60, self.pools_last_minute(&state).await);
             let balancers = self.balancer_loads(&state).await.into_iter();
-            let balancers = balancers
+            let balancers: BTreeMap<_, _> = balancers
                 .map(|(id, load)| (id.to_string(), BalancerLoad { latest_errors: None, ..load }))
-                .collect_map();
+                .collect();
             let minute = LoadMinute { at, answers, rtt_us, pools, balancers };
             self.losses.history.lock().ignore_poison().add_minute(at, &minute.answers);
             let history = self.history.clone();
@@ -79,9 +78,9 @@ impl Capacity {
             |(region, load): (RegionId, f64)| (region.to_string(), (load * 60.0).round() as u64);
         let pool = |(pool, loads): (PoolId, Loads)| {
             let counts = loads.into_iter().map(count).filter(|(_, count)| *count > 0);
-            (pool.to_string(), counts.collect_map())
+            (pool.to_string(), counts.collect())
         };
-        pools.into_iter().map(pool).collect_map()
+        pools.into_iter().map(pool).collect()
     }
 }
 
@@ -98,7 +97,7 @@ fn response_times(state: &State, measures: &Measures) -> BTreeMap<String, u64> {
         let (_, median, _) = times.select_nth_unstable(middle);
         (region.to_string(), u64::from(*median))
     };
-    times.into_iter().map(median).collect_map()
+    times.into_iter().map(median).collect()
 }
 
 /// The recorded minutes of one time interval.

@@ -2,7 +2,6 @@
 
 use super::Capacity;
 use crate::context::{ApiError, Result};
-use gslb_model::small_code::CollectMap;
 use gslb_state::drill::{Drill, Test};
 use gslb_state::{Command, State};
 use std::collections::BTreeMap;
@@ -46,8 +45,8 @@ impl Capacity {
             let cells = if is_measured { measured } else { uniform.cells(&state) };
             let (all, loads) = (cells.queries().max(f64::MIN_POSITIVE), cells.loads(&state));
             let share = |id| (loads.get(id).unwrap_or(&0.0) / all * 1_000.0).round() as u16;
-            let shares =
-                state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect_map();
+            let shares: BTreeMap<_, _> =
+                state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect();
             Projection { shares, is_measured }
         };
         spawn_blocking(work).await.map_err(ApiError::internal)

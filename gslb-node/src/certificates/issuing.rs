@@ -14,7 +14,6 @@ use axum::{Extension, Json};
 use gslb_api::{CertificateReply, CertificateRequest, ErrorCode};
 use gslb_consensus::raft::Origin;
 use gslb_identity::{ClusterKey, IssuingKey, NodeName, Peer, hosts_of, key_of_request};
-use gslb_model::small_code::OrderBy;
 use gslb_state::command::GrantCertificate;
 use gslb_state::{Caller, Command, Feature, Granted, NodeRecord, State};
 use std::sync::Arc;
@@ -91,7 +90,7 @@ pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<
     let status = context.cluster.status();
     let others = status.members.iter().map(|member| member.id).filter(|id| *id != own);
     let mut signers: Vec<u64> = others.collect();
-    signers.order_by_key(|id| Some(*id) != status.leader);
+    signers.sort_by_key(|id| Some(*id) != status.leader);
     let params = CertificateRequest { request: request.to_owned() };
     let body = serde_json::to_vec(&params).map_err(|error| error.to_string())?;
     let mut errors = Vec::new();

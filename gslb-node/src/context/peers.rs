@@ -5,7 +5,6 @@ use bytes::Bytes;
 use futures::future::{OptionFuture, join_all};
 use gslb_api::{Miss, NodeReport, Way};
 use gslb_consensus::raft::PeerError;
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
@@ -114,7 +113,7 @@ impl Heartbeats {
                 },
             ))
         };
-        nodes.filter_map(link_state).collect_map()
+        nodes.filter_map(link_state).collect()
     }
 
     pub(crate) fn last(&self, id: u64) -> Option<LastReport> {

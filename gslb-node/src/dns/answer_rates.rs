@@ -2,7 +2,6 @@
 
 use super::server::Dns;
 use gslb_api::Answers;
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -48,7 +47,7 @@ impl Rates {
             let delta = n.saturating_sub(before(region)) as f64 * fraction;
             (region.clone(), delta.round() as u64)
         };
-        counters.iter().map(increase).collect_map()
+        counters.iter().map(increase).collect()
     }
 }
 
@@ -73,7 +72,7 @@ impl Dns {
             let last_5_s = last_5_s.get(region).copied();
             (region.clone(), Answers { total: *total, last_minute, last_5_s })
         };
-        answers.iter().map(region_answers).collect_map()
+        answers.iter().map(region_answers).collect()
     }
 }
 

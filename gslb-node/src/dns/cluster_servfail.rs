@@ -6,7 +6,6 @@ use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, ServfailLine, percent};
 use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
 use gslb_data_path::outlook::shortage::all_down_names;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{DnsName, SteeredName};
 use gslb_state::State;
 use std::cmp::Reverse;
@@ -59,7 +58,7 @@ impl ClusterServfail {
             }
         }
         let mut failures: Vec<ClusterFailure> = merged.into_values().collect();
-        failures.order_by_key(|failure| Reverse((failure.line.whole_zone, failure.line.queries)));
+        failures.sort_by_key(|failure| Reverse((failure.line.whole_zone, failure.line.queries)));
         Self { failures, queries }
     }
 
@@ -83,7 +82,7 @@ impl ClusterServfail {
                 let share = failure.node_queries as f64 / self.queries.max(1) as f64;
                 ((failure.line.whole_zone, &failure.line.name), share)
             })
-            .collect_map();
+            .collect();
         let (mut failed, mut all) = (0.0_f64, 0.0_f64);
         for steered in state.config.names.values() {
             let (name, rate) = (&steered.name, rates.name_rate(&steered.name));

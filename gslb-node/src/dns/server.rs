@@ -1,7 +1,6 @@
 //! The threads that answer DNS queries. They start once there is a serving set.
 
 use crate::probe::workload::sockets_max;
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -110,7 +109,7 @@ impl Dns {
         let workers = self.counters();
         let regions = self.publication.current().regions.clone();
         let total = |index| workers.iter().map(|(_, counters)| counters.steered_to(index)).sum();
-        regions.iter().zip(0_u16..).map(|(id, index)| (id.to_string(), total(index))).collect_map()
+        regions.iter().zip(0_u16..).map(|(id, index)| (id.to_string(), total(index))).collect()
     }
 
     pub(crate) fn open(&self) -> Result<Vec<SocketAddr>, ServeError> {

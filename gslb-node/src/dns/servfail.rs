@@ -8,7 +8,6 @@ use gslb_data_path::compile::names::Owner;
 use gslb_data_path::demand::{SERVFAIL_WINDOW_S, SampledQuestion};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
@@ -130,7 +129,7 @@ impl Failures {
                 }));
             }
         }
-        lines.order_by_key(|line| Reverse((line.whole_zone, line.queries)));
+        lines.sort_by_key(|line| Reverse((line.whole_zone, line.queries)));
         lines
     }
 }

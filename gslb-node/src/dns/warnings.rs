@@ -2,7 +2,6 @@
 
 use crate::context::reports::reachable_reports;
 use gslb_api::{CutNetworkLine, NodeStatus};
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 const NETWORKS_LISTED_MAX: usize = 3;
@@ -16,7 +15,7 @@ pub(crate) fn rate_limit_warnings(nodes: &[NodeStatus]) -> Vec<String> {
         *highest = (*highest).max(*percent);
     }
     let mut networks: Vec<(&str, u8)> = networks.into_iter().collect();
-    networks.order_by_key(|(_, percent)| std::cmp::Reverse(*percent));
+    networks.sort_by_key(|(_, percent)| std::cmp::Reverse(*percent));
     let named = networks
         .iter()
         .take(NETWORKS_LISTED_MAX)

@@ -8,7 +8,6 @@ use gslb_consensus::raft::WallClock;
 use gslb_data_path::compile::{Names, Sign, ZoneKeys, signing};
 use gslb_identity::{Identity, ZoneKey};
 use gslb_model::limits::REGIONS_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
 use gslb_state::dnssec::{KeptKey, SignedZone};
@@ -169,7 +168,7 @@ impl Keyring {
             });
             (zone.clone(), key)
         };
-        state.dnssec.iter().map(key).collect_map()
+        state.dnssec.iter().map(key).collect()
     }
 
     fn signing_time(&self, state: &State) -> SigningTime {

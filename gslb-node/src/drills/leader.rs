@@ -9,7 +9,6 @@ use futures::future::BoxFuture;
 use gslb_api::ErrorCode;
 use gslb_clock as clock;
 use gslb_model::RegionId;
-use gslb_model::small_code::CollectMap;
 use gslb_state::drill::{AbortDrill, Condition, Drill, Drills, NoteDrill, SkipSchedule, TakenStep};
 use gslb_state::{Command, Revision, State};
 use std::collections::BTreeMap;
@@ -148,7 +147,7 @@ async fn served_ms(context: &Context, step: &TakenStep) -> BTreeMap<u64, u32> {
         };
         serves.then(|| (id, since()))
     });
-    futures::future::join_all(polls).await.into_iter().flatten().collect_map()
+    futures::future::join_all(polls).await.into_iter().flatten().collect()
 }
 
 /// Returns the traffic share of each region once this node serves a step. The result is empty after a timeout.
@@ -158,7 +157,7 @@ async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap
     }
     let (_, shares) = current_shares(supervisor).await;
     let parse = |(id, share): (String, u16)| Some((id.parse().ok()?, share));
-    shares.into_iter().filter_map(parse).collect_map()
+    shares.into_iter().filter_map(parse).collect()
 }
 
 /// Returns the served revision and each region's traffic share.

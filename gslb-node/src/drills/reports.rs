@@ -4,7 +4,6 @@ use crate::context::text::{format_span, node_name};
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, SettingsParams};
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_state::State;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::FULL_SHARE;
@@ -35,7 +34,7 @@ fn ended(state: &State) -> Vec<DrillReport> {
     let regions = state.drills.ended.iter().map(|drill| report(state, drill));
     let sites = state.site_drills.ended.iter().map(|drill| site_report(drill));
     let mut ended: Vec<DrillReport> = regions.chain(sites).collect();
-    ended.order_by_key(|drill| drill.ended.as_ref().map(|ended| ended.at_ms));
+    ended.sort_by_key(|drill| drill.ended.as_ref().map(|ended| ended.at_ms));
     ended
 }
 
@@ -84,12 +83,8 @@ fn report(state: &State, drill: &Drill) -> DrillReport {
             kept_per_mille: step.keep,
             at_ms: step.at_ms,
             revision: step.revision,
-            served_ms: note
-                .served_ms
-                .iter()
-                .map(|(id, ms)| (node_name(state, *id), *ms))
-                .collect_map(),
-            shares: note.shares.iter().map(|(region, s)| (region.to_string(), *s)).collect_map(),
+            served_ms: note.served_ms.iter().map(|(id, ms)| (node_name(state, *id), *ms)).collect(),
+            shares: note.shares.iter().map(|(region, s)| (region.to_string(), *s)).collect(),
         }
     };
     let refused = |Refusal { at_ms, actor, change, reason }| DrillRefusal {

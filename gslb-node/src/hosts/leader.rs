@@ -7,7 +7,6 @@ use super::report::Outcome;
 use super::{HostNames, Reports};
 use crate::context::Context;
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use gslb_state::hosts::PutHosts;
 use gslb_state::{Command, Feature, Hosts, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,7 +102,7 @@ impl OwnLookups {
                 or_served_addresses(state, name, self.1.decide(name, before, &reports, 1, false)?);
             (before != Some(&now)).then(|| (name.clone(), now))
         };
-        names.into_iter().filter_map(decide).collect_map()
+        names.into_iter().filter_map(decide).collect()
     }
 }
 
@@ -146,7 +145,7 @@ impl UnusedNames {
     fn expired(&mut self, state: &State, in_use: &BTreeSet<DnsName>) -> BTreeSet<DnsName> {
         let unused = state.hosts.keys().filter(|name| !in_use.contains(*name));
         let since = |name: &DnsName| self.0.get(name).copied().unwrap_or_else(Instant::now);
-        self.0 = unused.map(|name| (name.clone(), since(name))).collect_map();
+        self.0 = unused.map(|name| (name.clone(), since(name))).collect();
         // Older members do not look up unused names, so the addresses would become stale.
         let retains = |name: &DnsName, since: &Instant| {
             state.has(Feature::HostExpiry)

@@ -8,7 +8,6 @@ use super::resolver::{Answer, NO_ADDRESSES, NO_AGREEMENT, NO_SUCH_NAME};
 use crate::config::Family;
 use crate::context::Context;
 use futures::StreamExt;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, DnsName, Endpoint, Pool, PoolId, Target};
 use gslb_state::hosts::NewHosts;
 use gslb_state::{Hosts, State};
@@ -117,7 +116,7 @@ impl NewNames {
         // A name that is already in use but does not resolve must not slow down unrelated changes.
         let mut seen = before.hosts_in_use();
         let mut hosts = next.hosts_to_resolve();
-        hosts.order_by_key(|(pool, ..)| !replaced.contains_key(&pool.id));
+        hosts.sort_by_key(|(pool, ..)| !replaced.contains_key(&pool.id));
         let names = hosts.iter().flat_map(|(_, _, host)| after.foreign_names_behind(host));
         let needed =
             names.filter(|name| seen.insert(name.clone()) && !before.resolves(name)).collect();

@@ -11,7 +11,6 @@ use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
 use futures::stream::FuturesUnordered;
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -76,7 +75,7 @@ async fn look_up_now(own: &HostNames, names: &BTreeSet<DnsName>, within: Duratio
             (name.clone(), resolver.look_up(name, deadline).await)
         });
     }
-    join_all(lookups).await.into_iter().collect_map()
+    join_all(lookups).await.into_iter().collect()
 }
 
 pub(crate) fn encode_lookups(own: &HostNames) -> Vec<u8> {
@@ -93,7 +92,7 @@ pub(crate) async fn collect_lookups(context: &Context, own: &HostNames) -> Repor
     let theirs = context.other_serving_members().into_iter().map(|id| async move {
         Some((id, Report::decode(&context.get_from_peer(id, PEER_PATH).await?)?))
     });
-    let mut all: Reports = join_all(theirs).await.into_iter().flatten().collect_map();
+    let mut all: Reports = join_all(theirs).await.into_iter().flatten().collect();
     all.insert(context.node_id(), own);
     all
 }

@@ -5,7 +5,6 @@
 
 use crate::config::Family;
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -60,7 +59,7 @@ pub(crate) type Reports = BTreeMap<u64, Report>;
 
 impl Report {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let results: BTreeMap<_, _> = self.0.iter().map(|(name, (it, _))| (name, it)).collect_map();
+        let results: BTreeMap<_, _> = self.0.iter().map(|(name, (it, _))| (name, it)).collect();
         let outcomes: Vec<_> = self.0.values().map(|(_, outcomes)| outcomes).collect();
         postcard::to_stdvec(&(results, outcomes)).unwrap_or_default()
     }
@@ -74,7 +73,7 @@ impl Report {
             let both = outcomes.next().unwrap_or_else(|| result.implied_outcomes());
             (name, (result, both))
         };
-        Some(Self(results.into_iter().map(with_outcomes).collect_map()))
+        Some(Self(results.into_iter().map(with_outcomes).collect()))
     }
 
     /// Returns the result for one family. A name that the node does not track yet is pending.

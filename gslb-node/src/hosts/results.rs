@@ -5,7 +5,6 @@ use super::resolver::{FamilyAnswer, Resolver};
 use crate::config::Family;
 use gslb_dns_client::stub::Answer;
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use gslb_state::Hosts;
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,7 +114,8 @@ impl HostNames {
         for name in names {
             let seeded = |family: Family| {
                 let known = of_family(committed.get(name).into_iter().flatten(), family);
-                let addresses = known.map(|address| (address, Some(Instant::now()))).collect_map();
+                let addresses: BTreeMap<_, _> =
+                    known.map(|address| (address, Some(Instant::now()))).collect();
                 FamilyState { addresses, ..FamilyState::default() }
             };
             all.entry(name.clone()).or_insert_with(|| Family::ALL.map(seeded));
@@ -153,11 +153,11 @@ impl HostNames {
             }
             (name.clone(), (result, families.each_ref().map(FamilyState::outcome)))
         };
-        Report(self.lock().iter().map(entry).collect_map())
+        Report(self.lock().iter().map(entry).collect())
     }
 
     pub fn found(&self) -> BTreeMap<DnsName, LookupResult> {
-        self.report().0.into_iter().map(|(name, (result, _))| (name, result)).collect_map()
+        self.report().0.into_iter().map(|(name, (result, _))| (name, result)).collect()
     }
 }
 

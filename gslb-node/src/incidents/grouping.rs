@@ -13,7 +13,6 @@ use gslb_api::AnswerState;
 use gslb_data_path::compile::{Group, Reason};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::EndpointId;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
 use gslb_state::Severity;
 use gslb_state::webhooks::Cause;
@@ -243,7 +242,7 @@ fn group(
     let elsewhere = failures.iter().filter(|failure| !sites.contains_key(&failure.site));
     let with_own = BTreeSet::from_iter(elsewhere.map(|failure| failure.application.clone()));
     let mut oldest: BTreeMap<Cause, Failure> = BTreeMap::new();
-    failures.order_by_key(|failure| failure.since_ms);
+    failures.sort_by_key(|failure| failure.since_ms);
     for failure in &failures {
         oldest.entry(failure.application.clone()).or_insert_with(|| failure.clone());
     }
@@ -258,7 +257,7 @@ fn group(
         }
     }
     let mut incidents = Vec::from_iter(by_cause.into_iter().filter_map(|(cause, mut failures)| {
-        failures.order_by_key(|failure| (failure.is_secondary, failure.since_ms));
+        failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
         let extent = match &cause {
             Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
             _ => (1, 1),
@@ -448,7 +447,7 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
     BTreeSet::from_iter(failures.iter().map(|it| &it.site))
         .into_iter()
         .filter_map(is_cause)
-        .collect_map()
+        .collect()
 }
 
 #[cfg(test)]

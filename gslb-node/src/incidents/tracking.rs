@@ -8,7 +8,6 @@ use super::grouping::Incident;
 use super::grouping::is_among;
 use crate::context::text::format_span;
 use gslb_api::{AnswerState, IncidentLine};
-use gslb_model::small_code::OrderBy;
 use gslb_state::Checks;
 use gslb_state::State;
 use gslb_state::webhooks::{Cause, OpenIncident};
@@ -125,7 +124,7 @@ pub(crate) fn follow(
         });
     }
     // The order of `current` depends on the effects, and must not look like a change.
-    open.order_by(|a, b| a.id.cmp(&b.id));
+    open.sort_by(|a, b| a.id.cmp(&b.id));
     announcements
 }
 

@@ -2,7 +2,6 @@
 
 use super::target::Purpose;
 use futures::future::join_all;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Monitor, MonitorId};
 use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
@@ -78,7 +77,7 @@ impl OneOffProber {
     pub async fn run(&self, jobs: &[Job]) -> Vec<Outcome> {
         let addresses = jobs.iter().flat_map(|job| &job.targets).map(|target| target.address.ip());
         let paces: BTreeMap<IpAddr, Mutex<Pace>> =
-            addresses.map(|address| (address, Mutex::new(Pace::for_address()))).collect_map();
+            addresses.map(|address| (address, Mutex::new(Pace::for_address()))).collect();
         // Check the references during the probes, so that a failure needs no further wait.
         let references = self.references.clone();
         let reached = tokio::spawn(async move { references.any_reachable().await });

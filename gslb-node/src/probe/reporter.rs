@@ -2,7 +2,6 @@
 
 use futures::future::BoxFuture;
 use gslb_model::EndpointId;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{ExpireProbingNode, ReportFailures, ReportProbes};
 use gslb_state::{Command, Degradation, Feature, ProbingNode, Report, Revision, State};
@@ -199,7 +198,7 @@ impl Reporter {
             return (own, Vec::new());
         }
         // Failures go first, so that they do not wait for a later batch.
-        changed.order_by_key(|(_, verdict)| verdict.up);
+        changed.sort_by_key(|(_, verdict)| verdict.up);
         let probed = state.probed_addresses();
         let reports = changed.into_iter().filter_map(|(subject, verdict)| {
             let (degraded, OwnVerdict { up, reason, .. }) = (degradation(&verdict), verdict);
@@ -228,7 +227,7 @@ impl Reporter {
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
         if state.has(Feature::AddressHealth) {
             let cause = |id: &EndpointId| Some((id.clone(), degradation(state, own.get(id)?)?));
-            let degraded = known.union(&confirmed).filter_map(cause).collect_map();
+            let degraded: BTreeMap<_, _> = known.union(&confirmed).filter_map(cause).collect();
             let report = ReportProbes::new(state, report, confirmed, addresses);
             return Command::ReportProbes(ReportProbes { degraded, ..report });
         }

@@ -2,7 +2,6 @@
 
 use gslb_model::document::{has_secrets, without_secrets};
 use gslb_model::monitor::{BalancerCheck, HttpCheck};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Check, Config, DnsName, Endpoint, EndpointId, Monitor, MonitorId};
 use gslb_state::State;
 use serde::{Deserialize, Serialize};
@@ -195,7 +194,7 @@ fn addresses_to_probe(state: &State, endpoint: &Endpoint, host: &DnsName) -> Opt
     addresses.retain(|address| nested.get(address).is_none_or(|own| Some(own) == best));
     // Try failed addresses last, so that many of them cannot make the endpoint fail.
     if let Some(excluded) = state.excluded_addresses.get(&endpoint.id) {
-        addresses.order_by_key(|address| excluded.contains_key(address));
+        addresses.sort_by_key(|address| excluded.contains_key(address));
     }
     Some(addresses)
 }

@@ -5,7 +5,6 @@ use super::judge::{FailingName, Observed};
 use super::names::Source;
 use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
-use gslb_model::small_code::OrderBy;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Endpoint, PoolId};
 use gslb_state::health::{FirstProbes, FirstVerdict};
@@ -149,7 +148,7 @@ fn results(
             }
         }
     }
-    results.order_by_key(|result| (!pools.contains(result.pool.as_str()), !result.failed));
+    results.sort_by_key(|result| (!pools.contains(result.pool.as_str()), !result.failed));
     results
 }
 

@@ -1,7 +1,6 @@
 //! Selects a bounded sample of the endpoints that a large change adds.
 
 use super::changed::Subject;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{PoolId, RegionId, Target};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -49,7 +48,7 @@ pub(super) fn split(subjects: Vec<Subject>) -> (Vec<Subject>, Vec<Subject>) {
         ranked.push((*size, group, subject));
         *size += 1;
     }
-    ranked.order_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+    ranked.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
     let (mut sample, mut rest) = (Vec::new(), Vec::new());
     let (mut total, mut by_address) = (0, BTreeMap::<IpAddr, usize>::new());
     for (rank, _, subject) in ranked {

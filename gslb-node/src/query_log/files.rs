@@ -3,7 +3,6 @@
 
 use super::writer::Output;
 use crate::config::LogFiles;
-use gslb_model::small_code::OrderBy;
 use gslb_sync::IgnorePoison;
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
@@ -64,7 +63,7 @@ impl LogDirectory {
             Some((rest.strip_suffix(self.extension)?.strip_suffix('.')?.parse().ok()?, path))
         };
         let mut full: Vec<_> = entries.filter_map(|entry| numbered(entry.ok()?.path())).collect();
-        full.order_by(|a, b| b.cmp(a));
+        full.sort_by(|a, b| b.cmp(a));
         Ok(full)
     }
 

@@ -8,7 +8,6 @@ use gslb_api::{
     ZonesReply,
 };
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::write::presentation;
 use gslb_state::State;
 use gslb_state::records::DynamicRecordRef;
@@ -24,7 +23,7 @@ pub(crate) async fn zones(Read { state, read }: Read) -> Json<ZonesReply> {
             zone: apex.to_string(),
             serial: zone.and(state.serials.get(apex).copied()),
             is_signed: state.dnssec.contains_key(apex),
-            name_servers: servers.map(|(host, at)| (host.to_string(), at)).collect_map(),
+            name_servers: servers.map(|(host, at)| (host.to_string(), at)).collect(),
             primary: primary(&state, apex),
         }
     };
@@ -81,7 +80,7 @@ pub(crate) async fn secondaries(
             .map(|(name, secondary)| line(name, secondary))
             .collect(),
         transfers,
-        serials: state.serials.iter().map(serial).collect_map(),
+        serials: state.serials.iter().map(serial).collect(),
         lags: zones.secondary_lags(),
     })
 }

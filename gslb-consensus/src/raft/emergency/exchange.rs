@@ -14,7 +14,6 @@ use crate::emergency::Delivery;
 use crate::follow::Dialer;
 use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
-use gslb_model::small_code::CollectMap;
 use gslb_state::emergency::{DropCause, EmergencyChange, EmergencyId, Outcome, PendingChange};
 use gslb_state::{decode_message, encode_message};
 use gslb_sync::IgnorePoison;
@@ -122,7 +121,7 @@ impl Core {
     ) -> Result<(), String> {
         let (held, reporter) = (self.emergency.store.held(), &self.emergency.reporter);
         let deliveries: Deliveries =
-            held.iter().filter_map(|it| Some((it.id, reporter.delivery(it.id)?))).collect_map();
+            held.iter().filter_map(|it| Some((it.id, reporter.delivery(it.id)?))).collect();
         let reply = post(dialer, upstream, POLL_PATH, encode_message(&deliveries)).await?;
         self.take_offer(decode(&reply)?, Some(upstream.to_owned()));
         self.emergency.store.save().await;

@@ -18,7 +18,6 @@
 //! 5 % slower until the two meet. After a large error they never do, so durations must stay nearly exact meanwhile.
 
 use super::wall_clock::{CORRECTION_MS, WallClock, has_jumped, ms};
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -123,7 +122,7 @@ impl Timekeeper {
                 read.theirs_ms.saturating_add_unsigned(ms(age(read))).saturating_sub_unsigned(wall)
             };
             let mut ahead: BTreeMap<u64, i64> =
-                inner.readings.iter().map(|(id, read)| (*id, ahead_of_own(read))).collect_map();
+                inner.readings.iter().map(|(id, read)| (*id, ahead_of_own(read))).collect();
             ahead.insert(own, 0);
             inner.evaluated_at = Some(now);
             inner.skew_s = skewed_clocks_s(&ahead);
@@ -255,7 +254,7 @@ fn skewed_clocks_s(ahead: &BTreeMap<u64, i64>) -> BTreeMap<u64, i64> {
         if low.unsigned_abs() > high.unsigned_abs() { low } else { high }
     };
     let all = ahead.iter().map(|(id, own)| (*id, from_median(*own)));
-    all.filter(|(_, by)| by.abs() > MAX_SKEW_MS).map(|(id, by)| (id, by / 1_000)).collect_map()
+    all.filter(|(_, by)| by.abs() > MAX_SKEW_MS).map(|(id, by)| (id, by / 1_000)).collect()
 }
 
 /// Returns the voter with the median clock. Returns `None` if that voter is this node, or if fewer than three clocks

@@ -25,7 +25,6 @@ use crate::raft::changes::propose::Origin;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::types::LogData;
 use gslb_identity::write_atomic;
-use gslb_model::small_code::CollectMap;
 use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
@@ -184,7 +183,7 @@ impl Core {
             (id, if own.is_some() { own } else { self.query_generation(id).await })
         };
         let members = metrics.membership_config.nodes().map(|(id, _)| query(*id));
-        join_all(members).await.into_iter().collect_map()
+        join_all(members).await.into_iter().collect()
     }
 
     async fn query_generation(&self, id: u64) -> Option<Generation> {

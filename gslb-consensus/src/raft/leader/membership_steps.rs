@@ -19,7 +19,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::witness::successors;
 use crate::raft::core::Metrics;
 use crate::raft::types::Dial;
-use gslb_model::small_code::CollectMap;
 use gslb_state::State;
 
 /// Maximum number of voters. Each additional voter slows every write and enlarges the quorum.
@@ -78,7 +77,7 @@ pub(in crate::raft) fn steps(state: &State, metrics: &Metrics, liveness: &Livene
         return Vec::new();
     }
     let voters: BTreeSet<u64> = stored.voter_ids().collect();
-    let members: BTreeMap<u64, &Dial> = stored.nodes().map(|(id, dial)| (*id, dial)).collect_map();
+    let members: BTreeMap<u64, &Dial> = stored.nodes().map(|(id, dial)| (*id, dial)).collect();
     let planner = Planner { state, metrics, liveness, voters: &voters };
     let mut due: Vec<Step> = planner.hand_over().into_iter().collect();
     for (id, dial) in &members {

@@ -11,7 +11,6 @@ use reqwest::StatusCode;
 use serde::{Deserialize, Serialize};
 
 use crate::raft::core::{Core, Metrics};
-use gslb_model::small_code::CollectMap;
 use gslb_state::{Generation, State};
 
 /// How long after startup a node can expect to have reports from all its observers. Observers report every 5 s once
@@ -41,7 +40,7 @@ impl Core {
         };
         ObserverGenerations {
             settled: self.started.elapsed() >= SETTLE_TIME,
-            observers: reports.iter().map(entry).collect_map(),
+            observers: reports.iter().map(entry).collect(),
         }
     }
 
@@ -60,7 +59,7 @@ impl Core {
             (id, if own.is_some() { own } else { self.query_observer_generations(id).await })
         };
         let members = metrics.membership_config.nodes().map(|(id, _)| query(*id));
-        common_generation(&join_all(members).await.into_iter().collect_map(), &state)
+        common_generation(&join_all(members).await.into_iter().collect(), &state)
     }
 
     async fn query_observer_generations(&self, id: u64) -> Option<ObserverGenerations> {

@@ -17,7 +17,6 @@ use super::routes::{CHOOSE, REVIEW};
 use super::standing::Standing;
 use crate::raft::changes::propose::Origin;
 use crate::raft::core::Core;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_state::takeover::{Author, ChooseSide, DiscardedChanges, Handover, Side};
 use gslb_state::{Command, Envelope, RefusalCode, Reply, State};
 
@@ -96,7 +95,7 @@ impl Core {
             .partition(|(id, _)| start.state.nodes.contains_key(id));
         let others = opponents.into_iter().flat_map(|(_, standing)| standing.side.members);
         let is_other = |id: &u64| !stays.contains_key(id) && !removed.contains_key(id);
-        let gives_way = others.filter(|(id, _)| is_other(id)).collect_map();
+        let gives_way: BTreeMap<_, _> = others.filter(|(id, _)| is_other(id)).collect();
         let (revision, active_sites) =
             (start.state.revision(), start.state.describe_active_sites());
         Ok(ChoicePlan { stays, gives_way, removed, discarded, revision, active_sites })
@@ -108,9 +107,9 @@ impl Core {
         let ids = sightings.map(|seen| seen.node).chain(survey.diverged.iter().copied());
         let mut reachable =
             Vec::from_iter(ids.filter_map(|id| Some((id, survey.standings.get(&id)?.clone()))));
-        reachable.order_by_key(|(_, standing)| standing.log.as_ref().map(|log| log.end));
+        reachable.sort_by_key(|(_, standing)| standing.log.as_ref().map(|log| log.end));
         let newest: BTreeMap<Branch, (u64, Standing)> =
-            reachable.into_iter().map(|other| (other.1.branch, other)).collect_map();
+            reachable.into_iter().map(|other| (other.1.branch, other)).collect();
         if !newest.is_empty() {
             return Ok(newest.into_values().collect());
         }

@@ -23,7 +23,6 @@ use crate::background::in_background;
 use crate::raft::core::Core;
 use crate::raft::leader::membership_steps::{has_caught_up, has_majority};
 use crate::raft::types::{Dial, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership};
-use gslb_model::small_code::CollectMap;
 use gslb_state::takeover::{Author, TakeoverRequest};
 use gslb_state::{Revision, State};
 
@@ -122,7 +121,7 @@ impl Core {
         };
         let Start { state, survivors, source, unconfirmed, .. } = start;
         let lost = state.nodes.iter().filter(|(id, _)| state.is_lost(**id));
-        let lost = lost.map(|(id, record)| (*id, record.name.clone())).collect_map();
+        let lost: BTreeMap<_, _> = lost.map(|(id, record)| (*id, record.name.clone())).collect();
         Ok(TakeoverPlan {
             survivors,
             source,
@@ -170,9 +169,8 @@ impl Core {
             let shares_opponent = diverged.is_empty() || !standing.diverged.is_disjoint(&diverged);
             shares_opponent && !diverged.contains(*id)
         });
-        let logs: BTreeMap<u64, LogSummary> = on_own_side
-            .filter_map(|(id, standing)| Some((*id, standing.log.clone()?)))
-            .collect_map();
+        let logs: BTreeMap<u64, LogSummary> =
+            on_own_side.filter_map(|(id, standing)| Some((*id, standing.log.clone()?))).collect();
         if !logs.contains_key(&own) {
             return Err(self.not_running());
         }
@@ -226,7 +224,7 @@ impl Core {
         let request = FreezeRequest { current: survey.branch, next };
         let others = survey.logs.keys().copied().filter(|id| *id != own);
         let frozen = try_join_all(others.map(|id| self.request_freeze(id, &request))).await?;
-        survey.logs = frozen.into_iter().collect_map();
+        survey.logs = frozen.into_iter().collect();
         survey.logs.insert(own, self.tail()?.summary());
         let start = self.build_start(&survey, next, by, amend).await?;
         let meta = self.first_meta(start.log_index)?;

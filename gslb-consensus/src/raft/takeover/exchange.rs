@@ -15,7 +15,6 @@ use super::routes::STANDING;
 use super::standing::Standing;
 use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
-use gslb_model::small_code::CollectMap;
 use gslb_state::Feature;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -87,7 +86,7 @@ impl Core {
     /// Exchanges standings with the given nodes concurrently. Returns the standings of the nodes that responded.
     pub(super) async fn exchange_with(&self, nodes: BTreeSet<u64>) -> BTreeMap<u64, Standing> {
         let responses = join_all(nodes.into_iter().map(|node| self.exchange(node))).await;
-        responses.into_iter().flatten().collect_map()
+        responses.into_iter().flatten().collect()
     }
 
     async fn exchange(&self, node: u64) -> Option<(u64, Standing)> {

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
-use gslb_model::small_code::CollectMap;
 use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
@@ -219,7 +218,7 @@ impl Core {
         let diverged = self.diverged_members();
         if !diverged.is_empty() {
             conflicts.push(SideConflict {
-                nodes: diverged.iter().map(|id| (*id, self.name_of(*id))).collect_map(),
+                nodes: diverged.iter().map(|id| (*id, self.name_of(*id))).collect(),
                 reason: ConflictReason::DivergedLogs,
                 is_reachable: diverged.iter().any(|id| self.messenger.links.reaches(*id)),
             });

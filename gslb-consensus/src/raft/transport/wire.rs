@@ -3,7 +3,6 @@
 //! openraft's types have no stable layout, so each is converted field by field. The field order defines the format. Any
 //! change needs a new version alongside this one, under a new URL path.
 
-use gslb_model::small_code::CollectMap;
 use gslb_state::ChunkBytes;
 use openraft::EntryPayload;
 use serde::de::DeserializeOwned;
@@ -123,14 +122,14 @@ impl Wire for Membership {
             |dial: &Dial| DialV1 { raft: dial.raft.clone(), data_uuid: dial.data_uuid.clone() };
         MembershipV1 {
             voters: self.get_joint_config().clone(),
-            nodes: self.nodes().map(|(id, node)| (*id, dial(node))).collect_map(),
+            nodes: self.nodes().map(|(id, node)| (*id, dial(node))).collect(),
         }
     }
 
     fn from_v1(v1: MembershipV1) -> Result<Self, WireError> {
         let dial = |dial: DialV1| Dial { raft: dial.raft, data_uuid: dial.data_uuid };
         let nodes: BTreeMap<u64, Dial> =
-            v1.nodes.into_iter().map(|(id, node)| (id, dial(node))).collect_map();
+            v1.nodes.into_iter().map(|(id, node)| (id, dial(node))).collect();
         if v1.voters.is_empty() && nodes.is_empty() {
             return Ok(Self::default());
         }

@@ -3,7 +3,6 @@
 use super::{Exclusion, Exclusions};
 use crate::health::ProbedTarget;
 use crate::{Degradation, Feature, ProbingNodes, State, Vote};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
@@ -73,7 +72,7 @@ impl HostHealth {
             }
             _ => None,
         };
-        self.addresses.iter().filter_map(exclusion).collect_map()
+        self.addresses.iter().filter_map(exclusion).collect()
     }
 }
 
@@ -129,8 +128,8 @@ impl State {
             let probed = LazyCell::new(|| self.probed_addresses());
             let unknown = AddressHealth::new(AddressVerdict::Unknown, self.time_ms);
             let host = |id: &EndpointId| {
-                let addresses =
-                    probed.get(id)?.iter().map(|it| (*it, unknown.clone())).collect_map();
+                let addresses: BTreeMap<_, _> =
+                    probed.get(id)?.iter().map(|it| (*it, unknown.clone())).collect();
                 Some((id.clone(), HostHealth { target: self.probed_target(id)?, addresses }))
             };
             let untracked = endpoints.iter().filter(|id| !self.address_health.contains_key(*id));

@@ -3,7 +3,6 @@
 use crate::audit::cluster_action;
 use crate::expiry::Expired;
 use crate::{AuditEntry, State};
-use gslb_model::small_code::CollectMap;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -206,7 +205,7 @@ impl Anycast {
         let all = self.announcers.values().map(|announcer| announcer.site.as_str());
         let route = |site| if sites.contains_key(site) { Route::Announced } else { Route::Gone };
         let mut routes: BTreeMap<String, Route> =
-            all.map(|site| (site.to_owned(), route(site))).collect_map();
+            all.map(|site| (site.to_owned(), route(site))).collect();
         for (position, (fails, _, site)) in leaving.into_iter().enumerate() {
             let set = self.overrides.get(site);
             let drains =
@@ -223,7 +222,7 @@ impl Anycast {
             let since_ms = before.map_or(now_ms, |before| before.since_ms);
             (name, Site { route, since_ms })
         };
-        self.sites = routes.into_iter().map(site).collect_map();
+        self.sites = routes.into_iter().map(site).collect();
     }
 }
 

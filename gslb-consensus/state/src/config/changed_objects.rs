@@ -3,7 +3,6 @@
 use crate::command::change::or_none;
 use crate::{Feature, State};
 use gslb_model::limits::AUDIT_TEXT_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, RegionId, differing, document};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -106,7 +105,7 @@ fn without_endpoints(pool: &Pool) -> Pool {
 /// Returns the old and new regions and sites of the endpoints that differ.
 fn changed_endpoint_regions(old: &[Endpoint], new: &[Endpoint]) -> BTreeSet<RegionId> {
     let by_id = |all: &[Endpoint]| -> BTreeMap<String, Endpoint> {
-        all.iter().map(|e| (e.id.to_string(), e.clone())).collect_map()
+        all.iter().map(|e| (e.id.to_string(), e.clone())).collect()
     };
     let (old, new) = (by_id(old), by_id(new));
     let one_way = |these: &BTreeMap<String, Endpoint>, those: &BTreeMap<String, Endpoint>| {

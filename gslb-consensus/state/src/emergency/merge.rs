@@ -11,7 +11,6 @@ use crate::settings::{Origin, SettingTarget};
 use crate::traffic::{Edit, WeightExpiry};
 use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
 use gslb_model::limits::OVERRIDES_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Pool, PoolId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -296,7 +295,7 @@ impl State {
 
     pub(super) fn pools_of_targets(&self, targets: &[EmergencyTarget]) -> Vec<Arc<Pool>> {
         let pools = targets.iter().flat_map(|target| target.pools(self));
-        let pools: BTreeMap<&PoolId, &Arc<Pool>> = pools.map(|pool| (&pool.id, pool)).collect_map();
+        let pools: BTreeMap<&PoolId, &Arc<Pool>> = pools.map(|pool| (&pool.id, pool)).collect();
         pools.into_values().cloned().collect()
     }
 

@@ -7,7 +7,6 @@ use crate::served::{LocalChanges, ServedState};
 use crate::sites::LocalFailover;
 use crate::{State, SwitchCause};
 use gslb_model::PoolId;
-use gslb_model::small_code::OrderBy;
 use std::sync::Arc;
 
 /// An uncommitted emergency change, with its effect on this node.
@@ -54,7 +53,7 @@ impl EmergencyView {
         let running = changes.iter().filter(|change| change.expires_ms() > Some(now_ms));
         let running = running.map(|change| change.id).collect();
         changes.retain(|change| committed.emergencies.outcome(change.id).is_none());
-        changes.order_by_key(|change| change.id);
+        changes.sort_by_key(|change| change.id);
         changes.dedup_by_key(|change| change.id);
         if changes.is_empty() && committed.next_emergency_expiry().is_none_or(|at| at > now_ms) {
             return Self::of(Arc::clone(committed));

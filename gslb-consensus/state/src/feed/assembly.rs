@@ -5,7 +5,6 @@ use super::serving::Serving;
 use super::sum::Sum;
 use crate::served::LocalChanges;
 use crate::{Revision, State, Subject};
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -88,9 +87,9 @@ impl Assembly {
         match frame {
             Frame::Hello(hello) => Ok(FeedEvent::Hello(hello)),
             Frame::Places(places) => Ok(FeedEvent::Places(places)),
-            Frame::Probes(probes) => Ok(FeedEvent::Probes(
-                probes.into_iter().map(|(id, up)| (id.into(), up)).collect_map(),
-            )),
+            Frame::Probes(probes) => {
+                Ok(FeedEvent::Probes(probes.into_iter().map(|(id, up)| (id.into(), up)).collect()))
+            }
             Frame::AddressProbes(probes) => Ok(FeedEvent::AddressProbes(probes)),
             Frame::Local(changes) => Ok(FeedEvent::Local(changes)),
             Frame::Begin { from } => self.begin(from).map(|()| FeedEvent::Nothing),

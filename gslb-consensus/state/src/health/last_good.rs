@@ -2,7 +2,6 @@
 
 use crate::{EndpointState, State};
 use gslb_model::Pool;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Endpoint, RegionId};
 
 /// A region that has been down for this much longer than another one is less likely to work, in ms.
@@ -59,7 +58,7 @@ impl State {
             (*state == EndpointState::Sick).then_some((health.since_ms, endpoint, state))
         });
         let mut failed: Vec<_> = failed.collect();
-        failed.order_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
+        failed.sort_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
         // Endpoints that failed at the same moment are restored together.
         for together in failed.chunk_by_mut(|(one, ..), (other, ..)| one == other) {
             let mut is_enough = false;

@@ -12,7 +12,6 @@
 //! reassigned. A node that starts or resumes reporting takes over a fair share.
 
 use crate::{Feature, State};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{EndpointId, Monitor};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +41,7 @@ impl ProbingNodes {
         let is_limited = state.has(Feature::ActiveSites)
             && state.config.monitors.values().any(|it| it.vantages.is_some());
         Self {
-            sites: members.filter(reports).map(|id| (id, site(&id))).collect_map(),
+            sites: members.filter(reports).map(|id| (id, site(&id))).collect(),
             together: if is_limited {
                 state.manual_sites().into_keys().collect()
             } else {

@@ -5,7 +5,6 @@ use crate::addresses::AddressReport;
 use crate::command::change::{Change, Sender};
 use crate::formats::optional;
 use crate::{Generation, Reply, State};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{EndpointId, Monitor, MonitorId, Target};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +42,7 @@ impl ReportProbes {
         let endpoints = report.changes.iter().map(|(id, _, _)| id);
         let endpoints = endpoints.chain(addresses.iter().map(|it| &it.endpoint));
         let targets = endpoints.filter_map(|id| Some((id.clone(), state.probed_target(id)?)));
-        let targets = targets.collect_map();
+        let targets: BTreeMap<_, _> = targets.collect();
         Self { report, confirmed, addresses, targets, degraded: BTreeMap::new() }
     }
 }

@@ -13,7 +13,6 @@ use crate::{
     Revision, RuntimeWeight, Shift, State, WeightKey, shifted_groups,
 };
 use gslb_model::limits::OVERRIDES_MAX;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,7 +61,7 @@ impl OtherSettings {
         Self {
             shifts: shifts.filter(|(name, shift)| !after.shifts_of(name).contains(shift)).collect(),
             drills: drills.cloned().collect(),
-            active_sites: sites.chain(chosen).collect_map(),
+            active_sites: sites.chain(chosen).collect(),
             awaiting_failback,
             ended_parts: before.ended_parts(after),
         }
@@ -99,9 +98,11 @@ impl DroppedSettings {
                 })
         };
         let weights = before.weights.iter().filter(|(key, _)| is_dropped(key));
-        let weights = weights.map(|(key, set)| (key, (set.plain(), set.is_dial))).collect_map();
+        let weights: BTreeMap<_, _> =
+            weights.map(|(key, set)| (key, (set.plain(), set.is_dial))).collect();
         let expiries = before.weights.expiries().filter(|(key, _)| is_dropped(key));
-        let weight_expiries = expiries.map(|(key, expiry)| (key, expiry.clone())).collect_map();
+        let weight_expiries: BTreeMap<_, _> =
+            expiries.map(|(key, expiry)| (key, expiry.clone())).collect();
         let others = if after.has(Feature::KeptSettings) {
             OtherSettings::new(before, after)
         } else {
@@ -196,7 +197,7 @@ impl State {
                         expires_ms: shift.expires_ms.map(|at| at.saturating_add(passed_ms)),
                         ..shift
                     });
-                    all.order_by_key(|it| it.changed);
+                    all.sort_by_key(|it| it.changed);
                 });
             }
         }

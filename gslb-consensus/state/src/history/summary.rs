@@ -4,7 +4,6 @@
 //! those may be secret.
 
 use crate::config::changes::{Changes, Kind};
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::{Zone, type_mnemonic};
 use gslb_model::{Config, DnsName, Endpoint, Pool, Region, SteeredName, differing};
 use std::collections::BTreeMap;
@@ -116,7 +115,7 @@ fn region(old: &Region, new: &Region) -> Vec<String> {
 
 fn pool(old: &Pool, new: &Pool) -> Vec<String> {
     fn by_id(pool: &Pool) -> BTreeMap<&str, &Endpoint> {
-        pool.endpoints.iter().map(|endpoint| (endpoint.id.as_str(), endpoint)).collect_map()
+        pool.endpoints.iter().map(|endpoint| (endpoint.id.as_str(), endpoint)).collect()
     }
     let settings = [
         setting("monitor", old.monitor.as_ref(), new.monitor.as_ref()),

@@ -9,7 +9,6 @@ use super::recent::{MonitoredPool, RecentChanges, Switch};
 use super::revert::RevertTarget;
 use crate::{OverrideKind, Revision, State};
 use gslb_model::limits::{SUSPECT_MS, SUSPECT_ONSET_MS};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Endpoint, EndpointId, EndpointMonitor, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -208,7 +207,7 @@ impl<'s> Evidence<'s> {
         let probed: BTreeMap<_, &EndpointId> = alike
             .flat_map(|pool| &pool.pool.endpoints)
             .map(|endpoint| (server(endpoint), &endpoint.id))
-            .collect_map();
+            .collect();
         let passes = |endpoint: &&Endpoint| match probed.get(&server(endpoint)) {
             Some(id) => self.failed_at(id).is_none(),
             None => self.passed_before(&endpoint.id),

@@ -11,7 +11,6 @@
 use crate::addresses::AddressVerdict;
 use crate::{EndpointState, State};
 use gslb_model::limits::DELETED_ADDRESS_KEPT_MS;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -106,7 +105,7 @@ impl State {
             });
             (!kept.is_empty()).then(|| (id.clone(), kept))
         };
-        let needed: BTreeMap<_, _> = self.kept_addresses.iter().filter_map(needed).collect_map();
+        let needed: BTreeMap<_, _> = self.kept_addresses.iter().filter_map(needed).collect();
         let has_changed = needed != *self.kept_addresses;
         if has_changed {
             self.kept_addresses = Arc::new(needed);

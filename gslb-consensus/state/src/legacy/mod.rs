@@ -16,7 +16,6 @@ pub use host_names::pools_that_count_addresses;
 
 use crate::history::RevertTarget;
 use crate::{Feature, Generation, State};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Config, Filter, LoadLimits, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,8 +76,8 @@ impl OldSettings {
 impl Legacy {
     fn new(old: OldSettings) -> Self {
         Self {
-            pools: old.pools.into_iter().map(|id| (id, Switches::default())).collect_map(),
-            regions: old.regions.into_iter().map(|id| (id, Switches::default())).collect_map(),
+            pools: old.pools.into_iter().map(|id| (id, Switches::default())).collect(),
+            regions: old.regions.into_iter().map(|id| (id, Switches::default())).collect(),
             is_from_feed: false,
         }
     }

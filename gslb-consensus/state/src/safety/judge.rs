@@ -5,7 +5,6 @@ use super::rule::Rule;
 use super::{Risk, Violation};
 use crate::command::change::Scope;
 use crate::{Command, Feature, Proposal, SafetyRule, State, WeightKey};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -319,6 +318,6 @@ impl State {
             let weight = self.weight(&pool, &region);
             ((Some(pool), region), weight)
         });
-        of_regions.chain(of_pools).collect_map()
+        of_regions.chain(of_pools).collect()
     }
 }

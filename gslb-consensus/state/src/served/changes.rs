@@ -11,7 +11,6 @@ use crate::{
 };
 use gslb_model::MonitorId;
 use gslb_model::differing::differing;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, DnsName, EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,10 +27,7 @@ trait Table<K, V> {
 
 impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for BTreeMap<K, V> {
     fn delta_to(&self, new: &Self) -> Delta<K, V> {
-        differing(self, new)
-            .into_iter()
-            .map(|key| (key.clone(), new.get(key).cloned()))
-            .collect_map()
+        differing(self, new).into_iter().map(|key| (key.clone(), new.get(key).cloned())).collect()
     }
 
     fn put(&mut self, key: &K, value: Option<V>) {
@@ -44,7 +40,7 @@ impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for BTreeMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
     fn delta_to(&self, new: &Self) -> Delta<K, V> {
-        self.differing(new).map(|it| (it.key.clone(), it.new.cloned())).collect_map()
+        self.differing(new).map(|it| (it.key.clone(), it.new.cloned())).collect()
     }
 
     fn put(&mut self, key: &K, value: Option<V>) {
@@ -59,7 +55,7 @@ impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
 impl<K: Ord + Clone> Table<K, bool> for BTreeSet<K> {
     fn delta_to(&self, new: &Self) -> Delta<K, bool> {
         let entry = |key: &K| (key.clone(), new.contains(key).then_some(true));
-        self.symmetric_difference(new).map(entry).collect_map()
+        self.symmetric_difference(new).map(entry).collect()
     }
 
     fn put(&mut self, key: &K, value: Option<bool>) {

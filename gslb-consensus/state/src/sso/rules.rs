@@ -7,7 +7,6 @@ use crate::formats::released::codec::append;
 use crate::{Command, Feature, Generation, Grant, Reply, State};
 use gslb_model::digest::sha256;
 use gslb_model::limits::PROVIDER_RULES_MAX;
-use gslb_model::small_code::OrderBy;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -121,7 +120,7 @@ impl Provider {
         let matches =
             |rule: &&ProviderRule| rule.claims.iter().all(|(claim, value)| has(claim, value));
         let mut matched = Vec::from_iter(self.rules.values().filter(matches));
-        matched.order_by_key(|rule| (Reverse(rule.grant.role), rule.grant.is_limited()));
+        matched.sort_by_key(|rule| (Reverse(rule.grant.role), rule.grant.is_limited()));
         let rules = std::array::from_fn(|at| matched.get(at).map_or(0, |rule| rule.fingerprint()));
         (!matched.is_empty()).then_some(SignIn { at_ms, rules })
     }

@@ -1,7 +1,6 @@
 //! Finds the steered names that a resolver reaches through the CNAME answers of other steered names.
 
 use crate::State;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, PoolId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
@@ -58,7 +57,7 @@ impl<'s> Chains<'s> {
     /// Returns all nodes, each after its predecessors. Nodes in or below a loop come last.
     pub(super) fn outer_first(&self) -> Vec<Node<'s>> {
         let mut waiting: BTreeMap<Node<'s>, usize> =
-            self.above.iter().map(|(node, above)| (*node, above.len())).collect_map();
+            self.above.iter().map(|(node, above)| (*node, above.len())).collect();
         let mut ready: Vec<Node<'s>> =
             self.below.keys().copied().filter(|node| !waiting.contains_key(node)).collect();
         let mut order = Vec::new();

@@ -9,7 +9,6 @@
 
 use super::chains::{Chains, Edges, Node};
 use crate::State;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, DnsName, Filter, Policy, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +70,7 @@ fn by_precedence<'c>(
         let orders_regions = !matches!(first, Some(Filter::Sticky));
         names.push(((is_new, orders_regions), name));
     }
-    names.order_by_key(|(precedence, _)| *precedence);
+    names.sort_by_key(|(precedence, _)| *precedence);
     names.into_iter().map(|(_, name)| name).collect()
 }
 

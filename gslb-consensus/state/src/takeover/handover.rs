@@ -14,7 +14,6 @@ use crate::dnssec::PublishedKeys;
 use crate::{NodeRecord, ObserverRecord, Reply, State};
 use gslb_model::DnsName;
 use gslb_model::limits::{OBSERVERS_MAX, ZONES_MAX};
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::is_newer;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -70,9 +69,9 @@ impl State {
         // The serial of a mirror belongs to its primary.
         let serials = self.serials.iter().filter(|(apex, _)| !self.is_mirror(apex));
         let parts = Parts {
-            serials: serials.cloned().collect_map(),
+            serials: serials.cloned().collect(),
             keys: self.published_keys(),
-            members: self.nodes.iter().map(member).collect_map(),
+            members: self.nodes.iter().map(member).collect(),
             observers: (*self.observers).clone(),
             unassigned_ids: self.unassigned_ids(),
             revoked: self.revoked_credentials(),

@@ -4,7 +4,6 @@ use super::changes::ChangeMark;
 use super::{Choice, Conflict, ConflictReason, Lineage, Takeover};
 use crate::emergency::EmergencyId;
 use crate::{Revision, State};
-use gslb_model::small_code::CollectMap;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -54,7 +53,7 @@ impl State {
         let members = self.nodes.iter().filter(|(id, _)| !self.is_lost(**id));
         Side {
             revision: self.revision(),
-            members: members.map(|(id, record)| (*id, record.name.clone())).collect_map(),
+            members: members.map(|(id, record)| (*id, record.name.clone())).collect(),
             takeovers: self.takeovers.records.clone(),
             conflicts: self.takeovers.conflicts.clone(),
             choices: self.takeovers.choices.clone(),

@@ -2,7 +2,6 @@
 
 use super::manual_failback::{manual_failovers, tiers_of};
 use crate::{Feature, State};
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{EndpointId, Failover, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,7 +66,7 @@ impl State {
         let standbys = |order| {
             let mut regions = linked.tiers(order).concat();
             regions.retain(|id| *id != failing && linked.works(id));
-            regions.order_by_key(|id| self.awaits_failback(pool, id));
+            regions.sort_by_key(|id| self.awaits_failback(pool, id));
             regions.into_iter().map(endpoints).collect()
         };
         linked.orders().into_iter().map(standbys).collect()
@@ -106,7 +105,7 @@ impl<'s> LinkedPools<'s> {
         };
         let (first, last) = self.pools.iter().flat_map(|it| it.regions()).partition(has_weight);
         let mut tiers = [tiers_of(&first, order), tiers_of(&last, order)].concat();
-        tiers.order_by_key(|tier| !self.chosen.is_some_and(|id| tier.contains(&id)));
+        tiers.sort_by_key(|tier| !self.chosen.is_some_and(|id| tier.contains(&id)));
         tiers
     }
 
@@ -114,7 +113,7 @@ impl<'s> LinkedPools<'s> {
         let since = |id: &'s RegionId| {
             Some((id, *self.state.awaiting_failback.get(&(pool.id.clone(), id.clone()))?))
         };
-        pool.regions().into_iter().filter_map(since).collect_map()
+        pool.regions().into_iter().filter_map(since).collect()
     }
 
     /// Returns the position and the regions of the first tier that does not wait. A region that the order omits cannot

@@ -2,7 +2,6 @@
 //! the shares from measured demand, and every node applies them.
 
 use crate::State;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{PoolId, RegionId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,7 +40,7 @@ impl State {
             let retained =
                 self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));
             self.load_shedding =
-                Arc::new(retained.map(|(region, kept)| (region.clone(), *kept)).collect_map());
+                Arc::new(retained.map(|(region, kept)| (region.clone(), *kept)).collect());
             Arc::make_mut(&mut self.manual_shares)
                 .retain(|region, _| self.load_shedding.contains_key(region));
         }

@@ -8,7 +8,6 @@ use crate::{Command, Generation, Reply, Revision, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::percent::format_per_mille;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PoolId};
 use serde::{Deserialize, Serialize};
 
@@ -75,7 +74,7 @@ impl Change for ShiftPool {
             shifts.retain(|it| !own.contains(it) || (is_temporary && it.expires_ms.is_none()));
             shifts
                 .extend(added.into_iter().filter(|it| it.expires_ms.is_none_or(|at| at > now_ms)));
-            shifts.order_by_key(|shift| shift.changed);
+            shifts.sort_by_key(|shift| shift.changed);
         });
         Ok(None)
     }

@@ -9,7 +9,6 @@ use crate::formats::optional;
 use crate::settings::Origin;
 use crate::{Revision, Sender, State};
 use gslb_model::percent::format_per_mille;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{DnsName, PoolEntry, PoolGroup, PoolId, SteeredName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -70,7 +69,7 @@ pub fn shifted_groups<'n>(name: &'n SteeredName, pool: &PoolId) -> Vec<PoolGroup
 
 fn weights_beside<'n>(name: &'n SteeredName, pool: &PoolId) -> BTreeMap<&'n PoolId, u16> {
     let entries = shifted_groups(name, pool).into_iter().flat_map(|group| group.entries);
-    entries.map(|entry| (&entry.pool, entry.weight)).collect_map()
+    entries.map(|entry| (&entry.pool, entry.weight)).collect()
 }
 
 /// Returns whether two sets of weights give each pool the same share.
@@ -214,7 +213,7 @@ impl State {
         }
         self.edit_shifts(&name.name, |shifts| {
             shifts.splice(..0, pins);
-            shifts.order_by_key(|shift| shift.changed);
+            shifts.sort_by_key(|shift| shift.changed);
         });
     }
 

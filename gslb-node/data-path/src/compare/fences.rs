@@ -3,7 +3,6 @@
 use crate::compile::AllDownAnswer;
 use crate::outlook::Outlook;
 use gslb_model::RegionId;
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The effect of a policy's `fence` filter on a pool that has regions that are not up.
@@ -27,8 +26,8 @@ impl Fenced {
         let rules = if down.is_empty() { Vec::new() } else { outlook.cut_off() };
         let unserved =
             rules.into_iter().filter(|(.., it)| it.all_down != Some(AllDownAnswer::Fallback));
-        let cut_off =
-            unserved.map(|(places, regions, _)| (places.to_string(), regions)).collect_map();
+        let cut_off: BTreeMap<_, _> =
+            unserved.map(|(places, regions, _)| (places.to_string(), regions)).collect();
         Self { down, cut_off }
     }
 

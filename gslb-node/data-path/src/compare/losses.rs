@@ -10,7 +10,6 @@ use crate::demand::QueryRates;
 use gslb_api::{AnswerChanges, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
-use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use gslb_state::safety::{LossCause, LostAnswer, LostAnswers};
 
@@ -32,7 +31,7 @@ impl Comparison {
             let rated = losses.map(|finding| (finding.rate(name, rates), name, finding));
             all.extend(rated.filter(|(queries, ..)| *queries > 0.0));
         }
-        all.order_by(|a, b| b.0.total_cmp(&a.0));
+        all.sort_by(|a, b| b.0.total_cmp(&a.0));
         let unlisted = all.len().saturating_sub(AnswerChanges::LISTED_MAX) as u64;
         let view = View::new(old);
         let record = |(queries, name, finding): (f64, &DnsName, &Finding)| LostAnswer {

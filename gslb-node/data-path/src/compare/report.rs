@@ -9,7 +9,6 @@ use crate::demand::{QueryRates, Tally};
 use gslb_api::{AnswerChange, AnswerChanges, AnswerEffect};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
-use gslb_model::small_code::OrderBy;
 use gslb_model::zone::type_mnemonic;
 use gslb_state::State;
 use std::collections::BTreeSet;
@@ -103,7 +102,7 @@ impl Comparison {
             }
         }
         changes.total = all.len();
-        all.order_by(|a, b| a.0.cmp(&b.0).then(b.1.total_cmp(&a.1)));
+        all.sort_by(|a, b| a.0.cmp(&b.0).then(b.1.total_cmp(&a.1)));
         // Leave room for losses at other names, because a confirmed removal does not cover them.
         let mut room =
             AnswerChanges::LISTED_MAX - changes.lost_in_use.min(AnswerChanges::LISTED_MAX / 2);

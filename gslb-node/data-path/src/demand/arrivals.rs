@@ -3,7 +3,6 @@
 
 use super::tally::Tally;
 use geo::Country;
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 
 /// Queries per second, by source country and receiving node.
@@ -20,7 +19,7 @@ impl Arrivals {
     /// Returns the queries per second that each node receives from a country.
     pub fn by_node(&self, country: Option<Country>) -> BTreeMap<u64, f64> {
         let entries = self.0.range((country, 0)..=(country, u64::MAX));
-        entries.map(|((_, node), queries)| (*node, *queries)).collect_map()
+        entries.map(|((_, node), queries)| (*node, *queries)).collect()
     }
 
     /// Returns the queries per second that these nodes receive from each country.

@@ -10,7 +10,6 @@ use crate::outlook::{Outlook, Shares};
 use crate::outlook::{Outlooks, join_ranks, nested_groups};
 use crate::steer::{MapKey, MapKeys};
 use gslb_api::PoolForecast;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PolicyId, PoolId, RegionId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -163,7 +162,7 @@ impl Cells {
             *queries.entry(pool).or_default() += cells.iter().map(|(_, rate)| rate).sum::<f64>();
         }
         let mut pools: Vec<(&PoolId, f64)> = queries.into_iter().collect();
-        pools.order_by(|a, b| b.1.total_cmp(&a.1));
+        pools.sort_by(|a, b| b.1.total_cmp(&a.1));
         pools.truncate(pools_max);
         let mut by_pool =
             BTreeMap::from_iter(pools.iter().map(|&(id, _)| (id.clone(), Loads::new())));

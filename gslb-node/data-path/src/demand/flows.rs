@@ -6,7 +6,6 @@ use super::tally::Tally;
 use crate::outlook::{baseline_state, share_of};
 use gslb_api::TrafficFlow;
 use gslb_model::RegionId;
-use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use std::collections::BTreeMap;
 
@@ -40,7 +39,7 @@ pub fn flows(tally: &Tally, state: &State) -> Flows {
     let flow =
         |((country, region), (queries, away))| TrafficFlow { country, region, queries, away };
     let mut flows: Vec<TrafficFlow> = sums.into_iter().map(flow).collect();
-    flows.order_by(|a, b| b.queries.total_cmp(&a.queries));
+    flows.sort_by(|a, b| b.queries.total_cmp(&a.queries));
     let busiest = by_name.into_iter().max_by(|a, b| a.1.total_cmp(&b.1));
     let busiest_name = busiest.and_then(|(key, _)| now.name(key)).map(ToString::to_string);
     Flows { queries: all, busiest_name, flows }

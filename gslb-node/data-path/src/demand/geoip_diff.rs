@@ -6,7 +6,6 @@ use super::shift::{Shift, country_code};
 use crate::outlook::share_of;
 use geo::{PlaceTable, Prefix};
 use gslb_api::{CountryMove, Forecast, PlaceDiff, RegionMove};
-use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -80,7 +79,7 @@ fn countries(now: &PlaceTable, new: &PlaceTable) -> (u64, Vec<CountryMove>) {
         example,
     };
     let mut moves: Vec<CountryMove> = moves.into_iter().map(line).collect();
-    moves.order_by_key(|country_move| Reverse(country_move.addresses));
+    moves.sort_by_key(|country_move| Reverse(country_move.addresses));
     (known, moves)
 }
 

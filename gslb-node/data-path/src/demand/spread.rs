@@ -11,7 +11,6 @@
 
 use super::cells::{Cells, Loads};
 use gslb_model::RegionId;
-use gslb_model::small_code::CollectMap;
 use gslb_state::State;
 use std::collections::BTreeMap;
 
@@ -44,7 +43,7 @@ pub fn spread(cells: &Cells, state: &State, caps: &KeptShares) -> KeptShares {
         let immovable = load(&cells.loads(&state.with_load_shedding(least)), &region);
         (region, RegionCapacity { answers_max: capacity.max(immovable), immovable })
     };
-    let limits: BTreeMap<_, _> = declared.into_iter().map(to_capacity).collect_map();
+    let limits: BTreeMap<_, _> = declared.into_iter().map(to_capacity).collect();
     let mut fits = fill_to_level(cells, state, &limits, caps, 1.0);
     if fits.is_none() {
         let fullest = limits.iter().map(|(region, limit)| over(region, limit.answers_max));
@@ -106,7 +105,7 @@ fn load(loads: &Loads, region: &RegionId) -> f64 {
 /// Returns the capacity in answers per second of each region that declares one.
 pub fn capacities(state: &State) -> BTreeMap<RegionId, f64> {
     let regions = state.config.regions.values();
-    regions.filter_map(|region| Some((region.id.clone(), region.answers_max()?))).collect_map()
+    regions.filter_map(|region| Some((region.id.clone(), region.answers_max()?))).collect()
 }
 
 /// Returns the regions that a change would overload, or overload further. Each region comes with three values in

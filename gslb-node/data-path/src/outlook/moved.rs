@@ -6,7 +6,6 @@ use crate::compile::pool_view::PoolView;
 use crate::compile::{Cause, names_by_group};
 use crate::steer::RegionStatus;
 use crate::steer::blend::WHOLE;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::{State, SwitchCause};
 use std::collections::{BTreeMap, BTreeSet};
@@ -104,7 +103,7 @@ pub fn moved(state: &State) -> Vec<Moved<'_>> {
     }
     let moved = found.into_iter().map(|(region, (names, instead, causes))| {
         let mut instead: Vec<(RegionId, f64)> = instead.into_iter().collect();
-        instead.order_by(|a, b| b.1.total_cmp(&a.1));
+        instead.sort_by(|a, b| b.1.total_cmp(&a.1));
         Moved {
             region,
             names,

@@ -3,7 +3,6 @@
 use crate::print::{Cell, Output, Table, Tone, format_timestamps, span};
 use gslb_api::{AnswerChanges, AnswerEffect, Forecast, PlanReply, RegionLoad, Settings};
 use gslb_model::RegionId;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 /// Maximum number of countries that are listed by name. The remaining countries are summed up.
@@ -146,7 +145,7 @@ pub(crate) fn moved(forecast: &Forecast) -> String {
     }
     let mut countries: Vec<(&str, f64)> =
         forecast.moved.iter().map(|(country, part)| (country.as_str(), *part)).collect();
-    countries.order_by(|a, b| b.1.total_cmp(&a.1));
+    countries.sort_by(|a, b| b.1.total_cmp(&a.1));
     let named = countries.iter().take(COUNTRIES_MAX).map(|(country, part)| match *country {
         "--" => format!("unknown location {}", percent(*part)),
         country => format!("{country} {}", percent(*part)),

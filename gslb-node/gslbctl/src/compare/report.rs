@@ -6,7 +6,6 @@ use super::shares::{Shares, SideStats};
 use crate::print::{Output, Tone, count, plural};
 use geo::Prefix;
 use gslb_model::DnsName;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::text::abbreviated_list;
 use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
@@ -70,7 +69,7 @@ impl Finding {
     pub(super) fn with_shares(self, shares: &Shares) -> Self {
         let share = |taken: f64| (1_000.0 * taken / shares.clients as f64).round() / 1_000.0;
         let side_shares = |seen: &SideStats| {
-            seen.taken.iter().map(|(record, n)| (record.clone(), share(*n))).collect_map()
+            seen.taken.iter().map(|(record, n)| (record.clone(), share(*n))).collect()
         };
         let clients = if shares.old.varies || shares.new.varies { shares.clients } else { 0 };
         Self { old: side_shares(&shares.old), new: side_shares(&shares.new), clients, ..self }
@@ -150,7 +149,7 @@ impl Report {
         networks: &Networks,
         queries: usize,
     ) -> Self {
-        findings.order_by(|a, b| (a.kind, &a.name, &a.types).cmp(&(b.kind, &b.name, &b.types)));
+        findings.sort_by(|a, b| (a.kind, &a.name, &a.types).cmp(&(b.kind, &b.name, &b.types)));
         let mut merged: Vec<Finding> = Vec::new();
         for finding in findings {
             let mut same_name =

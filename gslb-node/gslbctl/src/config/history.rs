@@ -8,7 +8,6 @@ use clap::Args;
 use gslb_api::HistoryParams;
 use gslb_api::{AppliedLine, ChangeLine, HistoryDiff, HistoryDiffParams, HistoryReply};
 use gslb_model::AppId;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 
 /// List the changes that can be rolled back, and compare revisions.
@@ -118,7 +117,7 @@ fn table(applied: &[AppliedLine], changes: &[ChangeLine], now_ms: u64) -> Table 
         )
     });
     let mut rows: Vec<_> = applied.chain(changes).collect();
-    rows.order_by_key(|(revision, ..)| Reverse(*revision));
+    rows.sort_by_key(|(revision, ..)| Reverse(*revision));
     for (revision, at_ms, actor, description, changed, reason) in rows {
         table.row(&[&revision, &ago(at_ms, now_ms), actor, &description, &changed, reason]);
     }

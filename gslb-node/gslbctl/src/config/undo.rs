@@ -10,7 +10,6 @@ use gslb_api::{
     AppliedLine, AuditLine, AuditParams, AuditReply, Consistency, HistoryParams, HistoryReply,
 };
 use gslb_model::AppId;
-use gslb_model::small_code::CollectMap;
 use gslb_model::text::sanitize;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
@@ -95,7 +94,7 @@ fn prompt(target: &AppliedLine, history: &HistoryReply, records: &[AuditLine]) -
     // Skip the cluster's own actions, and commands that changed nothing.
     let by_users = records.iter().filter(|r| !r.role.is_empty() && r.before != r.after);
     let mut newer: BTreeMap<Revision, String> =
-        by_users.map(|r| line(r.revision, r.at_ms, &r.actor, &r.change, &r.reason)).collect_map();
+        by_users.map(|r| line(r.revision, r.at_ms, &r.actor, &r.change, &r.reason)).collect();
     let changes = history.changes.iter();
     newer.extend(changes.map(|c| line(c.revision, c.at_ms, &c.actor, &c.change, &c.reason)));
     newer.extend(history.applied.iter().map(apply));

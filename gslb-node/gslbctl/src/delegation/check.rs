@@ -17,7 +17,6 @@ use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
 use gslb_model::document::input::Address;
-use gslb_model::small_code::CollectMap;
 use hickory_proto::rr::{Name, RData, RecordType};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -114,7 +113,7 @@ async fn examine_with(
         let hosts = evidence.servers.values().map(|view| &view.ns).find(|ns| !ns.is_empty());
         let hosts = hosts.or(evidence.parents.values().flatten().next().map(|view| &view.ns));
         let without_addresses = |host: &Name| (host.clone(), BTreeSet::new());
-        evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect_map();
+        evidence.declared = hosts.into_iter().flatten().map(without_addresses).collect();
         evidence.address_servers = find_address_servers(&zone, &evidence).await;
         let mut findings = Findings(evaluate(&zone, &evidence));
         findings.0.retain(|finding| finding.what != "ds");
@@ -190,7 +189,7 @@ async fn gather(
     }
     let servers = servers.into_iter().map(|ip| SocketAddr::new(ip, port));
     let views = join_all(servers.map(async |server| (server, query_child(server, zone).await)));
-    evidence.servers = views.await.into_iter().collect_map();
+    evidence.servers = views.await.into_iter().collect();
 }
 
 async fn query_nodes(zone: &Name, status: &StatusReply, evidence: &mut Evidence) {

@@ -8,7 +8,6 @@ use gslb_api::{
 };
 use gslb_model::Zone;
 use gslb_model::record::rtype;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Config, DnsName};
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,7 +79,7 @@ impl Served {
                 zone.name_servers()
                     .into_iter()
                     .map(|(host, addresses)| (host.to_string(), addresses))
-                    .collect_map()
+                    .collect()
             }),
         };
         let Some(servers) = servers else {
@@ -92,6 +91,6 @@ impl Served {
         let server = |(host, addresses): (String, Vec<IpAddr>)| {
             Some((Name::from_ascii(host).ok()?, addresses.into_iter().collect()))
         };
-        Ok(servers.into_iter().filter_map(server).collect_map())
+        Ok(servers.into_iter().filter_map(server).collect())
     }
 }

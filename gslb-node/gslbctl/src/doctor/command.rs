@@ -7,7 +7,6 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{RulesReply, SecondariesReply};
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use serde::Serialize;
 use std::net::SocketAddr;
 
@@ -96,7 +95,7 @@ impl Doctor {
             tokio::join!(dns::check(&self, &context, served.as_ref()), delegations);
         let mut findings = [findings.0, ports, delegations].concat();
         // Print the most severe findings last, where the user looks when the command ends.
-        findings.order_by_key(|finding| (finding.level, finding.what));
+        findings.sort_by_key(|finding| (finding.level, finding.what));
         let verdict = findings.last().map_or(Level::Ok, |finding| finding.level);
         let report = Report { verdict, findings };
         session.output.show(&report, |o| print_report(&report, o))?;

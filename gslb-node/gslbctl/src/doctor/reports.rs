@@ -9,7 +9,6 @@ use gslb_api::{
     released_text,
 };
 use gslb_identity::Validity;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, Filter};
 use gslb_state::Feature;
 
@@ -161,7 +160,7 @@ fn check_geoip(
 ) {
     let is_needed = steers_by_location(config);
     let mut editions: Vec<_> = reports.iter().map(|report| &report.places).collect();
-    editions.order_by_key(|edition| &edition.id);
+    editions.sort_by_key(|edition| &edition.id);
     editions.dedup_by_key(|edition| &edition.id);
     for edition in editions {
         let users = reports.iter().filter(|report| report.places.id == edition.id).count();

@@ -6,7 +6,6 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{DrillReport, DrillStep, DrillsReply};
 use gslb_model::percent::format_per_mille;
-use gslb_model::small_code::OrderBy;
 use gslb_state::drill::End;
 use std::collections::BTreeMap;
 
@@ -160,7 +159,7 @@ fn chart(drill: &DrillReport) -> Vec<String> {
 /// Formats the regions' shares on one line, largest first.
 pub(super) fn shares(shares: &BTreeMap<String, u16>) -> String {
     let mut sorted: Vec<_> = shares.iter().collect();
-    sorted.order_by_key(|(_, share)| std::cmp::Reverse(**share));
+    sorted.sort_by_key(|(_, share)| std::cmp::Reverse(**share));
     let one = |(region, share): (&String, &u16)| format!("{region} {}", format_per_mille(*share));
     sorted.into_iter().map(one).collect::<Vec<_>>().join(", ")
 }

@@ -9,7 +9,6 @@ use clap::Args;
 use geo::load::MAX_FILE_BYTES;
 use gslb_api::{ErrorCode, MemberKind, NodeLine, NodesReply, PlaceDiff, PlaceDiffParams};
 use gslb_model::share::per_mille;
-use gslb_model::small_code::OrderBy;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -90,7 +89,7 @@ impl Diff {
         if let Some(error) = failure.filter(|_| summary.nodes.is_empty()) {
             return Err(error);
         }
-        summary.diff.moves.order_by(|a, b| b.queries.total_cmp(&a.queries));
+        summary.diff.moves.sort_by(|a, b| b.queries.total_cmp(&a.queries));
         session.output.show(&summary, |o| summary.print(o))?;
         let moved = summary.queries_moved().max(summary.addresses_moved());
         match self.max_moved.map(|limit| f64::from(limit) / 10.0) {

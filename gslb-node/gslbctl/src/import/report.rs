@@ -4,7 +4,6 @@ use crate::print::{Output, Tone, count, plural};
 use gslb_import::note::grouped;
 use gslb_import::sites::MappedSite;
 use gslb_import::{Effect, Imported, Note, NoteKind};
-use gslb_model::small_code::OrderBy;
 use gslb_model::text::abbreviated_list;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -100,7 +99,7 @@ fn print_notes(output: Output, notes: &[Note], effect: Effect) {
             text.split_once(": ").map_or(text, |(_, reason)| reason)
         });
     }
-    groups.order_by_key(|group| Reverse(group.len()));
+    groups.sort_by_key(|group| Reverse(group.len()));
     output.styled_line(tone, &format!("{} ({}):", effect.heading(), count(total)));
     for line in groups.iter().take(limit).filter_map(|group| describe(group, objects)) {
         output.paragraph(Tone::Plain, &line);

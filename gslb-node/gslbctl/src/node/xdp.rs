@@ -6,7 +6,6 @@ use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
-use gslb_model::small_code::OrderBy;
 
 /// Switch a running node between AF_XDP and sockets.
 #[derive(Debug, Args)]
@@ -91,7 +90,7 @@ impl Xdp {
 pub(crate) fn table<'r>(lines: impl Iterator<Item = (&'r str, &'r XdpLine)>) -> Option<Table> {
     let mut lines: Vec<_> = lines.collect();
     // A long table is cut short, so list the interfaces that use sockets first.
-    lines.order_by_key(|(node, line)| (line.queues > 0, *node));
+    lines.sort_by_key(|(node, line)| (line.queues > 0, *node));
     let mut table = Table::new(&["NODE", "INTERFACE", "UDP PATH", "QUEUES", "XDP PACKETS"]);
     for (node, line) in &lines {
         let path = match &line.state {

@@ -7,8 +7,6 @@
 //! still too wide -------> break words as well
 //! ```
 
-use gslb_model::small_code::OrderBy;
-
 /// Number of spaces between two table columns.
 pub(super) const GAP: usize = 2;
 /// Minimum width of a column with wrapped text, in characters.
@@ -55,7 +53,7 @@ pub(super) fn fit(needs: &[ColumnWidths], room: usize) -> Vec<Option<usize>> {
     let base = |at: &usize| if is_tight { 1 } else { least(at) };
     let mut left = room.saturating_sub(order.iter().map(base).sum());
     let wants = |at: &usize| needs.get(*at).map_or(0, |need| need.full).saturating_sub(base(at));
-    order.order_by_key(wants);
+    order.sort_by_key(wants);
     let mut widths = vec![None; needs.len()];
     for (position, at) in order.iter().enumerate() {
         let more = wants(at).min(left / (order.len() - position));

@@ -10,7 +10,6 @@
 use super::fit::{ColumnWidths, GAP, fit};
 use super::output::{Tone, paint};
 use super::text::{width, word_width, wrap};
-use gslb_model::small_code::OrderBy;
 use gslb_model::text::count;
 use gslb_model::text::sanitize;
 use std::borrow::Cow;
@@ -210,7 +209,7 @@ impl Table {
         }
         let mut rows: Vec<&[Cell]> = self.rows.iter().map(Vec::as_slice).collect();
         if self.worst_first {
-            rows.order_by_key(|row| self.rank(row));
+            rows.sort_by_key(|row| self.rank(row));
         }
         let chosen: Vec<usize> = (0..self.columns.len())
             .filter(|at| {

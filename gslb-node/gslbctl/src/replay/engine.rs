@@ -8,7 +8,6 @@ use gslb_data_path::answer::{Disposition, Identity, Meta, Staleness, Worker, ans
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, name::encoded_length};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, DnsName};
 use gslb_state::State;
 use std::collections::BTreeSet;
@@ -137,7 +136,7 @@ impl Response<'_> {
         }
         let aliases = records.iter().take_while(|record| record.rtype == rtype::CNAME).count();
         if let Some(others) = records.get_mut(aliases..) {
-            others.order_by(|a, b| a.data.cmp(&b.data));
+            others.sort_by(|a, b| a.data.cmp(&b.data));
         }
         records.iter().map(|record| record.describe(is_referral)).collect()
     }

@@ -8,7 +8,6 @@ use geo::Prefix;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::DnsName;
 use gslb_model::percent::Rounding;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::zone::type_mnemonic;
 use serde::Serialize;
 use std::cmp::Reverse;
@@ -167,21 +166,21 @@ impl Tally {
                 moves.push(Move { from, to, queries });
             }
         }
-        moves.order_by_key(|shift| Reverse(shift.queries));
+        moves.sort_by_key(|shift| Reverse(shift.queries));
         let mut changes: Vec<_> = self.changes.into_iter().collect();
-        changes.order_by(|(a, change_a), (b, change_b)| {
+        changes.sort_by(|(a, change_a), (b, change_b)| {
             (change_b.queries, a).cmp(&(change_a.queries, b))
         });
         let mut failures: Vec<_> =
             self.failures.into_iter().flat_map(HashMap::into_values).collect();
-        failures.order_by_key(|failure| {
+        failures.sort_by_key(|failure| {
             (!failure.answered_in_log, Reverse(failure.queries), failure.name.clone())
         });
         Report {
             queries: self.queries,
             seconds: self.times.map(|(first, last)| last - first),
             changed: is_compared.then_some(self.changed),
-            rcodes: self.codes.into_iter().map(|(code, sum)| (rcode_name(code), sum)).collect_map(),
+            rcodes: self.codes.into_iter().map(|(code, sum)| (rcode_name(code), sum)).collect(),
             regions,
             moves,
             changes: changes.into_iter().map(|(_, change)| change).collect(),

@@ -6,7 +6,6 @@ use gslb_api::{
     EndpointCause, EndpointHealth, HealthReply, HealthState, OverrideLine, OverrideScope,
     ProbeLine, ProbePhase, Recovery, VoteLine,
 };
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, HashMap};
 
 /// The filter options that the footer of a truncated table suggests.
@@ -108,7 +107,7 @@ impl<'r> HealthView<'r> {
                 endpoint.target.as_str().into(),
             ];
             let votes: BTreeMap<u64, &VoteLine> =
-                endpoint.votes.iter().map(|vote| (vote.node, vote)).collect_map();
+                endpoint.votes.iter().map(|vote| (vote.node, vote)).collect();
             row.extend(self.reply.vantages.iter().map(|line| match votes.get(&line.node) {
                 Some(vote) if self.is_outdated(endpoint, vote) => Cell::new(
                     Tone::Warn,

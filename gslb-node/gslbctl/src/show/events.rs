@@ -12,7 +12,6 @@ use gslb_api::{
     StatusReply, TurnLine, TurnsReply,
 };
 use gslb_model::AppId;
-use gslb_model::small_code::CollectMap;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -183,7 +182,7 @@ pub(crate) async fn observe(
         let (kind, detail) = (Kind::Warning, String::new());
         (stable_text(text), Event { at_ms: status.now_ms, kind, what: text.clone(), detail })
     };
-    let warnings = status.warnings.iter().map(warning).collect_map();
+    let warnings: BTreeMap<_, _> = status.warnings.iter().map(warning).collect();
     Ok(Observation { events: transitions.chain(changes).collect(), warnings, status })
 }
 

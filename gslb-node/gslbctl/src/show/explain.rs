@@ -11,7 +11,6 @@ use gslb_api::{
 };
 use gslb_api::{ExplainedEndpoint, ExplainedRegion};
 use gslb_data_path::wire::code::rcode;
-use gslb_model::small_code::OrderBy;
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
@@ -264,7 +263,7 @@ fn step_table(position: usize, step: &StepReasons, decision: &Explanation) -> Ta
     let tiers = decision.steps.get(position).map(|s| s.tiers.as_slice()).unwrap_or_default();
     let rank = |id: &String| tiers.iter().position(|tier| tier.contains(id));
     let mut regions: Vec<_> = step.regions.iter().collect();
-    regions.order_by_key(|region| rank(&region.region).unwrap_or(usize::MAX));
+    regions.sort_by_key(|region| rank(&region.region).unwrap_or(usize::MAX));
     let mut table = Table::new(&["", "REGION", "WHY"]);
     for region in regions {
         let explained = decision.regions.iter().find(|other| other.id == region.region);
@@ -337,7 +336,7 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
 /// Sorts the regions by their share, largest first.
 pub(crate) fn by_share(regions: &[ExplainedRegion]) -> Vec<&ExplainedRegion> {
     let mut regions: Vec<&ExplainedRegion> = regions.iter().collect();
-    regions.order_by(|a, b| b.share.total_cmp(&a.share));
+    regions.sort_by(|a, b| b.share.total_cmp(&a.share));
     regions
 }
 

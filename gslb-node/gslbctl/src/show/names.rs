@@ -9,7 +9,6 @@ use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
 use gslb_model::AppId;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 /// Number of answers that a table cell shows on a terminal.
@@ -200,7 +199,7 @@ pub(crate) fn format_rate(rate: f64) -> String {
 pub(crate) fn format_rcodes(rcodes: &BTreeMap<String, f64>) -> String {
     let total: f64 = rcodes.values().sum();
     let mut codes: Vec<(&String, &f64)> = rcodes.iter().collect();
-    codes.order_by(|a, b| b.1.total_cmp(a.1));
+    codes.sort_by(|a, b| b.1.total_cmp(a.1));
     let describe = |(code, rate): (&String, &f64)| match rcodes.len() {
         1 => code.clone(),
         _ => {

@@ -9,7 +9,6 @@ use futures::{StreamExt, stream};
 use gslb_api::{
     Asker, Askers, ErrorCode, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply,
 };
-use gslb_model::small_code::CollectMap;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -102,7 +101,7 @@ impl Summary {
     fn from_replies(replies: &[(String, Result<QueriesReply>)], limit: usize) -> Self {
         let warnings = replies.iter().map(|(node, reply)| (node.clone(), warnings(reply)));
         let warnings: BTreeMap<_, _> =
-            warnings.filter(|(_, messages)| !messages.is_empty()).collect_map();
+            warnings.filter(|(_, messages)| !messages.is_empty()).collect();
         Self {
             queries: logs(replies).map(|log| log.queries).sum(),
             resolvers: merge(logs(replies).map(|log| &log.resolvers), limit),

@@ -18,7 +18,6 @@ use gslb_api::{
     WarningCode,
 };
 use gslb_model::AppId;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 /// Show the overall health, warnings, regions and nodes.
@@ -231,7 +230,7 @@ fn down_by_region(down: &[DownEndpoint]) -> String {
     let mut regions: BTreeMap<&str, usize> = BTreeMap::new();
     down.iter().for_each(|endpoint| *regions.entry(&endpoint.region).or_default() += 1);
     let mut regions: Vec<(&str, usize)> = regions.into_iter().collect();
-    regions.order_by_key(|(_, count)| std::cmp::Reverse(*count));
+    regions.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
     let parts: Vec<String> = regions
         .iter()
         .take(LIST_ROWS_MAX)

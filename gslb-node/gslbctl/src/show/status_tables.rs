@@ -8,7 +8,6 @@ use gslb_api::{
     Answers, DownEndpoint, MemberKind, NodeLine, NodeRole, NodeStatus, RegionPool, RegionStatus,
     RuntimeWeightLine,
 };
-use gslb_model::small_code::OrderBy;
 
 /// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
@@ -26,7 +25,7 @@ pub(super) fn down(down: &[DownEndpoint], now_ms: u64) -> Table {
         .filters("gslbctl health --state down")
         .at_most(LIST_ROWS_MAX);
     let mut newest: Vec<&DownEndpoint> = down.iter().collect();
-    newest.order_by_key(|endpoint| std::cmp::Reverse(endpoint.since_ms));
+    newest.sort_by_key(|endpoint| std::cmp::Reverse(endpoint.since_ms));
     for endpoint in newest {
         let id = Cell::new(Tone::Bad, endpoint.id.as_str());
         let since = endpoint.since_ms.map_or_else(|| "-".to_owned(), |at| ago(at, now_ms));

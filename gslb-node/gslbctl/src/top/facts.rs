@@ -6,7 +6,6 @@ use crate::print::utc;
 use crate::show::events::{self, Observation};
 use gslb_api::{LoadParams, LoadReply, ReadParams, RegionHistory};
 use gslb_model::AppId;
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -66,13 +65,7 @@ pub(super) type Sparklines = BTreeMap<String, String>;
 pub(super) async fn fetch_sparklines(client: &Client) -> Option<Sparklines> {
     let hours = LoadParams { step_minutes: 60, ..LoadParams::default() };
     let reply = client.get::<LoadReply>("/v1/load", &hours).await.ok()?;
-    Some(
-        reply
-            .regions
-            .iter()
-            .map(|history| (history.region.clone(), sparkline(history)))
-            .collect_map(),
-    )
+    Some(reply.regions.iter().map(|history| (history.region.clone(), sparkline(history))).collect())
 }
 
 /// Draws the sparkline of a day, scaled to the region's capacity or to the day's peak, whichever is higher.

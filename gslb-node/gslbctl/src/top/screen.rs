@@ -5,7 +5,6 @@ use super::facts::ClusterData;
 use crate::print::{minute, wrap};
 use crate::show::events::Kind;
 use gslb_api::{ClientsState, HealthState, RegionStatus, StatusReply};
-use gslb_model::small_code::OrderBy;
 use ratatui::Frame;
 use ratatui::layout::{Constraint, Layout, Rect};
 use ratatui::style::{Color, Modifier, Style};
@@ -85,7 +84,7 @@ pub(super) fn in_order(regions: &[RegionStatus]) -> Vec<(String, u16)> {
 
 fn sorted(regions: &[RegionStatus]) -> Vec<&RegionStatus> {
     let mut regions: Vec<&RegionStatus> = regions.iter().collect();
-    regions.order_by_key(|region| region.condition().rank());
+    regions.sort_by_key(|region| region.condition().rank());
     regions
 }
 

@@ -6,7 +6,6 @@ use crate::Origin;
 use gslb_model::endpoint::ProbeAddress;
 use gslb_model::limits::TTL_DEFAULT;
 use gslb_model::record::rtype;
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::type_number;
 use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -228,12 +227,11 @@ impl Steered {
         for filter in &mut self.filters {
             filter.regions_mut().into_iter().for_each(|region| *region = new(region));
         }
-        self.weights =
-            self.weights.iter().map(|(region, weight)| (new(region), *weight)).collect_map();
+        self.weights = self.weights.iter().map(|(region, weight)| (new(region), *weight)).collect();
         self.pools.iter_mut().for_each(|pool| pool.steered.rename_regions(new));
         for by_region in self.records.values_mut() {
             *by_region =
-                by_region.iter().map(|(region, data)| (new(region), data.clone())).collect_map();
+                by_region.iter().map(|(region, data)| (new(region), data.clone())).collect();
         }
     }
 

@@ -5,7 +5,6 @@ use super::scores::ScoresId;
 use crate::clients::Clients;
 use crate::draft::Endpoint;
 use crate::ranks::{Layout, Ranks, positions, site_numbers};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
@@ -96,7 +95,7 @@ impl Rankings {
                 }
                 (clients.clone(), positions(&pairs))
             };
-            Ranks(all.into_iter().map(row).collect_map())
+            Ranks(all.into_iter().map(row).collect())
         })
     }
 

@@ -1,7 +1,6 @@
 //! Finds the scores that the topology records give to a pool or member. Thousands of records can match thousands of
 //! members, so equal lists of scores are stored once and are identified by a number.
 
-use gslb_model::small_code::OrderBy;
 use std::collections::HashMap;
 
 /// The index of a client set, and the score that a topology record gives for those clients.
@@ -60,7 +59,7 @@ impl Scores {
     /// records of its own pool and the many records of its data centre.
     fn merge(&self, numbers: &[usize]) -> Option<Merge> {
         let mut sides: Vec<_> = numbers.iter().filter_map(|at| self.sides.get(*at)).collect();
-        sides.order_by_key(|(side, _)| side.len());
+        sides.sort_by_key(|(side, _)| side.len());
         let (longest, id) = sides.pop()?;
         let mut others: Side = sides.iter().flat_map(|(side, _)| side).copied().collect();
         others.sort_unstable();
@@ -78,7 +77,7 @@ impl Scores {
         let longest = self.list(*longest).iter().copied().enumerate();
         let mut all: Vec<(usize, Score)> = others.iter().copied().chain(longest).collect();
         // The sort is stable, so a further score precedes the score whose position it has.
-        all.order_by_key(|(position, _)| *position);
+        all.sort_by_key(|(position, _)| *position);
         let id = self.id_of(all.into_iter().map(|(_, score)| score).collect());
         self.by_merge.insert(merge, id);
         id

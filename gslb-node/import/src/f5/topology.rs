@@ -9,7 +9,6 @@ use crate::clients::Clients;
 use crate::ranks::Ranks;
 use crate::subdivisions::state;
 use geo::{Country, Selector};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -182,7 +181,7 @@ impl<'g> Topology<'g> {
                 indexes.iter().map(|index| UNSCORED - u64::from(index.score(&terms))).collect(),
             )
         };
-        Ranks(all.into_iter().map(row).collect_map())
+        Ranks(all.into_iter().map(row).collect())
     }
 
     pub(super) fn scores_of(&mut self, candidate: &Candidate<'g>) -> ScoresId {

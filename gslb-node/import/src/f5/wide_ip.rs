@@ -12,7 +12,6 @@ use crate::daemon::note_client_subnets;
 use crate::draft::{AllDown, Endpoint, Filter, Steered, WeightedPool};
 use gslb_model::DnsName;
 use gslb_model::limits::TTL_DEFAULT;
-use gslb_model::small_code::OrderBy;
 use std::collections::{BTreeSet, HashMap};
 use std::rc::Rc;
 
@@ -232,7 +231,7 @@ impl<'r> Reader<'r> {
             );
         }
         listed
-            .order_by_key(|(.., entry)| entry.and_then(|block| block.number("order")).unwrap_or(0));
+            .sort_by_key(|(.., entry)| entry.and_then(|block| block.number("order")).unwrap_or(0));
         match *body.words("last-resort-pool").as_slice() {
             [kind, name] => listed.push((kind, name, None)),
             [name] if name != wide_ip.kind => listed.push((wide_ip.kind, name, None)),

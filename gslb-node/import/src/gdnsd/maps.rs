@@ -7,7 +7,6 @@ use crate::daemon::{Sources, note_client_subnets, note_database};
 use crate::input::sibling_path;
 use geo::{Continent, Country, Point, Selector};
 use gslb_model::Fault;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 const MAP_KEYS: [&str; 7] =
@@ -120,7 +119,7 @@ impl Map {
         match self.orders.get(&Clients::ALL) {
             Some(Order::Listed(default)) if !self.coordinates.is_empty() => {
                 let rank = |name: &String| default.iter().position(|listed| listed == name);
-                self.datacenters.order_by_key(|name| rank(name).unwrap_or(usize::MAX));
+                self.datacenters.sort_by_key(|name| rank(name).unwrap_or(usize::MAX));
             }
             Some(Order::Auto)
                 if !self

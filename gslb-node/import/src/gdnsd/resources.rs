@@ -10,7 +10,6 @@ use crate::Draft;
 use crate::clients::Clients;
 use crate::daemon::{DynamicLine, Networks, Rules, Sources, Tiers, rule_for};
 use crate::draft::{Endpoint, Label, Steered};
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::type_mnemonic;
 use gslb_model::{DnsName, Fault, Target};
 use std::collections::{BTreeMap, HashMap};
@@ -36,7 +35,7 @@ impl<'c> Settings<'c> {
 
     pub(super) fn merged_with(&self, node: &'c Node) -> Self {
         let own = node.entries().filter(|(key, _)| Self::is_key(key) || Self::OWN.contains(key));
-        Self(self.0.clone().into_iter().chain(own).collect_map())
+        Self(self.0.clone().into_iter().chain(own).collect())
     }
 
     pub(super) fn get(&self, key: &str) -> Option<&'c Node> {

@@ -4,7 +4,6 @@
 use super::objects::Object;
 use crate::yaml::Node;
 use crate::{Draft, Origin};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 #[derive(Default, PartialEq, Eq)]
@@ -241,7 +240,7 @@ fn strategy(object: &Object) -> Strategy<'_> {
             .filter(|tag| !tag.is_empty()),
         weights: weights
             .filter_map(|(tag, weight)| Some((tag.trim(), number(weight)?.into())))
-            .collect_map(),
+            .collect(),
         ttl: text("spec.strategy.dnsTtlSeconds", "dns-ttl-seconds").and_then(number),
     }
 }

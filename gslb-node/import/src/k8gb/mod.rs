@@ -11,7 +11,6 @@ use crate::draft::{Endpoint, Filter, Label, Monitor, Steered};
 use crate::input::error_in;
 use crate::{Draft, Input};
 use gslb_model::limits::TTL_DEFAULT;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Fault};
 use hosts::Host;
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,7 +114,7 @@ fn steer(
             }
             let weight =
                 |tag: String| (tag.clone(), strategy.weights.get(&*tag).copied().unwrap_or(0));
-            steered.weights = tags().map(weight).collect_map();
+            steered.weights = tags().map(weight).collect();
         }
         "roundrobin" => steered.filters = vec![Filter::All],
         "failover" => {

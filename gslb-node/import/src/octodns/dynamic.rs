@@ -10,7 +10,6 @@ use crate::draft::{AllDown, Endpoint, Label, Monitor, Steered};
 use crate::ranks::Ranks;
 use crate::yaml::Node;
 use geo::{Country, Selector};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Region name for the record's own values.
@@ -98,7 +97,7 @@ fn ranks(chains: Chains<'_>, pools: &[&str], endpoints: &[Endpoint]) -> Ranks {
                 .collect(),
         )
     };
-    Ranks(chains.into_iter().map(row).collect_map())
+    Ranks(chains.into_iter().map(row).collect())
 }
 
 /// Returns the endpoints for the default values of a record. Providers never check these values. A server that is also
@@ -110,7 +109,7 @@ fn default_members(
     draft: &mut Draft,
 ) -> Vec<Endpoint> {
     let checks: BTreeMap<_, _> =
-        pooled.iter().filter_map(|it| Some((&it.target, it.monitor.as_ref()?))).collect_map();
+        pooled.iter().filter_map(|it| Some((&it.target, it.monitor.as_ref()?))).collect();
     let member = |default: &Endpoint| Endpoint {
         monitor: checks.get(&default.target).map(|monitor| (*monitor).clone()),
         ..default.clone()
@@ -179,7 +178,7 @@ fn by_locations<'r>(record: &'r Record, draft: &mut Draft) -> Chains<'r> {
     let chain = |clients: &Clients| {
         clients.ancestors().filter_map(|group| codes.get(&group).copied()).collect()
     };
-    codes.keys().map(|clients| (clients.clone(), chain(clients))).collect_map()
+    codes.keys().map(|clients| (clients.clone(), chain(clients))).collect()
 }
 
 /// Parses an octoDNS location code such as `NA`, `NA-US` or `NA-US-CA`.

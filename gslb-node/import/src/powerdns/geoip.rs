@@ -10,7 +10,6 @@ use crate::draft::Steered;
 use crate::input::error_in;
 use crate::yaml::{self, Node};
 use crate::{Draft, Origin};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Fault};
 use std::cell::Cell;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -204,7 +203,7 @@ impl Zone {
             }
         }
         let zone_records: BTreeMap<&DnsName, &Records> =
-            self.records.iter().filter(|entry| entry.0.is_in(&self.apex)).collect_map();
+            self.records.iter().filter(|entry| entry.0.is_in(&self.apex)).collect();
         for (name, records) in zone_records {
             self.add_records(name, records, names, draft);
         }

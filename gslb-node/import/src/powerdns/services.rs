@@ -9,7 +9,6 @@ use crate::clients::Clients;
 use crate::yaml::Node;
 use geo::{Continent, Country, Selector};
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::rc::Rc;
 
@@ -143,7 +142,7 @@ impl<'f> Service<'f> {
         let length = |group: &Clients| {
             if let Clients::Network(prefix) = group { Some(prefix.length()) } else { None }
         };
-        service.networks.order_by_key(|(clients, _)| std::cmp::Reverse(length(clients)));
+        service.networks.sort_by_key(|(clients, _)| std::cmp::Reverse(length(clients)));
         service.clients.extend(
             Continent::ALL.map(|continent| Clients::Location(Selector::Continent(continent))),
         );

@@ -10,7 +10,6 @@ use crate::draft::{Endpoint, Filter, GeoRule, Label, Rule, Site, Steered, Tier, 
 use crate::{Draft, cloud};
 use geo::{Point, Selector};
 use gslb_model::Target;
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 
 /// The routing choices at one depth of the tree.
@@ -264,7 +263,7 @@ impl Flattener<'_> {
         };
         if weighted_choices > 0 {
             steered.weights =
-                paths.iter().map(|(region, path)| (region.clone(), weight(path))).collect_map();
+                paths.iter().map(|(region, path)| (region.clone(), weight(path))).collect();
         }
         steered
     }

@@ -6,7 +6,6 @@ use crate::draft::Endpoint;
 use crate::write::{comment, slug};
 use crate::{Origin, Text, cloud};
 use geo::{Point, Prefix};
-use gslb_model::small_code::OrderBy;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Fault, Faults, Target};
 use std::collections::btree_map::Entry;
@@ -280,7 +279,7 @@ impl<'f> Lookup<'f> {
         let unused = self.file.entries.iter().filter(|(key, _)| !self.used.contains(key));
         let mut origins: Vec<Origin> =
             unused.map(|(key, (_, line))| Origin::new(&self.file.path, Some(*line), key)).collect();
-        origins.order_by_key(|origin| origin.line);
+        origins.sort_by_key(|origin| origin.line);
         origins
     }
 }

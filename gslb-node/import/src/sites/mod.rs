@@ -25,7 +25,6 @@ use crate::write::Ids;
 use crate::{Draft, Origin};
 use additions::Additions;
 use file::Lookup;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Target};
 use infer::Inferred;
@@ -111,7 +110,7 @@ impl Sites {
             }
             map.push(site);
         }
-        map.order_by(|a, b| (a.is_shared, &a.name).cmp(&(b.is_shared, &b.name)));
+        map.sort_by(|a, b| (a.is_shared, &a.name).cmp(&(b.is_shared, &b.name)));
         map
     }
 }
@@ -191,7 +190,7 @@ impl Regrouper<'_> {
         }
         let groups = spanning_groups(steered, &self.inferred.site_of).into_iter();
         let homes: BTreeMap<&str, Home> =
-            groups.map(|(group, sites)| (group, parts.joint_home(&sites))).collect_map();
+            groups.map(|(group, sites)| (group, parts.joint_home(&sites))).collect();
         let home_of = |own: &Endpoint| {
             homes.get(own.region.as_str()).copied().unwrap_or_else(|| self.home_of(&own.target))
         };

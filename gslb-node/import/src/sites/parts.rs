@@ -5,7 +5,6 @@ use super::regroup::{Home, Plan};
 use crate::draft::{Filter, Site, Steered};
 use crate::write::Ids;
 use geo::Point;
-use gslb_model::small_code::OrderBy;
 use std::collections::{BTreeMap, BTreeSet};
 
 struct Part {
@@ -88,7 +87,7 @@ impl Parts {
         is_by_distance: bool,
     ) -> BTreeMap<String, String> {
         let mut slots: Vec<_> = plan.slots.iter().collect();
-        slots.order_by_key(|(_, slot)| **slot);
+        slots.sort_by_key(|(_, slot)| **slot);
         let (mut taken, mut regions) = (BTreeSet::new(), BTreeMap::new());
         for (group, slot) in slots {
             let site = slot.home.site;

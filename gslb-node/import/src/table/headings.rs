@@ -3,7 +3,6 @@
 use super::row::is_valid;
 use crate::write::slug;
 use crate::{Draft, Origin};
-use gslb_model::small_code::OrderBy;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Column {
@@ -148,7 +147,7 @@ pub(super) fn choose<'c>(
             Some(heading) => candidates.push(heading),
         }
     }
-    candidates.order_by_key(|heading| heading.certainty == Certainty::Ambiguous);
+    candidates.sort_by_key(|heading| heading.certainty == Certainty::Ambiguous);
     let mut chosen: Vec<Heading> = Vec::new();
     for heading in candidates {
         match chosen.iter().find(|other| other.column == heading.column) {
@@ -166,7 +165,7 @@ pub(super) fn choose<'c>(
         let reason = "it is ignored, because a location needs both `lat` and `lon`";
         draft.guess(&origin_of(only.position, &only.text), reason);
     }
-    chosen.order_by_key(|heading| heading.position);
+    chosen.sort_by_key(|heading| heading.position);
     report_synonyms(&chosen, table, draft);
     chosen
 }

@@ -21,7 +21,6 @@ use crate::draft::Filter;
 use crate::sites::{self, SITE_FILE, SiteMap, Sites};
 use crate::{Draft, Note};
 use gslb_model::limits::{ANSWERS_MAX, TTL_MAX, TTL_MIN};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, DnsName, Faults, document, zone};
 use std::collections::{BTreeMap, HashMap};
 use traffic::TrafficText;
@@ -90,7 +89,7 @@ impl Draft {
         self.fit_limits();
         let mut errors = Faults::default();
         for _ in 0..ROUNDS_MAX {
-            self.notes.order_by_key(|note| (note.effect, note.kind));
+            self.notes.sort_by_key(|note| (note.effect, note.kind));
             let zones = self.zone_files(heading);
             let traffic = TrafficText::new(&self, heading, &zones);
             let by_path: HashMap<&str, &str> =
@@ -163,7 +162,7 @@ impl Draft {
         for (apex, records) in &self.zones {
             let mut text = format!("; {heading} Steered names are in {TRAFFIC_FILE}.\n");
             let mut records: Vec<_> = records.values().flatten().collect();
-            records.order_by_key(|record| record.rtype != gslb_model::record::rtype::SOA);
+            records.sort_by_key(|record| record.rtype != gslb_model::record::rtype::SOA);
             records.iter().for_each(|record| zone::write::line(record.as_ref(), &mut text));
             let path = format!("zones/{}.zone", ids.new_id(&apex.to_string(), "root"));
             files.insert(apex.clone(), OutputFile { path, text });

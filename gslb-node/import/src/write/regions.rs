@@ -4,7 +4,6 @@ use super::text::{Ids, slug};
 use crate::draft::{Filter, Site, Steered, without_family_suffix};
 use crate::{Draft, Origin, cloud};
 use gslb_model::limits::REGIONS_MAX;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,7 +24,7 @@ pub(super) fn assign_ids(draft: &mut Draft) {
     if regions.len() > REGIONS_MAX {
         // Keep the regions whose locations determine answers, and then the regions that drains name.
         let located = located_regions(draft);
-        regions.order_by_key(|(name, _)| {
+        regions.sort_by_key(|(name, _)| {
             (!located.contains(*name), !sites.contains(*name), Reverse(uses.get(*name)))
         });
         spare = draft.names.values().map(|steered| regions_of(steered).len()).max().unwrap_or(0);
@@ -42,19 +41,19 @@ pub(super) fn assign_ids(draft: &mut Draft) {
     let named_regions: BTreeMap<&str, (String, Site)> = regions
         .into_iter()
         .map(|(name, site)| (name.as_str(), (ids.new_id(name, "region"), site)))
-        .collect_map();
+        .collect();
     for (name, (id, _)) in named_regions.iter().filter(|(name, _)| slug(name).is_empty()) {
         draft.guess(
             &Origin::without_file(format!("region {name}")),
             format!("it is renamed to {id}"),
         );
     }
-    draft.sites = named_regions.values().cloned().collect_map();
+    draft.sites = named_regions.values().cloned().collect();
     for steered in draft.names.values_mut() {
         let rare = regions_of(steered)
             .into_iter()
             .filter(|name| !named_regions.contains_key(name.as_str()));
-        let grouped: BTreeMap<String, &String> = rare.zip(&groups).collect_map();
+        let grouped: BTreeMap<String, &String> = rare.zip(&groups).collect();
         draft.sites.extend(grouped.values().map(|id| ((*id).clone(), Site::default())));
         // A region without endpoints gets no identifier, and is dropped from the filters.
         steered.rename_regions(&|name| {

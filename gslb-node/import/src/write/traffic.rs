@@ -6,7 +6,6 @@ use super::{OutputFile, filters, monitors};
 use crate::draft::{AllDown, Endpoint, Filter, Monitor, Steered};
 use crate::{Draft, cloud};
 use gslb_model::limits::{TTL_MIN, WEIGHT_MAX};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Target};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write as _;
@@ -363,7 +362,7 @@ fn fallback_weights(endpoints: &[Endpoint]) -> String {
     }
     // The IPv4 endpoints of a region determine its weight.
     let weights: BTreeMap<&str, u64> =
-        sums.into_iter().rev().map(|((region, _), sum)| (region, sum)).collect_map();
+        sums.into_iter().rev().map(|((region, _), sum)| (region, sum)).collect();
     let largest = weights.values().copied().max().unwrap_or(0);
     if weights.values().all(|weight| *weight == largest) {
         return String::new();

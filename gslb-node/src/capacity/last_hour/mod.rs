@@ -11,7 +11,6 @@ use super::Capacity;
 use gslb_api::{LastHourReply, ProbeDigest, RegionHour};
 use gslb_clock as clock;
 use gslb_data_path::demand::{Tally, final_name_shares};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
@@ -68,7 +67,7 @@ impl LastHour {
     fn set_queries(&mut self, mut rates: Vec<Rate>) {
         *newest(&mut self.recorded) = true;
         self.queries.values_mut().for_each(|values| *newest(values) = 0.0);
-        rates.order_by(|a, b| b.1.total_cmp(&a.1));
+        rates.sort_by(|a, b| b.1.total_cmp(&a.1));
         for (key, rate) in rates {
             match newest_in(&mut self.queries, key) {
                 Some(value) => *value = rate,

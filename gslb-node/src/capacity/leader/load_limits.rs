@@ -13,7 +13,6 @@ use crate::capacity::Capacity;
 use crate::capacity::balancers::{ProbeResult, RegionLoads, by_region, highest_load_ratio};
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{LoadLimits, PoolId, RegionId};
 use gslb_state::{Feature, State};
 use std::cell::LazyCell;
@@ -90,7 +89,7 @@ impl LoadLimiter {
     /// because its last step may not have taken effect yet.
     pub(crate) fn from_state(state: &State) -> Self {
         let [ordinary, manual] = committed(state).map(|shares| Steps {
-            last: shares.keys().map(|id| (id.clone(), Instant::now())).collect_map(),
+            last: shares.keys().map(|id| (id.clone(), Instant::now())).collect(),
             shares,
         });
         Self { ordinary, manual, ..Self::default() }
@@ -286,7 +285,7 @@ fn step(
     // at once when it returns.
     let disabled = kept.iter().filter(|(region, _)| !utilizations.contains_key(*region));
     let disabled = disabled.map(|(region, kept)| (region.clone(), *kept));
-    disabled.chain(utilizations.iter().filter_map(next)).collect_map()
+    disabled.chain(utilizations.iter().filter_map(next)).collect()
 }
 
 #[cfg(test)]

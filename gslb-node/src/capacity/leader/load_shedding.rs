@@ -7,9 +7,9 @@ use crate::capacity::projection::with_region_out;
 use gslb_data_path::demand::{Cells, KeptShares, capacities, spread};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::RegionId;
-use gslb_model::small_code::CollectMap;
 use gslb_state::drill::{AbortDrill, Drill, Phase};
 use gslb_state::{Command, Feature, SetLoadShedding, State};
+use std::collections::BTreeMap;
 use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
@@ -116,7 +116,8 @@ async fn shed_load(
     });
     tracing::warn!(?kept, reason, "load shedding changed");
     let manual_shares = kept.keys().filter(|region| manual.get(*region) != kept.get(*region));
-    let manual_shares = manual_shares.map(|id| (id.clone(), share(&manual, id))).collect_map();
+    let manual_shares: BTreeMap<_, _> =
+        manual_shares.map(|id| (id.clone(), share(&manual, id))).collect();
     let command = Command::SetLoadShedding(SetLoadShedding { kept, reason, manual_shares });
     let is_committed = capacity.context.propose_automatic(command).await;
     if is_committed && changes_all {

@@ -3,7 +3,6 @@
 
 use crate::capacity::Capacity;
 use crate::capacity::balancers::ProbeResult;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Check, EndpointId};
 use gslb_state::health::PutServerShares;
 use gslb_state::{Command, State};
@@ -58,7 +57,7 @@ fn changed_shares(
         .keys()
         .filter(|endpoint| !measured.contains_key(*endpoint))
         .map(|endpoint| (endpoint.clone(), None))
-        .collect_map();
+        .collect();
     for (endpoint, mut shares) in measured {
         shares.sort_unstable();
         let share = shares.get(shares.len() / 2).copied().unwrap_or(100);

@@ -28,7 +28,6 @@ use crate::trial::runner::{LargeChange, Purpose};
 use findings::Finding;
 use gslb_api::{ConfigApplied, ConfigParams, ErrorCode};
 use gslb_consensus::raft::Acceptance;
-use gslb_model::small_code::OrderBy;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
 use gslb_state::safety::Violation;
@@ -331,7 +330,7 @@ impl Case {
         }
         match rehearsed {
             Ok((after, mut violations)) => {
-                violations.order_by_key(|found| found.risk);
+                violations.sort_by_key(|found| found.risk);
                 if self.put().is_none() || after.config_index != self.before.config_index {
                     violations.into_iter().for_each(|found| self.flag(found.risk, found.problem));
                 } else {

@@ -2,7 +2,6 @@
 
 use gslb_api::{Removal, RemovedName};
 use gslb_data_path::demand::QueryRates;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::{Config, DnsName};
 use std::collections::BTreeMap;
 
@@ -25,7 +24,7 @@ pub(super) fn removal(
     let mut removal =
         Removal { names: removed_names.len(), of: owners + steered, ..Removal::default() };
     let lost = old.zones.keys().filter(|apex| !new.zones.contains_key(*apex));
-    let mut zones: BTreeMap<&DnsName, f64> = lost.map(|apex| (apex, 0.0)).collect_map();
+    let mut zones: BTreeMap<&DnsName, f64> = lost.map(|apex| (apex, 0.0)).collect();
     for (apex, name) in removed_names {
         let rate = rates.name_rate(name);
         if rate > 0.0 {
@@ -37,7 +36,7 @@ pub(super) fn removal(
     let line = |(apex, queries): (&DnsName, f64)| RemovedName { name: apex.to_string(), queries };
     removal.zones = zones.into_iter().map(line).collect();
     for lines in [&mut removal.zones, &mut removal.queried] {
-        lines.order_by(|a, b| b.queries.total_cmp(&a.queries));
+        lines.sort_by(|a, b| b.queries.total_cmp(&a.queries));
         lines.truncate(LISTED_MAX);
     }
     removal

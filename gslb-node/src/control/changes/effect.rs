@@ -18,7 +18,6 @@ use gslb_api::PoolForecast;
 use gslb_api::{ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
@@ -263,7 +262,7 @@ fn shares_of(shift: &Shift) -> (f64, BTreeMap<RegionId, RegionShare>) {
         |load: &RegionLoad| RegionShare { before: load.now / total, after: load.after / total };
     (
         shift.moved / total,
-        shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect_map(),
+        shift.regions.iter().map(|(id, load)| (id.clone(), share(load))).collect(),
     )
 }
 
@@ -340,7 +339,7 @@ fn describe_other_regions(
         .map(|(id, share)| (id, gain(share)))
         .filter(|(_, gain)| *gain >= NEGLIGIBLE_SHARE)
         .collect();
-    others.order_by(|a, b| b.1.total_cmp(&a.1));
+    others.sort_by(|a, b| b.1.total_cmp(&a.1));
     let direction = if is_losing { "to" } else { "from" };
     let counterparts = match others.as_slice() {
         [] => String::new(),
@@ -362,7 +361,7 @@ fn describe_other_regions(
 fn describe_remaining(shares: &BTreeMap<RegionId, RegionShare>) -> String {
     let mut remaining: Vec<_> =
         shares.iter().filter(|(_, share)| share.after >= NEGLIGIBLE_SHARE).collect();
-    remaining.order_by(|a, b| b.1.after.total_cmp(&a.1.after));
+    remaining.sort_by(|a, b| b.1.after.total_cmp(&a.1.after));
     let named = remaining.iter().map(|(id, share)| format!("{id} {}", percent(share.after)));
     let named = abbreviated_list(named, LISTED_REGIONS_MAX);
     if named.is_empty() { "; no region remains".to_owned() } else { format!("; now {named}") }

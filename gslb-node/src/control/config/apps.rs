@@ -10,7 +10,6 @@ use gslb_api::{
     AppLine, AppsReply, ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine,
 };
 use gslb_model::apps::{Owners, describe_owner};
-use gslb_model::small_code::CollectMap;
 
 use gslb_model::limits::{APP_SOURCE_BYTES_MAX, DIAGNOSTICS_MAX};
 use gslb_model::text::abbreviated_list;
@@ -43,7 +42,7 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
     add(&mut lines, pools, |line| &mut line.pools);
     add(&mut lines, monitors, |line| &mut line.monitors);
     add(&mut lines, policies, |line| &mut line.policies);
-    let newest: BTreeMap<_, _> = state.applied.iter().map(|it| (it.app.as_ref(), it)).collect_map();
+    let newest: BTreeMap<_, _> = state.applied.iter().map(|it| (it.app.as_ref(), it)).collect();
     let apps = lines.into_iter().map(|(app, line)| AppLine {
         app: app.to_string(),
         applied: newest.get(&Some(app)).map(|applied| applied_line(&state, applied)),

@@ -9,9 +9,9 @@ use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
 use gslb_api::{EXPORT_HEADER_PREFIX, ExportParams, PolicyReply};
-use gslb_model::small_code::CollectMap;
 use gslb_model::text::sanitize;
 use gslb_model::{Config, document};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
@@ -62,7 +62,8 @@ pub(crate) async fn policy(
         return Err(ApiError::not_found(format!("there is no policy {policy}")));
     };
     let filters = declared.filters.iter().map(|filter| filter.keyword().to_owned()).collect();
-    let policies = [(declared.id.clone(), Arc::clone(declared))].into_iter().collect_map();
+    let policies: BTreeMap<_, _> =
+        [(declared.id.clone(), Arc::clone(declared))].into_iter().collect();
     let text = document::write(&Config { policies, ..Config::default() });
     Ok(Json(PolicyReply { revision: state.revision(), read, policy, filters, text }))
 }

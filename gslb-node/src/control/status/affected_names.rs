@@ -3,7 +3,6 @@
 use crate::context::text::without_dot;
 use gslb_data_path::demand::QueryRates;
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeSet;
 
 /// A problem that affects the clients of some steered names.
@@ -19,7 +18,7 @@ pub(super) fn busiest_first<'a>(
     rates: &QueryRates,
 ) -> Vec<&'a DnsName> {
     let mut rated: Vec<_> = names.into_iter().map(|name| (rates.name_rate(name), name)).collect();
-    rated.order_by(|a, b| b.0.total_cmp(&a.0));
+    rated.sort_by(|a, b| b.0.total_cmp(&a.0));
     rated.into_iter().map(|(_, name)| name).collect()
 }
 

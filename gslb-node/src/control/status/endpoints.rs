@@ -13,7 +13,6 @@ use gslb_api::{
     StackedOverride, VantageLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -225,7 +224,7 @@ fn vote_reasons(state: &State, endpoint: &EndpointId) -> String {
         return (*reason).to_owned();
     }
     let mut by_reason: Vec<(&str, Vec<u64>)> = by_reason.into_iter().collect();
-    by_reason.order_by_key(|(_, nodes)| std::cmp::Reverse(nodes.len()));
+    by_reason.sort_by_key(|(_, nodes)| std::cmp::Reverse(nodes.len()));
     let name =
         |id: &u64| state.nodes.get(id).map_or_else(|| format!("node {id}"), |n| n.name.clone());
     let parts = by_reason.iter().map(|(reason, nodes)| {

@@ -18,7 +18,6 @@ use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::document::input::Address;
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::write::presentation;
 use gslb_model::{Config, DnsName, Filter, RecordRef, RegionId, Zone};
 use gslb_state::{Override, OverrideKind, OverrideTarget, State};
@@ -77,7 +76,7 @@ pub(crate) async fn explain(
         let is_decided = reply.decision.as_ref().is_some_and(has_answer);
         add_rcode(&mut reply, &name, is_decided, &mut features.dns.dry_run(Some(source)));
         let recent = demand.into_iter().flat_map(|all| all.tally.query_rates().by_rcode(&name));
-        reply.recent_rcodes = recent.map(|(code, rate)| (rcode::name(code), rate)).collect_map();
+        reply.recent_rcodes = recent.map(|(code, rate)| (rcode::name(code), rate)).collect();
         reply
     };
     let mut reply = ExplainReply { sites, ..run_low_priority(FAILED, work).await? };

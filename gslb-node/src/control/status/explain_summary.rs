@@ -4,7 +4,6 @@ use gslb_api::{
     AllDownAction, DecisionBasis, ExplainedPools, ExplainedRegion, Explanation, StickyAssignment,
 };
 use gslb_model::pool::Families;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, EndpointId, Pool, Target};
 use gslb_state::State;
 
@@ -146,7 +145,7 @@ fn combined(state: &State, decision: &Explanation) -> Option<String> {
 
 fn shares(regions: &[ExplainedRegion]) -> String {
     let mut shares: Vec<_> = regions.iter().filter(|r| r.share > 0.0).collect();
-    shares.order_by(|a, b| b.share.total_cmp(&a.share));
+    shares.sort_by(|a, b| b.share.total_cmp(&a.share));
     let share = |r: &&ExplainedRegion| match r.share {
         whole if whole >= 1.0 => r.id.clone(),
         part => format!("{} ({:.1} %)", r.id, part * 100.0),

@@ -9,7 +9,6 @@ use gslb_data_path::compile::pool_shares;
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
 use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, Pool, PoolEntry, PoolId, RegionId, SteeredName, Target};
 use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource, shifted_groups};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -88,7 +87,7 @@ impl Inputs<'_> {
                 }
                 status.queries = self.rates.name_rate(name);
                 let rcodes = self.rates.by_rcode(name).into_iter();
-                status.rcodes = rcodes.map(|(code, rate)| (rcode::name(code), rate)).collect_map();
+                status.rcodes = rcodes.map(|(code, rate)| (rcode::name(code), rate)).collect();
                 // The rates of a name do not distinguish its sources, so they count for its main pool's group.
                 let is_main = group.pools.iter().any(|(id, _)| **id == steered.pool);
                 for (id, share) in &group.pools {

@@ -12,7 +12,6 @@ use axum::Json;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
 use gslb_data_path::demand::{Cells, measured_name_shares};
 use gslb_model::PoolId;
-use gslb_model::small_code::OrderBy;
 use gslb_state::Revision;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -29,7 +28,7 @@ pub(crate) async fn names(
         Listing::new(features, &reports, &clients, &params).await?;
     let mut names = statuses.names;
     names.retain(|line| filter.matches(&line.name.to_string(), line.pool_ids(), &line.status));
-    names.order_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
+    names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
     Ok(Json(NamesReply { revision, read, complete, names }))
 }
 
@@ -44,7 +43,7 @@ pub(crate) async fn pools(
         Listing::new(features, &reports, &clients, &params).await?;
     let mut pools = statuses.pools;
     pools.retain(|line| filter.matches(&line.pool, [&line.pool].into_iter(), &line.status));
-    pools.order_by(|a, b| worst_first(&a.status, &b.status));
+    pools.sort_by(|a, b| worst_first(&a.status, &b.status));
     Ok(Json(PoolsReply { revision, read, complete, pools }))
 }
 

@@ -10,7 +10,6 @@ use crate::incidents::grouping::Incident;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, Endpoint, Pool, Region, RegionId};
 use gslb_state::webhooks::Cause;
 use gslb_state::{
@@ -118,7 +117,7 @@ fn answer_counts<'a>(
         ];
     };
     let within =
-        |seconds: f64| loads.iter().map(|(id, rate)| (id.as_str(), rate * seconds)).collect_map();
+        |seconds: f64| loads.iter().map(|(id, rate)| (id.as_str(), rate * seconds)).collect();
     [within(*covers_s as f64), within(1.0), rates]
 }
 

@@ -7,7 +7,6 @@ use crate::incidents::conditions::outer_names;
 use gslb_api::{HealthState, RegionStatus};
 use gslb_data_path::compile::{Cause, Reason};
 use gslb_data_path::outlook::moved;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::webhooks::Cause as IncidentCause;
 use gslb_state::{OverrideKind, StateSource};
@@ -22,7 +21,7 @@ impl SummaryInputs<'_> {
         names.extend(&outer);
         let names = busiest_first(names, &self.answers.rates);
         // The sentence shows only the first name and the first regions, which must belong together.
-        moved.order_by_key(|entry| names.first().is_some_and(|name| !entry.names.contains(name)));
+        moved.sort_by_key(|entry| names.first().is_some_and(|name| !entry.names.contains(name)));
         let names = format_names(&names);
         let away: Vec<&RegionId> = moved.iter().map(|entry| entry.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();

@@ -33,7 +33,6 @@ use gslb_api::{
     StayingNames, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AppId, EndpointId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -367,7 +366,7 @@ impl ClusterView<'_> {
         let (timers, when_stale) = (features.context.cluster.timers(), features.context.when_stale);
         let former = self.state.former_nodes.recent(self.state.time_ms);
         let former_names: BTreeMap<_, _> =
-            former.map(|node| (node.id, node.record.name.clone())).collect_map();
+            former.map(|node| (node.id, node.record.name.clone())).collect();
         // Lost nodes have their own warning.
         let mut nodes = self.members.to_vec();
         nodes.retain(|status| status.node.member != MemberKind::Lost);

@@ -7,7 +7,6 @@ use crate::incidents::conditions::taken_out_since;
 use crate::incidents::grouping::Incident;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
-use gslb_model::small_code::OrderBy;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_state::{OverrideTarget, Revision, State};
 
@@ -227,7 +226,7 @@ fn add_overrides(list: &mut Vec<Suspect>, state: &State, now_ms: u64) {
             None => list.push(suspect),
         }
     }
-    list.order_by_key(|suspect| std::cmp::Reverse(suspect.revision));
+    list.sort_by_key(|suspect| std::cmp::Reverse(suspect.revision));
 }
 
 fn describe_symptom(symptom: &Symptom) -> String {

@@ -15,7 +15,6 @@ use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
-use gslb_model::small_code::CollectMap;
 use gslb_state::State;
 use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
@@ -95,7 +94,7 @@ pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
         keys.iter().map(|(zone, zone_key)| (zone.clone(), zone_key.as_ref().map(key))).collect();
     let kept = |(zone, key): &FeedZone| Some((zone.clone(), key.as_ref()?.kept.clone()));
     let kept: FeedKeptKeys =
-        zones.iter().filter_map(kept).filter(|(_, keys)| !keys.is_empty()).collect_map();
+        zones.iter().filter_map(kept).filter(|(_, keys)| !keys.is_empty()).collect();
     let encoded = match kept.is_empty() {
         true => postcard::to_stdvec(&zones),
         false => postcard::to_stdvec(&(zones, kept)),
@@ -108,7 +107,7 @@ pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
 fn received_zones(store: &SignatureStore) -> BTreeMap<DnsName, Option<FeedKey>> {
     let encoded = store.zones().borrow().clone();
     let (zones, rest): (Vec<FeedZone>, _) = postcard::take_from_bytes(&encoded).unwrap_or_default();
-    let mut zones: BTreeMap<_, _> = zones.into_iter().collect_map();
+    let mut zones: BTreeMap<_, _> = zones.into_iter().collect();
     for (zone, kept) in postcard::from_bytes::<FeedKeptKeys>(rest).unwrap_or_default() {
         if let Some(Some(key)) = zones.get_mut(&zone) {
             key.kept = kept;
@@ -160,7 +159,7 @@ fn build_keys(
         .map(|zone| {
             (zone.clone(), received.remove(zone).flatten().map(|feed_key| key(zone, feed_key)))
         })
-        .collect_map()
+        .collect()
 }
 
 /// A signer that returns fetched signatures and records the missing signatures.
@@ -313,11 +312,11 @@ impl SignatureFeed {
             known = received_zones(&self.store);
         }
         let zone_signer = |zone: &DnsName| (zone.clone(), FedSigner::collecting(&self.store));
-        let signers: BTreeMap<_, _> = state.dnssec.keys().map(zone_signer).collect_map();
+        let signers: BTreeMap<_, _> = state.dnssec.keys().map(zone_signer).collect();
         let unknown = state.dnssec.keys().filter(|zone| !known.contains_key(*zone));
         let mut missing: BTreeMap<_, _> = unknown
             .map(|zone| (zone.clone(), "its keys have not been received yet".to_owned()))
-            .collect_map();
+            .collect();
         let fallback = FedSigner::strict(&self.store);
         let keys = build_keys(state, known, |zone| {
             Arc::clone(signers.get(zone).unwrap_or(&fallback)) as Arc<dyn Sign>
@@ -332,7 +331,7 @@ impl SignatureFeed {
         });
         let tried = tried.await;
         let needed: BTreeMap<_, _> =
-            signers.into_iter().map(|(zone, signer)| (zone, signer.take_missing())).collect_map();
+            signers.into_iter().map(|(zone, signer)| (zone, signer.take_missing())).collect();
         let all = needed.values().flatten().copied().collect();
         let fetched = match tried {
             Ok(()) => self.fetch(&all).await.map(drop),

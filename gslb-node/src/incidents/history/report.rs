@@ -8,7 +8,6 @@ use super::timeline::Selection;
 use crate::context::text::format_span;
 use crate::incidents::conditions::Condition;
 use gslb_api::{Availability, AvailabilityReply};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{AppId, DnsName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -78,7 +77,7 @@ pub(super) fn report(history: &Excerpt, selection: &Selection) -> io::Result<Ava
     let mut names =
         Vec::from_iter(names.iter().map(|(name, totals)| availability(Some(name), &[totals])));
     for lines in [&mut apps, &mut names] {
-        lines.order_by_key(|line| std::cmp::Reverse((line.unhealthy_ms, line.incidents)));
+        lines.sort_by_key(|line| std::cmp::Reverse((line.unhealthy_ms, line.incidents)));
     }
     let unknown_ms = period.1 - period.0 - recorded.duration_in(period);
     let missing = describe_own_gaps(history);

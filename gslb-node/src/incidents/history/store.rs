@@ -9,7 +9,6 @@ use super::record::{Fact, Record};
 use super::spans::{Span, Spans};
 use crate::age_guard::AgeGuard;
 use crate::day_files::DayFiles;
-use gslb_model::small_code::OrderBy;
 use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::io;
@@ -204,7 +203,7 @@ impl History {
         }
         let summaries = self.summaries.lock().ignore_poison();
         records.extend(summaries.pending().filter(|it| it.at_ms / DAY_MS == day).cloned());
-        records.order_by_key(|record| record.at_ms);
+        records.sort_by_key(|record| record.at_ms);
         Ok(records)
     }
 }

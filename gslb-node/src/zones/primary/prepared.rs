@@ -5,7 +5,6 @@ use crate::zones::{Zones, lock};
 use gslb_data_path::compile::explain::client_in;
 use gslb_data_path::compile::{Published, SteeredRecords, ZoneCopy, ZoneKeys};
 use gslb_model::digest::sha256;
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName};
 use gslb_state::State;
@@ -159,10 +158,7 @@ fn answers<'s>(
         };
         (client, published.steered_records(config, address))
     };
-    BTreeSet::from_iter(secondaries.filter_map(|it| it.steered))
-        .into_iter()
-        .map(records)
-        .collect_map()
+    BTreeSet::from_iter(secondaries.filter_map(|it| it.steered)).into_iter().map(records).collect()
 }
 
 /// Returns whether two states have the same secondaries and the same inputs of answers, apart from the serials.

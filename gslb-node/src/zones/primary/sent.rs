@@ -7,7 +7,6 @@ use crate::zones::{Zones, lock};
 use gslb_api::TransferLine;
 use gslb_data_path::compile::ZoneCopy;
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -118,7 +117,7 @@ impl Zones {
             return Arc::clone(serials);
         }
         let (at, mut transfers) = (Instant::now(), self.transfers_of_members().await);
-        transfers.order_by_key(|transfer| transfer.at_ms);
+        transfers.sort_by_key(|transfer| transfer.at_ms);
         let mut serials = TransferredSerials::new();
         for transfer in transfers {
             serials.insert((transfer.secondary, transfer.zone), transfer.serial);

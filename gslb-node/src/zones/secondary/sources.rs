@@ -3,7 +3,6 @@
 use crate::config::NodeConfig;
 use crate::zones::lock;
 use crate::zones::primary::notify::source_for;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::sync::Mutex;
@@ -39,7 +38,7 @@ impl TransferSources {
     /// Returns the source addresses to try for a primary, in order. An address that timed out recently comes last.
     pub(super) fn for_primary(&self, primary: SocketAddr) -> Vec<IpAddr> {
         let mut sources = self.candidates(primary.ip(), default_source(primary));
-        sources.order_by_key(|source| self.has_timed_out(primary, *source));
+        sources.sort_by_key(|source| self.has_timed_out(primary, *source));
         sources
     }
 

@@ -3,7 +3,6 @@
 use crate::dnssec::{SignedZone, Zsk};
 use crate::{Feature, State};
 use gslb_model::limits::KEPT_KEYS_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -108,7 +107,7 @@ impl State {
         };
         PublishedKeys {
             rotation: self.key_rotation(),
-            zones: self.dnssec.iter().map(zone).collect_map(),
+            zones: self.dnssec.iter().map(zone).collect(),
         }
     }
 

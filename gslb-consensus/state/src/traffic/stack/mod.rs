@@ -22,7 +22,6 @@ use super::{AddressAction, Override, OverrideKind, OverrideTarget};
 use crate::command::change::{Scope, Sender};
 use crate::{Command, Feature, LastChange, Proposal, Reply, Revision, State};
 use gslb_model::limits::STACKED_OVERRIDES_MAX;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -128,7 +127,7 @@ impl State {
 
     /// Replaces all overrides of a target.
     pub(crate) fn put_overrides(&mut self, target: &OverrideTarget, mut all: Vec<Override>) {
-        all.order_by_key(|it| {
+        all.sort_by_key(|it| {
             (Reverse(it.expires_ms.unwrap_or(u64::MAX)), it.kind == OverrideKind::Drain, it.changed)
         });
         let (overrides, mut all) = (Arc::make_mut(&mut self.overrides), all.into_iter());

@@ -5,7 +5,6 @@ use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AllDown, Failover, Policy, Pool, RegionId, Target};
 use gslb_state::health::HeldFailure;
 use gslb_state::sites::PathState;
@@ -353,7 +352,7 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
         }
         Some((first.entry.id.clone(), Ruling { whole, addresses }))
     };
-    Rulings(entries.filter_map(ruling).collect_map())
+    Rulings(entries.filter_map(ruling).collect())
 }
 
 impl Candidate<'_> {

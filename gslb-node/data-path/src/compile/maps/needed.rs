@@ -3,7 +3,6 @@
 use crate::compile::decision::groups::names_by_group;
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
 use gslb_model::latency::Measured;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, Target};
 use gslb_state::{Feature, State};
 use std::cmp::Reverse;
@@ -104,7 +103,7 @@ impl NeededMaps {
         }
         // Give priority to region sets with the `all` filter, because only a precomputed class table lists every
         // combination of regions that `all` can return. The sort is stable.
-        sets.order_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
+        sets.sort_by_key(|set| Reverse((set.classifier.answers_all(), set.names)));
         let mut sorted = vec![0; sets.len()];
         for (position, set) in sets.iter().enumerate() {
             if let Some(slot) = numbers.get(&set.key).and_then(|number| sorted.get_mut(*number)) {

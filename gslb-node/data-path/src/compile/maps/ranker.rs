@@ -2,7 +2,6 @@
 
 use crate::steer::{Classifier, Digest, MapKey, RankBuffer, Ranks};
 use geo::{Located, Locator, NetworkTable, Place, PlaceTable, Prefix, Selector};
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Client, Filter};
 use siphasher::sip::SipHasher13;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -184,6 +183,6 @@ fn network_of_each_rule(filter: &Filter) -> Vec<Prefix> {
     }
     let Filter::Subnet(subnet) = filter else { return Vec::new() };
     let rules: BTreeMap<_, _> =
-        subnet.regions.iter().map(|(prefix, regions)| (regions, *prefix)).collect_map();
+        subnet.regions.iter().map(|(prefix, regions)| (regions, *prefix)).collect();
     rules.into_values().collect()
 }

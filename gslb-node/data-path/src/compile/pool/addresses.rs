@@ -3,7 +3,6 @@
 //! In a resolved pool, such an endpoint has one entry for each address. The entries share the endpoint's ID and weight.
 
 use super::pool_view::PoolView;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
@@ -15,7 +14,7 @@ pub(super) fn endpoint_states(
     resolved: &Pool,
 ) -> Vec<EndpointState> {
     let by_id: BTreeMap<&EndpointId, &EndpointState> =
-        pool.endpoints.iter().map(|endpoint| &endpoint.id).zip(states).collect_map();
+        pool.endpoints.iter().map(|endpoint| &endpoint.id).zip(states).collect();
     let whole = |entry: &Endpoint| by_id.get(&entry.id).map_or(EndpointState::Up, |whole| **whole);
     resolved.endpoints.iter().map(whole).collect()
 }

@@ -7,7 +7,6 @@ use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
 use crate::steer::{Ranks, RegionStatus, pool_parts};
 use geo::Continent;
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, Filter, Policy, RegionId};
 use gslb_state::{Feature, State};
 use std::borrow::Cow;
@@ -138,7 +137,7 @@ impl Outlook {
     ) -> Vec<(&RegionId, &RegionStatus)> {
         let pools = self.split(ranks).into_iter();
         let mut all = Vec::from_iter(pools.flat_map(|(it, ranks)| it.outlook.allowed(&ranks)));
-        all.order_by_key(|(id, status)| (*id, !status.up, !status.servable));
+        all.sort_by_key(|(id, status)| (*id, !status.up, !status.servable));
         all.dedup_by_key(|(id, _)| *id);
         all
     }

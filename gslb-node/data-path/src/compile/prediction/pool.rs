@@ -8,7 +8,6 @@ use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
 use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
 use gslb_model::limits::ANSWERS_MAX;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{AllDown, Client, Endpoint, Fallback, Policy, RegionId, Target};
 use gslb_state::State;
 use std::cell::RefCell;
@@ -168,7 +167,7 @@ impl PoolOutlook {
         Answer {
             kind,
             pools: vec![&view.pool],
-            rated: rated.collect_map(),
+            rated: rated.collect(),
             endpoints,
             addresses,
             all_down,

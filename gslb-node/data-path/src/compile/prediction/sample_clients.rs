@@ -3,7 +3,6 @@
 use super::ClientClass;
 use super::Outlook;
 use geo::{Place, Prefix, Selector};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Client, EndpointId, Filter, Region, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -61,7 +60,7 @@ impl<'p> SampleClient<'p> {
             let networks = sample_networks(filter, id).into_iter().map(Some);
             lists.push(networks.map(|network| Self { network, ..Self::default() }).collect());
         }
-        located.order_by_key(|rule| rule.places.narrowness());
+        located.sort_by_key(|rule| rule.places.narrowness());
         let located = located.iter().take(RULES_MAX).map(|rule| here.clone().inside(&rule.places));
         lists.push(located.chain([here.clone()]).collect());
         for mut client in Self::by_fence(outlook).into_iter().skip(1) {

@@ -7,7 +7,6 @@ use super::tree::Tree;
 use crate::compile::dnssec::denials::{ADDRESSES, Denials};
 use crate::compile::dnssec::signing::{Signer, Signing, ZoneKey};
 use crate::wire::code::rtype;
-use gslb_model::small_code::CollectMap;
 use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{Record, RecordRef, Zone};
 use gslb_state::records::{RecordRules, ServedZone};
@@ -60,8 +59,8 @@ impl ZoneCopy {
         if let Some(key) = key {
             parts.sign(&Tree::new(&source, &[])?, Signer { apex, key })?;
         }
-        let parts =
-            parts.0.into_iter().map(|(part, records)| (part, records.finish())).collect_map();
+        let parts: BTreeMap<_, _> =
+            parts.0.into_iter().map(|(part, records)| (part, records.finish())).collect();
         Ok(Self { soa, serial, parts })
     }
 

@@ -7,7 +7,6 @@ use crate::demand::Cells;
 use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Outlooks, Shares, baseline_state};
 use gslb_api::{AddressFamily, SingleRegionPool, UnservedName};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{Endpoint, RegionId, SteeredName, Target};
 use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, State};
 use std::cmp::Reverse;
@@ -94,7 +93,7 @@ impl<'s> Cases<'s> {
             }
             cases.add(&Service { group, names, outlook, classes }, &mut after);
         }
-        cases.single_region_pools.order_by(|a, b| a.pool.cmp(&b.pool));
+        cases.single_region_pools.sort_by(|a, b| a.pool.cmp(&b.pool));
         cases.single_region_pools.dedup();
         cases
     }

@@ -6,7 +6,6 @@
 use super::LossInputs;
 use super::cases::{Cases, Home};
 use super::history::{SLOT_S, SLOTS_PER_DAY, Typical};
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 
 /// Largest factor by which unusually high demand scales the typical day. Demand above that is added as a constant, so
@@ -26,7 +25,7 @@ pub(super) struct Step {
 
 /// Returns the present, followed by the slots of the next 24 hours if the history covers them.
 pub(super) fn steps(inputs: &LossInputs, cases: &Cases<'_>) -> Vec<Step> {
-    let factors = cases.loads.keys().map(|home| (*home, 1.0)).collect_map();
+    let factors: BTreeMap<_, _> = cases.loads.keys().map(|home| (*home, 1.0)).collect();
     let mut steps = vec![Step { at_ms: inputs.now_ms, factors }];
     steps.extend(next_day(inputs, cases).unwrap_or_default());
     steps
@@ -41,7 +40,7 @@ fn next_day(inputs: &LossInputs, cases: &Cases<'_>) -> Option<Vec<Step>> {
     let (before, after) = (typical(measured_s / SLOT_S)?, typical(measured_s / SLOT_S + 1)?);
     let usual = interpolate(&before, &after, (measured_s % SLOT_S) as f64 / SLOT_S as f64);
     let demand = cases.loads.iter().map(|(home, loads)| (*home, loads.iter().sum()));
-    let demand: BTreeMap<Home, f64> = demand.collect_map();
+    let demand: BTreeMap<Home, f64> = demand.collect();
     let present = Present { total: demand.values().sum(), demand, usual };
     let (mut steps, mut has_answers) = (Vec::new(), false);
     for slot in (1..SLOTS_PER_DAY).map(|ahead| now_s / SLOT_S + ahead) {

@@ -6,7 +6,6 @@ use super::growth::{self, Step};
 use crate::demand::Cells;
 use gslb_api::{LoadAfterLoss, LossSummary, LossUnknown, LossVerdict, RegionLoss, RegionLossReply};
 use gslb_model::RegionId;
-use gslb_model::small_code::OrderBy;
 use gslb_state::State;
 use std::cmp::{Ordering, Reverse};
 
@@ -59,7 +58,7 @@ impl<'a> Judge<'a> {
                 None => {}
             }
         }
-        reply.regions.order_by(weakest_first);
+        reply.regions.sort_by(weakest_first);
         reply.single_region_pools.clone_from(&self.cases.single_region_pools);
         reply.summary.single_region_pools = reply.single_region_pools.len();
         if let Some(weakest) = reply.regions.first() {
@@ -103,7 +102,7 @@ impl<'a> Judge<'a> {
         let mut loads: Vec<_> =
             remaining.filter_map(|(index, id)| self.load(id, index, &curves)).collect();
         let overload = |load: &LoadAfterLoss| load.overload_ms.unwrap_or(u64::MAX);
-        loads.order_by(|a, b| overload(a).cmp(&overload(b)).then(used(b).total_cmp(&used(a))));
+        loads.sort_by(|a, b| overload(a).cmp(&overload(b)).then(used(b).total_cmp(&used(a))));
         loads
     }
 

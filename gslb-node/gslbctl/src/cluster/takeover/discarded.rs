@@ -2,7 +2,6 @@
 
 use crate::print::{Output, Table, Tone, plural, utc};
 use gslb_api::{DiscardedChangeLine, DiscardedLine};
-use gslb_model::small_code::CollectMap;
 use std::collections::BTreeMap;
 
 pub(super) fn print_changes(output: Output, lists: &[DiscardedLine]) {
@@ -23,7 +22,7 @@ pub(super) fn print_changes(output: Output, lists: &[DiscardedLine]) {
 fn table(lists: &[DiscardedLine]) -> Table {
     let changes = lists.iter().flat_map(|list| &list.changes);
     let distinct: BTreeMap<_, &DiscardedChangeLine> =
-        changes.map(|line| ((line.at_ms, line.revision, &line.change), line)).collect_map();
+        changes.map(|line| ((line.at_ms, line.revision, &line.change), line)).collect();
     let mut table = Table::new(&["TIME", "REVISION", "USER", "DISCARDED CHANGE", "REASON"])
         .if_empty("no change is discarded");
     for line in distinct.values() {

@@ -6,7 +6,6 @@ use crate::console::widgets::figures::{difference, rate};
 use geo::Country;
 use gslb_api::{AnswerChange, AnswerChanges, PlanReply, RegionLoad};
 use gslb_model::RegionId;
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 /// Maximum number of countries that a page lists.
@@ -34,7 +33,7 @@ pub(in crate::console) struct Moving {
 pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
     let mut moved: Vec<(&String, f64)> =
         moved.iter().map(|(code, queries)| (code, *queries)).collect();
-    moved.order_by(|a, b| b.1.total_cmp(&a.1));
+    moved.sort_by(|a, b| b.1.total_cmp(&a.1));
     let largest = moved.first().map_or(1.0, |(_, queries)| queries.max(f64::MIN_POSITIVE));
     let row = |(code, queries): (&String, f64)| Moving {
         country: country_name(code),

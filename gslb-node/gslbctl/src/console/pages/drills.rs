@@ -10,7 +10,6 @@ use gslb_api::{
     Applied, ChangeRequest, DrillReport, DrillsReply, ScheduleLine, SchedulesReply, StopRequest,
 };
 use gslb_model::AppId;
-use gslb_model::small_code::OrderBy;
 use gslb_state::drill::End;
 
 #[derive(Template)]
@@ -40,7 +39,7 @@ pub(in crate::console) async fn drills(visit: Visit) -> Page {
         visit.client().get::<SchedulesReply>("/v1/drill-schedules", &()),
     );
     let (status, mut drills, mut schedules) = (status?, drills?, schedules?.schedules);
-    schedules.order_by_key(|schedule| schedule.next_ms);
+    schedules.sort_by_key(|schedule| schedule.next_ms);
     drills.ended.reverse();
     let headline = match (drills.running.first(), schedules.first()) {
         (Some(drill), _) => format!("A drill runs on {}: {}.", target(drill), drill.phase),

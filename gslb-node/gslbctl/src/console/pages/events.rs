@@ -11,7 +11,6 @@ use gslb_api::{
     AuditLine, AuditParams, AuditReply, EventsReply, HistoryReply, PastEvent, PastEventKind,
     PeriodParams, TurnLine, TurnsReply,
 };
-use gslb_model::small_code::OrderBy;
 use gslb_state::Revision;
 use std::collections::BTreeSet;
 
@@ -71,7 +70,7 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
         .rev()
         .map(|record| change(record, may_change && undoable.contains(&record.revision)));
     let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
-    events.order_by_key(|event| std::cmp::Reverse(event.at_ms));
+    events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
     Ok(Steps::find(&audit).fold(events))
 }
 

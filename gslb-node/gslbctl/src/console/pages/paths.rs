@@ -6,7 +6,6 @@ use crate::console::widgets::figures::response_time;
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use gslb_api::{EndpointHealth, HealthParams, ProbeLine, StatusReply, VantageLine, VoteLine};
-use gslb_model::small_code::{CollectMap, OrderBy};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -89,7 +88,7 @@ fn checks_by_path<'s>(
     probes: &[ProbeLine],
 ) -> BTreeMap<(&'s str, &'s str), Vec<Check<'s>>> {
     let times = probes.iter().map(|line| ((line.node, line.endpoint.as_str()), line.rtt_us_ewma));
-    let times = times.collect_map();
+    let times: BTreeMap<_, _> = times.collect();
     let has_live_node = |site| probers.iter().any(|other| other.site == site && other.is_live);
     let mut paths: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for prober in probers.iter().filter(|prober| prober.is_live || !has_live_node(prober.site)) {
@@ -111,7 +110,7 @@ fn cell<'s>(checks: &[Check<'s>]) -> Cell<'s> {
     let votes = || checks.iter().filter_map(|check| check.vote);
     let passing = || checks.iter().filter(|check| check.vote.is_some_and(|vote| vote.up));
     let mut times = Vec::from_iter(passing().filter_map(|check| check.time_us));
-    times.order_by(Ord::cmp);
+    times.sort_by(Ord::cmp);
     let time = times.get(times.len() / 2).map_or_else(|| "up".to_owned(), |us| response_time(*us));
     let failed = votes().find(|vote| !vote.up);
     let degraded = votes().find(|vote| vote.degraded.is_some());

@@ -15,7 +15,6 @@ use gslb_api::{
     EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine, RegionPool,
     RegionStatus, StatusReply, TurnsReply, VantageLine,
 };
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeSet;
 
 /// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
@@ -92,7 +91,7 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
         visit.filter.matches([&id, &row.id, &row.pool, &row.target, &row.condition().to_string()])
     });
     // The order ignores the health, so that rows do not move while the page is open.
-    health.endpoints.order_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
+    health.endpoints.sort_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
     let conditions = status.regions.iter().map(Condition::of);
     let queries = region.answers_per_second;
     render(&RegionPage {

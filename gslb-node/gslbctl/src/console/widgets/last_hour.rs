@@ -10,7 +10,6 @@ use crate::console::pages::events::EventLine;
 use crate::print::{minute, plural};
 use gslb_api::{ErrorCode, LastHourParams, LastHourReply, ProbeDigest, RegionHour};
 use gslb_model::RegionId;
-use gslb_model::small_code::OrderBy;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -100,10 +99,10 @@ impl LastHour {
             let peak = peak(&hour.queries);
             (lowest < peak / 2.0, bad.count(), peak.to_bits())
         };
-        shown.order_by(|a, b| rank(b.1).cmp(&rank(a.1)));
+        shown.sort_by(|a, b| rank(b.1).cmp(&rank(a.1)));
         let omitted = shown.len().saturating_sub(ROWS_MAX);
         shown.truncate(ROWS_MAX);
-        shown.order_by_key(|(region, _)| *region);
+        shown.sort_by_key(|(region, _)| *region);
 
         let mut sum = vec![0.0; reply.recorded.len()];
         for hour in reply.regions.values() {

@@ -5,7 +5,6 @@ use super::figures::rate;
 use crate::console::serve::Console;
 use crate::print::minute;
 use gslb_api::{LoadParams, LoadReply, PoolHistory, RegionHistory};
-use gslb_model::small_code::OrderBy;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,7 +43,7 @@ impl Console {
             Some((highest, history.pool, past_strip(last_day(&history.answers), highest, label)?))
         };
         let mut strips: Vec<_> = reply.pools.into_iter().filter_map(strip).collect();
-        strips.order_by(|a, b| b.0.total_cmp(&a.0));
+        strips.sort_by(|a, b| b.0.total_cmp(&a.0));
         strips.into_iter().take(POOLS_MAX).map(|(_, pool, strip)| (pool, strip)).collect()
     }
 }

@@ -7,7 +7,6 @@ use super::figures::rate;
 use crate::console::pages::clients::country_name;
 use geo::Country;
 use gslb_api::{HealthState, StatusReply, TrafficFlow, TrafficReply};
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 /// Maximum number of arcs. The least severe arcs with the fewest queries are omitted.
@@ -50,7 +49,7 @@ pub(in crate::console) fn main_clients(flows: &[TrafficFlow]) -> Vec<Position> {
     }
     let locate = |(code, queries)| Some((Position::of_country(code)?, queries));
     let mut countries: Vec<(Position, f64)> = by_country.into_iter().filter_map(locate).collect();
-    countries.order_by(|a, b| b.1.total_cmp(&a.1));
+    countries.sort_by(|a, b| b.1.total_cmp(&a.1));
     let mut missing = CLIENTS_SHOWN * countries.iter().map(|(_, queries)| queries).sum::<f64>();
     let needed = countries.into_iter().map_while(|(position, queries)| {
         let is_needed = missing > 0.0;
@@ -155,9 +154,9 @@ pub(in crate::console) fn flows<'t>(
         })
     };
     let mut flows: Vec<Flow<'t>> = traffic.flows.iter().filter_map(flow).collect();
-    flows.order_by(|a, b| b.kind.cmp(&a.kind).then(b.queries.total_cmp(&a.queries)));
+    flows.sort_by(|a, b| b.kind.cmp(&a.kind).then(b.queries.total_cmp(&a.queries)));
     flows.truncate(ARCS_MAX);
-    flows.order_by_key(|flow| (flow.kind, &flow.traffic.country, &flow.traffic.region));
+    flows.sort_by_key(|flow| (flow.kind, &flow.traffic.country, &flow.traffic.region));
     flows
 }
 

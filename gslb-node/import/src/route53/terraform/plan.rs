@@ -6,7 +6,6 @@
 use super::resource::{Kind, Resource, marked_attributes};
 use super::state::{from_modules, from_show, with_key};
 use crate::route53::json::Object;
-use gslb_model::small_code::CollectMap;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -19,7 +18,7 @@ pub(super) fn resources(file: &str, plan: Object<'_>) -> Vec<Resource> {
     let prior = plan.get("prior_state").map(|state| from_show(file, state)).unwrap_or_default();
     let planned = from_modules(file, plan.at(&["planned_values", "root_module"]));
     let mut all: BTreeMap<String, Resource> =
-        prior.into_iter().chain(planned).map(|it| (it.address.clone(), it)).collect_map();
+        prior.into_iter().chain(planned).map(|it| (it.address.clone(), it)).collect();
     let changes = || plan.items("resource_changes").filter(|it| it.text("deposed").is_none());
     for declared in changes() {
         let (Some(address), Some(change)) = (declared.text("address"), declared.get("change"))

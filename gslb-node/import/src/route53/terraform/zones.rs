@@ -6,7 +6,6 @@ use super::resource::{Kind, Resource};
 use crate::input::error_in;
 use crate::route53::record_set::{Data, RecordSet, Routing};
 use crate::{Draft, Origin};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{DnsName, Fault};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -56,7 +55,7 @@ impl<'r> Zones<'r> {
         let mut by_id: BTreeMap<String, Zone<'r>> = BTreeMap::new();
         // A managed zone takes precedence over a data source, and a data source over a record.
         let mut sorted: Vec<&Resource> = resources.iter().collect();
-        sorted.order_by_key(|resource| (resource.kind != Kind::Zone, resource.is_data));
+        sorted.sort_by_key(|resource| (resource.kind != Kind::Zone, resource.is_data));
         for resource in sorted {
             if let Some((id, name)) = resource.zone_id().zip(zone_name(resource)) {
                 by_id.entry(id).or_insert(Zone { name, resource });
@@ -73,7 +72,7 @@ impl<'r> Zones<'r> {
         let mut imported: HashMap<DnsName, String> = HashMap::new();
         let mut has_excluded = false;
         let mut all: Vec<_> = by_id.iter().collect();
-        all.order_by_key(|(id, _)| !used.contains(*id));
+        all.sort_by_key(|(id, _)| !used.contains(*id));
         for (id, zone) in all {
             if zone.is_private() == has_public {
                 has_excluded |= has_public;

@@ -3,7 +3,6 @@
 use super::survey::{Contest, Server};
 use super::words::Token;
 use crate::sites::map::{Evidence, EvidenceKind};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of steered names that are searched for a conflict between two clusters, and of group sets that are
@@ -91,9 +90,9 @@ impl Clusters {
     pub(super) fn new(servers: &[Server<'_>]) -> Self {
         let cluster = |server: &Server<'_>| {
             let contests = server.contests.iter().map(|(contest, set)| (*contest, vec![*set]));
-            Cluster { size: 1, contests: contests.collect_map(), ..Cluster::default() }
+            Cluster { size: 1, contests: contests.collect(), ..Cluster::default() }
         };
-        let roots = servers.iter().map(cluster).enumerate().collect_map();
+        let roots: BTreeMap<_, _> = servers.iter().map(cluster).enumerate().collect();
         Self { parents: (0..servers.len()).collect(), roots }
     }
 

@@ -9,7 +9,6 @@ use crate::sites::file::Lookup;
 use crate::sites::map::{Evidence, EvidenceKind};
 use crate::write::slug;
 use gslb_model::Target;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum length of a chain of host names that follows the addresses at its end into their site.
@@ -60,11 +59,11 @@ pub(super) fn correct<'s>(
 ) -> Vec<Candidate<'s>> {
     let servers = || sites.iter().flat_map(|site| site.servers.iter().copied());
     let in_file: Listed<'_> =
-        servers().filter_map(|own| Some((&own.target, file.site_of(&own.target)?))).collect_map();
+        servers().filter_map(|own| Some((&own.target, file.site_of(&own.target)?))).collect();
     let positions: BTreeMap<&Target, usize> = (sites.iter().enumerate())
         .filter(|(_, site)| !site.cluster.is_shared)
         .flat_map(|(at, site)| site.servers.iter().map(move |own| (&own.target, at)))
-        .collect_map();
+        .collect();
     // The twins in a group follow each other before they follow their whole site.
     let twins = survey.groups.iter().filter_map(|group| {
         let group: Vec<_> = group.iter().filter_map(|number| survey.servers.get(*number)).collect();
@@ -111,7 +110,7 @@ pub(super) fn correct<'s>(
         kept.extend(Some(site).filter(|site| !site.servers.is_empty()));
     }
     let corrected = moved.into_iter().map(|(name, mut servers)| {
-        servers.order_by(|a, b| a.target.cmp(&b.target));
+        servers.sort_by(|a, b| a.target.cmp(&b.target));
         let evidence = [Evidence::new(EvidenceKind::File, "")].into();
         let cluster =
             Cluster { token: Some(Token::declared(&name)), evidence, ..Cluster::default() };

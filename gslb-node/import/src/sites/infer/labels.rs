@@ -8,7 +8,6 @@ use super::words::{Token, TokenKind};
 use crate::sites::map::{Evidence, EvidenceKind};
 use geo::Prefix;
 use gslb_model::Target;
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The site of the servers that the source lists in several sites.
@@ -96,10 +95,10 @@ pub(super) fn join_by_label(
     let mut firsts: HashMap<(String, bool), usize> = HashMap::new();
     let verdicts =
         survey.servers.iter().enumerate().filter_map(|(n, own)| Some((n, verdict(own, &nearby)?)));
-    let verdicts: BTreeMap<usize, Verdict> = verdicts.collect_map();
+    let verdicts: BTreeMap<usize, Verdict> = verdicts.collect();
     let claims =
         verdicts.iter().filter_map(|(n, own)| Some((*n, Claim::new(&own.token, own.source?))));
-    let settled = rivals::settle(survey, claims.collect_map());
+    let settled = rivals::settle(survey, claims.collect());
     for (&number, verdict) in &verdicts {
         let token = settled.claims.get(&number).map_or(&verdict.token, |own| own.token).clone();
         let (is_shared, evidence) = (verdict.source.is_none(), verdict.evidence.clone());
@@ -148,7 +147,7 @@ impl Server<'_> {
         let votes = votes
             .filter(|own| own.source >= Source::CloudLabel && own.token.kind != TokenKind::Place);
         let by_key: BTreeMap<&str, &str> =
-            votes.map(|own| (own.token.key.as_str(), own.token.text.as_str())).collect_map();
+            votes.map(|own| (own.token.key.as_str(), own.token.text.as_str())).collect();
         by_key.into_values().collect()
     }
 }

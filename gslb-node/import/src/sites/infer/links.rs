@@ -5,7 +5,6 @@ use super::survey::{Survey, is_one_network, network};
 use crate::sites::map::{Evidence, EvidenceKind};
 use geo::Prefix;
 use gslb_model::Target;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -155,7 +154,7 @@ impl Linker<'_> {
             }
         }
         let mut pairs: Vec<_> = counts.into_iter().collect();
-        pairs.order_by_key(|(_, count)| Reverse(*count));
+        pairs.sort_by_key(|(_, count)| Reverse(*count));
         let evidence = Evidence::new(EvidenceKind::Twins, "");
         for ((v4, v6), _) in pairs {
             // A single IPv6 address cannot bridge two sites, so it may be an alternative to others of its twin's site.

@@ -23,7 +23,6 @@ use crate::write::{Ids, slug};
 use crate::{Draft, Origin};
 use clusters::{Cluster, Clusters};
 use gslb_model::Target;
-use gslb_model::small_code::OrderBy;
 use labels::SHARED_SITE;
 use links::Linker;
 use std::cmp::Reverse;
@@ -80,7 +79,7 @@ pub(super) fn infer(draft: &Draft, file: &mut Lookup<'_>, ids: &mut Ids) -> Infe
         })
         .collect();
     // A declared site keeps its name if an inferred site has the same name.
-    named.order_by_key(|site| !site.cluster.token.as_ref().is_some_and(Token::is_strong));
+    named.sort_by_key(|site| !site.cluster.token.as_ref().is_some_and(Token::is_strong));
     let named = corrections::correct(named, &survey, file);
     let mut inferred = Inferred::default();
     for Candidate { name, cluster, servers } in &named {

@@ -7,7 +7,6 @@ use super::survey::{Source, Survey, network};
 use super::words::{Token, TokenKind};
 use geo::Prefix;
 use gslb_model::DnsName;
-use gslb_model::small_code::OrderBy;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -89,7 +88,7 @@ impl<'t> Settled<'t> {
             rival.names.extend(names.into_iter().flatten());
         }
         let mut rivals: Vec<Rival<'t>> = rivals.into_values().collect();
-        rivals.order_by_key(|own| {
+        rivals.sort_by_key(|own| {
             Reverse((own.claim.rank, own.claim.token.is_strong(), own.names.len()))
         });
         rivals

@@ -7,7 +7,6 @@ use super::shape::{Home, Member, Shape};
 use crate::draft::{Filter, Site};
 use gslb_model::limits::ENDPOINTS_PER_REGION_MAX;
 use gslb_model::record::rtype;
-use gslb_model::small_code::{CollectMap, OrderBy};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A region of one steered name. Slots with the same home are separate regions of one site.
@@ -90,7 +89,7 @@ impl<'s> Source<'s> {
                 .map(|(depth, tier)| (depth, preference.family, tier))
         });
         let mut all: Vec<_> = all.collect();
-        all.order_by_key(|(depth, family, tier)| (tier.is_unlisted, *depth, *family));
+        all.sort_by_key(|(depth, family, tier)| (tier.is_unlisted, *depth, *family));
         all
     }
 
@@ -243,8 +242,8 @@ impl Merger<'_> {
         if sizes.values().any(|size| *size > ENDPOINTS_PER_REGION_MAX) {
             differences.insert(Difference::Servers);
         }
-        let slots =
-            self.slots.iter().enumerate().map(|(at, slot)| (at.to_string(), *slot)).collect_map();
+        let slots: BTreeMap<_, _> =
+            self.slots.iter().enumerate().map(|(at, slot)| (at.to_string(), *slot)).collect();
         Plan { shape, slots, fallback: Vec::new(), differences }
     }
 }

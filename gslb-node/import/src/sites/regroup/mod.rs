@@ -23,7 +23,6 @@ pub(super) use shape::{Home, Member, Shape};
 
 use crate::draft::Filter;
 use clients::Examples;
-use gslb_model::small_code::CollectMap;
 use merge::{Slot, Source};
 use preference::Preference;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -70,9 +69,8 @@ fn slots_of_groups(shape: &Shape) -> Option<BTreeMap<String, Slot>> {
             && *homes.entry(&member.group).or_insert(member.home) == member.home
             && *groups.entry(member.home).or_insert(&member.group) == &member.group
     });
-    is_region.then(|| {
-        homes.into_iter().map(|(group, home)| (group.clone(), Slot::at(home))).collect_map()
-    })
+    is_region
+        .then(|| homes.into_iter().map(|(group, home)| (group.clone(), Slot::at(home))).collect())
 }
 
 fn whole_sites(source: &Source<'_>) -> Plan {

@@ -3,7 +3,6 @@
 use super::merge::{Plan, Slot, Source};
 use super::shape::{Home, Member};
 use gslb_model::record::rtype;
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of attempts to rejoin regions of one name.
@@ -94,7 +93,7 @@ fn classes(source: &Source<'_>) -> BTreeMap<usize, usize> {
     let numbered = homes.into_values().flat_map(|classes| classes.into_values().enumerate());
     numbered
         .flat_map(|(number, servers)| servers.into_iter().map(move |server| (server, number)))
-        .collect_map()
+        .collect()
 }
 
 /// Joins regions of the same site for as long as the answers get no worse.

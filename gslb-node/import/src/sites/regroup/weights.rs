@@ -1,7 +1,6 @@
 //! Derives the weights of regions and endpoints from the traffic that each server gets in the source.
 
 use super::merge::{Merger, Placed};
-use gslb_model::small_code::CollectMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum factor by which fractional weights are multiplied to make them whole numbers.
@@ -49,7 +48,7 @@ impl Merger<'_> {
             false => 0,
         };
         let weights: BTreeMap<String, u64> =
-            (0..self.slots.len()).map(|slot| (slot.to_string(), weight(slot))).collect_map();
+            (0..self.slots.len()).map(|slot| (slot.to_string(), weight(slot))).collect();
         if weights.values().min() == weights.values().max() { BTreeMap::new() } else { weights }
     }
 
@@ -69,7 +68,7 @@ impl Merger<'_> {
             servers.values().any(|amount| (amount / first - 1.0).abs() > 1e-6)
         };
         let uneven = scopes.into_values().filter(|tiers| tiers.iter().any(is_uneven));
-        uneven.flat_map(|tiers| whole_weights(tiers.into_iter())).collect_map()
+        uneven.flat_map(|tiers| whole_weights(tiers.into_iter())).collect()
     }
 }
 
@@ -95,5 +94,5 @@ pub(super) fn whole_weights<K: Ord + Copy>(
     weights
         .into_iter()
         .map(|(key, weight)| (key, ((weight * factor).round() as u64).max(1)))
-        .collect_map()
+        .collect()
 }

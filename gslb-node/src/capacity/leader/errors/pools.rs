@@ -7,7 +7,6 @@ use crate::capacity::leader::load_limits::pool_ttls;
 use gslb_data_path::outlook::receivers;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::monitor::DegradeLimits;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Endpoint, EndpointId, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::health::Relearned;
 use gslb_state::{
@@ -140,9 +139,9 @@ impl Shedder {
             };
             (key.clone(), facts)
         });
-        self.sites.adjust(&facts.collect_map(), state, now);
+        self.sites.adjust(&facts.collect(), state, now);
         let mut wanted: BTreeMap<_, _> =
-            state.error_shares.keys().map(|key| (key, (WHOLE, 0))).collect_map();
+            state.error_shares.keys().map(|key| (key, (WHOLE, 0))).collect();
         wanted.extend(self.sites.shares().map(|(key, kept, rate)| (key, (kept, rate))));
         wanted
             .retain(|key, (kept, _)| state.error_shares.get(key).is_none_or(|it| it.kept != *kept));

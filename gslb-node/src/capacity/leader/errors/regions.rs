@@ -7,7 +7,6 @@ use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
 use gslb_data_path::outlook::receivers;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::small_code::CollectMap;
 use gslb_model::{Pool, RegionId};
 use gslb_state::{Dial, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +25,7 @@ struct Neighbours<'s>(&'s State, &'s RegionLoads);
 
 impl ErrorLimits {
     pub(in crate::capacity::leader) fn shares(&self) -> KeptShares {
-        self.sites.shares().map(|(region, kept, _)| (region.clone(), kept)).collect_map()
+        self.sites.shares().map(|(region, kept, _)| (region.clone(), kept)).collect()
     }
 
     pub(in crate::capacity::leader) fn adjust(
@@ -44,7 +43,7 @@ impl ErrorLimits {
             let committed = committed.map(|kept| (*kept, 0));
             (region.id.clone(), Facts { limit, ttls: [ttl; 2], balancers: Vec::new(), committed })
         });
-        let mut facts: BTreeMap<_, _> = facts.collect_map();
+        let mut facts: BTreeMap<_, _> = facts.collect();
         for ((region, ..), results) in by_balancer(state, probes) {
             facts.get_mut(region).into_iter().for_each(|it| it.balancers.push(results.clone()));
         }

@@ -3,7 +3,6 @@
 use crate::console::pages::events::{EventLine, Timeline};
 use crate::console::widgets::mark::Mark;
 use crate::print::utc;
-use gslb_model::small_code::OrderBy;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The width, in percent, that keeps a short period visible.
@@ -77,7 +76,7 @@ impl<'t> Band<'t> {
             }
         }
         // Failures are drawn last, so that the next period does not cover a short one.
-        band.lanes.values_mut().for_each(|lane| lane.order_by_key(|it| it.mark == Mark::Down));
+        band.lanes.values_mut().for_each(|lane| lane.sort_by_key(|it| it.mark == Mark::Down));
         Some(band)
     }
 

@@ -8,7 +8,6 @@ use crate::print::{count, plural};
 use crate::show::names::fetch_names;
 use askama::Template;
 use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
-use gslb_model::small_code::OrderBy;
 use std::collections::BTreeMap;
 
 const PROBLEMS_LISTED_MAX: usize = 5;
@@ -41,7 +40,7 @@ pub(in crate::console) async fn names(visit: Visit) -> Page {
     let mut problems = problems(matching.clone());
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
     let mut busiest: Vec<&NameLine> = matching.filter(|line| line.status.queries > 0.0).collect();
-    busiest.order_by(|a, b| b.status.queries.total_cmp(&a.status.queries));
+    busiest.sort_by(|a, b| b.status.queries.total_cmp(&a.status.queries));
     busiest.truncate(BUSIEST_LISTED_MAX);
     render(&NamesPage {
         frame: visit.frame("names", &status),

@@ -11,7 +11,6 @@ use crate::show::names::{fetch_names, format_rate, format_rcodes};
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply, PeriodParams};
-use gslb_model::small_code::OrderBy;
 use std::net::Ipv6Addr;
 
 #[derive(Template)]
@@ -52,7 +51,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
     if filter.matches(&line.status.regions) || !table::matches(line, filter) {
         shares.retain(|share| filter.matches([share.region]));
     }
-    shares.order_by_key(|share| share.region);
+    shares.sort_by_key(|share| share.region);
     render(&NamePage {
         frame: visit.frame("names", &status),
         reply: &reply,

@@ -13,7 +13,6 @@ use gslb_api::{
     DisabledEndpoint, EndpointHealth, HealthParams, HealthReply, NameLine, NamesParams, NamesReply,
     PolicyReply,
 };
-use gslb_model::small_code::OrderBy;
 use gslb_model::{PolicyId, PoolId};
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -69,7 +68,7 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
     {
         endpoints.retain(matches);
     }
-    endpoints.order_by(|a, b| (&a.region, &a.id).cmp(&(&b.region, &b.id)));
+    endpoints.sort_by(|a, b| (&a.region, &a.id).cmp(&(&b.region, &b.id)));
     render(&PoolPage {
         frame: visit.frame("names", &status),
         reply: &reply,

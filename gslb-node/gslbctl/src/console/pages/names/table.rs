@@ -5,7 +5,6 @@ use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::show::names::state_cell;
 use gslb_api::{AnswerState, NameLine, percent};
-use gslb_model::small_code::OrderBy;
 
 /// Maximum number of regions in a table cell.
 const CELL_REGIONS_MAX: usize = 3;
@@ -51,7 +50,7 @@ pub(in crate::console) fn shares(line: &NameLine) -> Vec<Share<'_>> {
             percent: (share * 1e6).round() / 1e4,
         })
         .collect();
-    shares.order_by(|a, b| b.percent.total_cmp(&a.percent));
+    shares.sort_by(|a, b| b.percent.total_cmp(&a.percent));
     shares
 }
 

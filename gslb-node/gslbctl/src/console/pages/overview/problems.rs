@@ -8,7 +8,6 @@ use crate::print::{minute, utc};
 use crate::traffic::describe_override;
 use gslb_api::StatusFinding;
 use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
-use gslb_model::small_code::OrderBy;
 use gslb_model::{AppId, PoolId, RegionId};
 
 /// Numbers of regions and warnings that are visible until the user expands the list.
@@ -139,7 +138,7 @@ impl<'s> Problems<'s> {
         regions.retain(|condition| condition.matches(filter));
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
-        regions.order_by_key(|condition| condition.level);
+        regions.sort_by_key(|condition| condition.level);
         let hidden_nodes = nodes.take_if(|nodes| !nodes.matches(filter)).iter().count();
         let filtered_out = total + hidden_nodes - incidents.len() - regions.len() - warnings.len();
         let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();

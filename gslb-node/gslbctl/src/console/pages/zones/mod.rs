@@ -15,7 +15,6 @@ use crate::zone::list::{format_serial, source};
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{RecordLine, StatusReply, WarningCode, ZonesReply};
-use gslb_model::small_code::OrderBy;
 use gslb_state::secondary_zones::accept_command;
 use summary::{Replies, ZoneSummary};
 
@@ -64,7 +63,7 @@ pub(in crate::console) async fn zones(visit: Visit) -> Page {
     all.retain(|zone| zone.matches(filter));
     warnings.retain(|warning| filter.matches([warning]));
     let mut problems: Vec<_> = all.iter().filter(|zone| !zone.problems.is_empty()).collect();
-    problems.order_by_key(|zone| zone.tone() != Tone::Bad);
+    problems.sort_by_key(|zone| zone.tone() != Tone::Bad);
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
     render(&ZonesPage {
         frame: visit.frame("zones", &status),

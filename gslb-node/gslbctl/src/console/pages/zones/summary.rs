@@ -8,7 +8,6 @@ use crate::print::{Cell, Tone, plural};
 use crate::secondary::lag::{ZoneCopies, ZoneCopy};
 use crate::zone::list::{source, transfer_state};
 use gslb_api::{DnssecReply, RecordLine, RecordsReply, SecondariesReply, ZoneLine, ZonesReply};
-use gslb_model::small_code::OrderBy;
 use std::collections::HashMap;
 
 pub(super) struct Replies {
@@ -63,7 +62,7 @@ impl Replies {
             };
             all.push(ZoneSummary { problems: zone.find_problems(), ..zone });
         }
-        all.order_by_key(|zone| &zone.line.zone);
+        all.sort_by_key(|zone| &zone.line.zone);
         all
     }
 }
@@ -127,7 +126,7 @@ impl ZoneSummary<'_> {
             ));
         }
         problems.retain(|problem| matches!(problem.tone(), Tone::Bad | Tone::Warn));
-        problems.order_by_key(Cell::rank);
+        problems.sort_by_key(Cell::rank);
         problems
     }
 }

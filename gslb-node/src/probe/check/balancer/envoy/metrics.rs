@@ -1,7 +1,6 @@
 //! Parses `/stats` as text, as JSON or in the format of Prometheus. This page has the server state, the load, and the
 //! number of hosts by health, but no weights or priorities.
 
-use gslb_model::small_code::CollectMap;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -163,9 +162,7 @@ impl Metrics {
             is_drained: self.hot_restart_epoch == 0
                 && (1..=self.stopped_listeners).contains(&self.active_listeners),
             client_connections: self.total_connections.or(self.listener_connections),
-            clusters: scopes
-                .filter_map(|(name, scope)| Some((name, scope.cluster()?)))
-                .collect_map(),
+            clusters: scopes.filter_map(|(name, scope)| Some((name, scope.cluster()?))).collect(),
         }
     }
 }
