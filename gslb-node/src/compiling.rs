@@ -7,12 +7,12 @@
 use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashSet;
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 use std::time::Duration;
 
@@ -90,7 +90,7 @@ impl SharedCompiler {
     /// Returns a copy of the compiler that includes the results of the last trial build of a proposed state.
     pub(crate) fn for_next_build(&self) -> Compiler {
         let mut copy = self.copy();
-        let tried = self.last_trial.lock().ignore_poison().take();
+        let tried = self.last_trial.lock().take();
         tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
         copy
     }
@@ -102,11 +102,11 @@ impl SharedCompiler {
         // Do not reuse them while this build's resource use is being measured, because the measurement must cover the
         // whole cost.
         if !gslb_budget::is_measuring() {
-            let tried = self.last_trial.lock().ignore_poison().clone();
+            let tried = self.last_trial.lock().clone();
             tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
         }
         compile(&mut copy, state, table)?;
-        let _previous = self.last_trial.lock().ignore_poison().replace(copy);
+        let _previous = self.last_trial.lock().replace(copy);
         Ok(())
     }
 
@@ -158,10 +158,9 @@ impl SharedCompiler {
         let _ = catch_unwind(AssertUnwindSafe(|| compile(&mut copy, state, table)));
     }
 
-    /// Locks the compiler, ignoring poisoning. A panic leaves the compiler consistent, because it only stores complete
-    /// results.
+    /// Locks the compiler. A panic leaves it consistent, because it only stores complete results.
     fn lock(&self) -> MutexGuard<'_, Compiler> {
-        self.compiler.lock().ignore_poison()
+        self.compiler.lock()
     }
 }
 
@@ -199,10 +198,10 @@ fn build_in_parallel(missing: Vec<MissingMap>) -> Vec<Map> {
     let cores = if gslb_budget::is_measuring() { 1 } else { cores };
     let (queue, built) = (Mutex::new(missing.into_iter()), Mutex::new(Vec::new()));
     let work = || {
-        let next = || queue.lock().ignore_poison().next();
+        let next = || queue.lock().next();
         while let Some(missing) = next() {
             let map = missing.build();
-            built.lock().ignore_poison().push(map);
+            built.lock().push(map);
         }
     };
     // The calling thread builds tables too, and the spawned threads inherit its priority.
@@ -210,7 +209,7 @@ fn build_in_parallel(missing: Vec<MissingMap>) -> Vec<Map> {
         (1..cores).for_each(|_| drop(scope.spawn(work)));
         work();
     });
-    built.into_inner().ignore_poison()
+    built.into_inner()
 }
 
 /// Runs `work` on a separate low-priority thread.
@@ -263,7 +262,7 @@ mod tests {
             Arc::clone(&compile(&mut compiler, state, &places).unwrap().maps[0])
         };
         let tried_map = |state: &State| {
-            let tried = compiling.last_trial.lock().unwrap().clone();
+            let tried = compiling.last_trial.lock().clone();
             map_of(tried.unwrap(), state)
         };
         let run_trial = |state: &State| {

@@ -4,12 +4,12 @@ use crate::rows::{Client, Row};
 use crate::verdict::{Aspect, Verdict};
 use crate::world::{Addresses, Audience, World};
 use gslb_slowdown::scaled;
-use gslb_sync::IgnorePoison;
 use gslb_tests::client::Query;
 use gslb_tests::wait;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// The source address of the resolver that all clients outside the office use.
@@ -139,7 +139,7 @@ impl Clients {
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
-        self.shared.lock().ignore_poison()
+        self.shared.lock()
     }
 
     /// Starts to expect the answers of a changed world. The previous answers count as outdated until [`Self::settle`].
@@ -209,7 +209,7 @@ struct Sender {
 impl Sender {
     fn run(self) {
         while let Some(shared) = self.shared.upgrade() {
-            shared.lock().ignore_poison().round += 1;
+            shared.lock().round += 1;
             for node in 0..self.nodes.len() {
                 self.query_node(&shared, node);
             }
@@ -219,7 +219,7 @@ impl Sender {
     }
 
     fn query_node(&self, shared: &Mutex<Shared>, node: usize) {
-        let before = shared.lock().ignore_poison().rules.clone();
+        let before = shared.lock().rules.clone();
         if before.duties[node] == Duty::Off {
             return;
         }
@@ -227,7 +227,7 @@ impl Sender {
         let (node_name, address) = &self.nodes[node];
         for (position, audience) in self.audiences.iter().enumerate() {
             let answer = ask(audience, *address);
-            let mut shared = shared.lock().ignore_poison();
+            let mut shared = shared.lock();
             // The script may have changed the rules while the query was under way.
             let grades =
                 [&before, &shared.rules].map(|rules| rules.grade(node, position, answer.as_ref()));

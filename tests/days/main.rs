@@ -31,7 +31,7 @@ mod world;
 
 use gslb_tests::hosts::Hosts;
 use lab::Lab;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use verdict::Day;
 

@@ -1,9 +1,9 @@
 //! Collects the failed cells of a day, and compares them with the cells that wait for a repair.
 
-use gslb_sync::IgnorePoison;
 use gslb_tests::tree;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The row of a failure that concerns no single recipe.
 pub(crate) const WHOLE_CLUSTER: &str = "whole cluster";
@@ -126,12 +126,12 @@ pub(crate) struct Verdict(Arc<Mutex<BTreeMap<(&'static str, Aspect), String>>>);
 
 impl Verdict {
     pub(crate) fn fail(&self, row: &'static str, aspect: Aspect, description: String) {
-        self.0.lock().ignore_poison().entry((row, aspect)).or_insert(description);
+        self.0.lock().entry((row, aspect)).or_insert(description);
     }
 
     /// Panics unless exactly the waiting cells of a day have failed.
     pub(crate) fn judge(self, day: Day) {
-        let mut failed = self.0.lock().ignore_poison().clone();
+        let mut failed = self.0.lock().clone();
         let mut problems = Vec::new();
         for cells in WAITING.iter().filter(|cells| cells.day == day) {
             let Waiting { aspect, fault, .. } = cells;

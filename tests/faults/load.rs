@@ -7,10 +7,11 @@ use gslb_tests::load::random::Random;
 use gslb_tests::load::template::{QUERY_BYTES_MAX, Template};
 use gslb_tests::load::verdict::Expected;
 use nix::sys::socket::{setsockopt, sockopt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::{SocketAddr, UdpSocket};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -257,7 +258,7 @@ impl Querier {
     }
 
     fn count(&self, change: impl FnOnce(&mut Tally)) {
-        change(&mut self.shared.tally.lock().expect("the lock is not poisoned"));
+        change(&mut self.shared.tally.lock());
     }
 }
 

@@ -5,12 +5,11 @@
 //! token at the end.
 
 use crate::api::Api;
-use gslb_sync::IgnorePoison;
 use gslb_tests::cluster::Cluster;
+use parking_lot::Mutex;
 use reqwest::{Method, StatusCode};
 use serde_json::json;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::runtime::Runtime;
@@ -69,7 +68,7 @@ impl Overlap {
         for api in self.apis.iter().cycle().skip(lane) {
             match api.request(Method::POST, "/v1/tokens", &headers, Some(&body)) {
                 Ok((StatusCode::OK, _)) => {
-                    self.confirmed.lock().ignore_poison().insert(name);
+                    self.confirmed.lock().insert(name);
                     return;
                 }
                 Ok((status, reply)) if status.is_client_error() && status != 429 => {
@@ -86,7 +85,7 @@ impl Overlap {
         let reply = self.apis[0].get("/v1/tokens?consistency=linearizable")?;
         let listed = reply["tokens"].as_array().into_iter().flatten();
         let listed: BTreeSet<&str> = listed.filter_map(|token| token["name"].as_str()).collect();
-        let confirmed = self.confirmed.lock().ignore_poison();
+        let confirmed = self.confirmed.lock();
         let missing: Vec<&String> =
             confirmed.iter().filter(|name| !listed.contains(name.as_str())).collect();
         if missing.is_empty() && !confirmed.is_empty() {

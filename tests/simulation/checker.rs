@@ -7,8 +7,9 @@ use crate::node::Node;
 use crate::plant::Plant;
 use gslb_consensus::raft::simulation::{RaftObservation, observe_raft};
 use gslb_state::State;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
@@ -84,7 +85,7 @@ impl Checker {
 
     pub(crate) fn sample(&self, full_log: bool) {
         let mut nodes = BTreeMap::new();
-        let mut previous = self.previous.lock().unwrap();
+        let mut previous = self.previous.lock();
         for (id, node) in &self.lab.nodes {
             let Some((start, cluster)) = node.running() else { continue };
             let before = previous.nodes.get(id).filter(|(known, ..)| *known == start).copied();
@@ -209,7 +210,7 @@ impl Checker {
         if self.lab.journal.violation().is_some() {
             return;
         }
-        for invariant in self.invariants.lock().unwrap().iter_mut() {
+        for invariant in self.invariants.lock().iter_mut() {
             if let Err(reason) = check(invariant.as_mut()) {
                 self.lab.journal.report_violation(invariant.name(), &reason);
             }

@@ -3,8 +3,9 @@
 
 use gslb_consensus::raft::simulation::Disk;
 use gslb_tests::load::random::Random;
+use parking_lot::{Mutex, MutexGuard};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -53,7 +54,7 @@ impl SimDisk {
     }
 
     fn lock(&self) -> MutexGuard<'_, DiskState> {
-        self.0.lock().unwrap()
+        self.0.lock()
     }
 
     pub(crate) fn attach(&self) -> Arc<dyn Disk> {

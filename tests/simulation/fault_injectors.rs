@@ -2,8 +2,9 @@
 
 use gslb_consensus::raft::simulation::FaultInjector;
 use gslb_state::{Override, OverrideTarget, State};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The log index at which the corruption starts. By then all voters have joined and the clients are running.
 const FIRST_CORRUPT_INDEX: u64 = 40;
@@ -14,7 +15,7 @@ pub(crate) struct GoesBack(Mutex<Option<State>>);
 
 impl FaultInjector for GoesBack {
     fn corrupt(&self, state: &mut State) {
-        let mut saved = self.0.lock().unwrap();
+        let mut saved = self.0.lock();
         match saved.as_ref() {
             None if state.index >= FIRST_CORRUPT_INDEX => *saved = Some(state.clone()),
             Some(earlier) if state.index >= FIRST_CORRUPT_INDEX + 10 => *state = earlier.clone(),
@@ -29,7 +30,7 @@ pub(crate) struct LocalApply(Mutex<u64>);
 
 impl FaultInjector for LocalApply {
     fn corrupt(&self, state: &mut State) {
-        let mut count = self.0.lock().unwrap();
+        let mut count = self.0.lock();
         *count += 1;
         if state.index >= FIRST_CORRUPT_INDEX {
             state.config_index += *count;
@@ -43,7 +44,7 @@ pub(crate) struct EndlessOverride(Mutex<BTreeMap<OverrideTarget, Override>>);
 
 impl FaultInjector for EndlessOverride {
     fn corrupt(&self, state: &mut State) {
-        let mut saved = self.0.lock().unwrap();
+        let mut saved = self.0.lock();
         saved.extend(state.overrides.iter().map(|(target, entry)| (target.clone(), entry.clone())));
         let overrides = Arc::make_mut(&mut state.overrides);
         for (target, entry) in saved.iter() {

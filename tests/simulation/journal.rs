@@ -1,7 +1,7 @@
 //! The chronological event log of a simulation run.
 
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -37,13 +37,13 @@ impl Journal {
         if self.prints {
             println!("{line}");
         }
-        self.lines.lock().unwrap().push(line);
+        self.lines.lock().push(line);
     }
 
     /// Records that an invariant is violated. The first violation becomes the result of the simulation run. In a run
     /// with a planted (deliberate) fault, only a violation of the expected invariant does.
     pub(crate) fn report_violation(&self, invariant: &'static str, reason: &str) {
-        if !self.reported.lock().unwrap().insert(invariant) {
+        if !self.reported.lock().insert(invariant) {
             return;
         }
         self.log(format_args!("BROKEN {invariant}: {reason}"));
@@ -69,11 +69,11 @@ impl Journal {
     }
 
     pub(crate) fn all_lines(&self) -> String {
-        self.lines.lock().unwrap().join("\n")
+        self.lines.lock().join("\n")
     }
 
     pub(crate) fn last_lines(&self) -> String {
-        let lines = self.lines.lock().unwrap();
+        let lines = self.lines.lock();
         lines[lines.len().saturating_sub(LINES_SHOWN)..].join("\n")
     }
 }

@@ -16,8 +16,9 @@ use gslb_state::command::{PutConfig, PutNode, SetDesiredRole};
 use gslb_state::{Command, Reply, State};
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::tally::Tally;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -109,11 +110,11 @@ impl Lab {
     }
 
     pub(crate) fn enter(&self, phase: Phase) {
-        *self.phase.lock().unwrap() = (phase, self.journal.ms());
+        *self.phase.lock() = (phase, self.journal.ms());
     }
 
     pub(crate) fn phase(&self) -> Phase {
-        match *self.phase.lock().unwrap() {
+        match *self.phase.lock() {
             (Phase::Faults(_), since) => Phase::Faults(self.journal.ms() - since),
             (phase, _) => phase,
         }

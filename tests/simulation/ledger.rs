@@ -2,8 +2,8 @@
 
 use crate::lab::REGIONS;
 use gslb_tests::history::{Operation, RegisterOp};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ impl Ledger {
     }
 
     pub(crate) fn write(&self, name: String, outcome: Outcome) {
-        let before = self.writes.lock().unwrap().insert(name, outcome);
+        let before = self.writes.lock().insert(name, outcome);
         assert_eq!(before, None, "two writes have the same name");
     }
 
@@ -45,15 +45,15 @@ impl Ledger {
         if matches!(operation.action, RegisterOp::Read(_)) {
             self.reads.fetch_add(1, Ordering::Relaxed);
         }
-        self.histories.lock().unwrap().entry(register).or_default().push(operation);
+        self.histories.lock().entry(register).or_default().push(operation);
     }
 
     pub(crate) fn writes(&self) -> BTreeMap<String, Outcome> {
-        self.writes.lock().unwrap().clone()
+        self.writes.lock().clone()
     }
 
     pub(crate) fn histories(&self) -> BTreeMap<usize, Vec<Operation>> {
-        self.histories.lock().unwrap().clone()
+        self.histories.lock().clone()
     }
 
     /// Returns the numbers of acknowledged writes, writes with an unknown outcome, and answered reads.

@@ -8,10 +8,11 @@ use gslb_consensus::raft::simulation::{
 };
 use gslb_tests::load::random::Random;
 use gslb_tests::tally::Tally;
+use parking_lot::{Mutex, MutexGuard};
 use reqwest::StatusCode;
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::pending;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -101,7 +102,7 @@ impl Network {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap()
+        self.state.lock()
     }
 
     /// Connects a starting node to the network. Connections from before its restart can no longer send.

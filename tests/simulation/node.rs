@@ -9,10 +9,11 @@ use gslb_consensus::raft::{
 };
 use gslb_identity::{Authority, Identity, save_founders, save_members};
 use gslb_state::{KnownNode, NodeRecord, ObserverRecord};
+use parking_lot::Mutex;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use tokio::sync::watch;
 
 /// The time on all clocks at the start of a run, in ms since the Unix epoch.
@@ -154,7 +155,7 @@ impl Node {
     }
 
     pub(crate) fn fatal_error(&self) -> Option<String> {
-        self.fatal_error.lock().unwrap().clone()
+        self.fatal_error.lock().clone()
     }
 
     pub(crate) fn set_clock_offset(&self, ms: i64) {
@@ -229,7 +230,7 @@ impl Node {
         self.journal.log(format_args!("node {} does not start: {error}", self.id));
         // A file error may be temporary. Any other error, such as an untrusted data directory, is permanent.
         if !matches!(error, StartError::Open(OpenError::File { .. })) {
-            *self.fatal_error.lock().unwrap() = Some(error.to_string());
+            *self.fatal_error.lock() = Some(error.to_string());
         }
     }
 

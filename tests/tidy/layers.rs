@@ -241,7 +241,6 @@ const PORTABLE: &[&str] = &[
     "gslb-consensus/identity",
     "gslb-consensus/model",
     "gslb-consensus/state",
-    "gslb-consensus/sync",
     "gslb-node/api",
     "gslb-node/data-path",
     "gslb-node/dns-client",

@@ -4,8 +4,9 @@ use crate::plan::FaultKind;
 use crate::revision::Revision;
 use crate::stage::NODES;
 use gslb_tests::tally::Tally;
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Maximum number of violations that are saved for the report.
@@ -95,7 +96,7 @@ impl Board {
     pub(crate) fn report_violation(&self, message: String) {
         self.log(&message);
         let at = self.start.elapsed().as_secs_f64();
-        let mut violations = lock(&self.violations);
+        let mut violations = self.violations.lock();
         if violations.len() < VIOLATIONS_MAX {
             violations.push(format!("at {at:.2} s: {message}"));
         }
@@ -104,7 +105,7 @@ impl Board {
     }
 
     pub(crate) fn violations(&self) -> Option<String> {
-        let violations = lock(&self.violations);
+        let violations = self.violations.lock();
         (!violations.is_empty()).then(|| violations.join("\n"))
     }
 
@@ -146,41 +147,37 @@ impl Board {
     }
 
     pub(crate) fn note_served(&self, node: usize, epoch: u64, revision: Revision) {
-        let before = std::mem::replace(&mut *lock(&self.nodes[node].served), (epoch, revision));
+        let before = std::mem::replace(&mut *self.nodes[node].served.lock(), (epoch, revision));
         if before.0 == epoch && before.1 > revision {
             self.report_violation(format!("node {node} served {:?}, then {revision:?}", before.1));
         }
     }
 
     pub(crate) fn served(&self, node: usize, epoch: u64) -> Revision {
-        let (served_epoch, revision) = *lock(&self.nodes[node].served);
+        let (served_epoch, revision) = *self.nodes[node].served.lock();
         if served_epoch == epoch { revision } else { Revision::default() }
     }
 
     pub(crate) fn exclusions(&self, served: Revision) -> Vec<Arc<Exclusion>> {
-        let mut exclusions = lock(&self.exclusions);
+        let mut exclusions = self.exclusions.lock();
         exclusions.retain(|exclusion| !exclusion.is_ending.load(Ordering::SeqCst));
         exclusions.iter().filter(|exclusion| exclusion.since <= served).cloned().collect()
     }
 
     pub(crate) fn add_exclusion(&self, exclusion: &Arc<Exclusion>) {
-        lock(&self.exclusions).push(Arc::clone(exclusion));
+        self.exclusions.lock().push(Arc::clone(exclusion));
     }
 
     /// Records a suspected violation: an answer at time `at_ms` that contained a drilled region. It counts as a
     /// violation only if the drill turns out to have still excluded the region then.
     pub(crate) fn suspect(&self, at_ms: u64, message: String) {
-        lock(&self.suspects).push((at_ms, message));
+        self.suspects.lock().push((at_ms, message));
     }
 
     /// Returns and clears the suspected violations, so that they can be checked once the drill's end time is known.
     pub(crate) fn take_suspects(&self) -> Vec<(u64, String)> {
-        std::mem::take(&mut *lock(&self.suspects))
+        std::mem::take(&mut *self.suspects.lock())
     }
-}
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().expect("the lock is not poisoned")
 }
 
 /// Returns the current time in ms since the Unix epoch. It is comparable with cluster time, which follows this

@@ -1,6 +1,6 @@
 //! Injects and reverts the endpoint faults of the plan.
 
-use crate::board::{Board, Cause, Span, lock, unix_ms};
+use crate::board::{Board, Cause, Span, unix_ms};
 use crate::plan::{Fault, FaultKind, Plan};
 use crate::stage::{Stage, id_of};
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ fn set(stage: &Stage, board: &Board, fault: &Fault, begins: bool) {
         id_of(fault.endpoint)
     ));
     if begins {
-        lock(&board.causes).push(Cause {
+        board.causes.lock().push(Cause {
             endpoint: fault.endpoint,
             kind: fault.kind,
             by_all: fault.seen_by.is_none(),
@@ -54,7 +54,7 @@ fn set(stage: &Stage, board: &Board, fault: &Fault, begins: bool) {
         (kind, seen_by) => server.set_fault(begins.then_some(kind), seen_by),
     }
     if !begins {
-        let mut causes = lock(&board.causes);
+        let mut causes = board.causes.lock();
         let latest = causes.iter_mut().rev().find(|cause| cause.endpoint == fault.endpoint);
         if let Some(cause) = latest {
             cause.span.to_ms.get_or_insert(unix_ms());

@@ -1,6 +1,6 @@
 //! Compares each node's answers with the health that it reports, and with the answers of other nodes.
 
-use crate::board::{Board, lock, unix_ms};
+use crate::board::{Board, unix_ms};
 use crate::oracle::{AddressSet, States};
 use crate::revision::{Revision, served};
 use crate::stage::{NAMES, NODES, REGIONS, Stage};
@@ -58,7 +58,7 @@ fn take_sample(
     let (before, drill) = (served(api)?, board.drill.load(Ordering::SeqCst));
     let health = api.get("/v1/health")?;
     if !health["frozen"].as_array().is_none_or(Vec::is_empty) {
-        lock(&board.frozen_ms).push(unix_ms());
+        board.frozen_ms.lock().push(unix_ms());
         board.tally.note("sample while the brake was active");
     }
     let states = States::read(&health)?;

@@ -3,11 +3,12 @@
 use crate::certificates::Certificates;
 use crate::plan::FaultKind;
 use crate::stage::NODES;
+use parking_lot::Mutex;
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -61,7 +62,7 @@ impl Server {
     /// clears the fault.
     pub(crate) fn set_fault(&self, kind: Option<FaultKind>, seen_by: Option<usize>) {
         let fault = kind.map(|kind| ActiveFault { kind, since: Instant::now() });
-        let mut faults = self.shared.faults.lock().expect("the lock is not poisoned");
+        let mut faults = self.shared.faults.lock();
         for (node, slot) in faults.iter_mut().enumerate() {
             if seen_by.is_none_or(|only| only == node) {
                 *slot = fault;
@@ -71,8 +72,7 @@ impl Server {
 
     /// Stops listening, so that new connections are refused.
     pub(crate) fn stop_listening(&self) {
-        let Some(listening) = self.listening.lock().expect("the lock is not poisoned").take()
-        else {
+        let Some(listening) = self.listening.lock().take() else {
             return;
         };
         self.shared.should_stop.store(true, Ordering::SeqCst);
@@ -83,7 +83,7 @@ impl Server {
     }
 
     pub(crate) fn resume_listening(&self) {
-        let mut listening = self.listening.lock().expect("the lock is not poisoned");
+        let mut listening = self.listening.lock();
         if listening.is_none() {
             let listener = TcpListener::bind(self.shared.address).expect("its port is free");
             *listening = Some(listen(listener, &self.shared));
@@ -109,7 +109,7 @@ impl Shared {
         let IpAddr::V4(v4) = peer else { return None };
         // The last byte of a node's address is its index plus one.
         let node = usize::from(v4.octets()[3]).checked_sub(1).filter(|node| *node < NODES)?;
-        let fault = self.faults.lock().expect("the lock is not poisoned")[node]?;
+        let fault = self.faults.lock()[node]?;
         match fault.kind {
             FaultKind::Flapping => {
                 let turn = fault.since.elapsed().as_millis() / FLAP_INTERVAL.as_millis();

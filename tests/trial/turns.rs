@@ -1,6 +1,6 @@
 //! Checks that every transition of committed health is explained by an injected fault.
 
-use crate::board::{Board, Cause, Span, lock};
+use crate::board::{Board, Cause, Span};
 use crate::plan::FaultKind;
 use crate::stage::{COOLDOWN_MS, ENDPOINTS, HOLD_MS, Stage, id_of};
 use gslb_slowdown::scaled_count;
@@ -86,8 +86,8 @@ impl Transitions {
                 && cause.span.to_ms.is_none_or(|to| known.at_ms <= to + scaled_count(LATE_MS))
         };
         let is_after_stall = |at: &u64| (*at..=at + scaled_count(LATE_MS)).contains(&known.at_ms);
-        let by_stall = lock(&board.stalls_ms).iter().any(is_after_stall);
-        if !known.up && !by_stall && !lock(&board.causes).iter().any(explains) {
+        let by_stall = board.stalls_ms.lock().iter().any(is_after_stall);
+        if !known.up && !by_stall && !board.causes.lock().iter().any(explains) {
             board.report_violation(format!("{id} went down, and no fault explains it: {turn}"));
         }
     }
@@ -95,7 +95,7 @@ impl Transitions {
     /// Checks the whole run: how often each endpoint changed its health, and whether every lasting failure was
     /// detected.
     pub(crate) fn finish(&self, board: &Board) {
-        let causes = lock(&board.causes).clone();
+        let causes = board.causes.lock().clone();
         for endpoint in 0..ENDPOINTS {
             let id = id_of(endpoint);
             let transitions: Vec<&Transition> = self
@@ -113,7 +113,7 @@ impl Transitions {
             // Allow one transition for the endpoint's first verdict. For each transition that the mass-failure brake
             // caused, allow that transition and one more after it.
             let allowed =
-                1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * lock(&board.stalls_ms).len();
+                1 + explained + 2 * by_brake + TRANSITIONS_PER_FAULT * board.stalls_ms.lock().len();
             // A change between down and degraded moves no traffic, so the cooldown does not limit it.
             let is_healthy = |turn: &Transition| turn.up && !turn.is_degraded;
             let changes = transitions.chunk_by(|a, b| is_healthy(a) == is_healthy(b)).count();
@@ -136,7 +136,7 @@ fn check_detected(board: &Board, cause: &Cause, turns: &[&Transition]) {
     let is_plain = cause.by_all && !matches!(cause.kind, FaultKind::Slower | FaultKind::Flapping);
     let seen = from_ms..=to_ms + scaled_count(LATE_MS);
     // The mass-failure brake freezes verdicts, so no transition is required while it is active.
-    let braked = lock(&board.frozen_ms).iter().any(|at| seen.contains(at));
+    let braked = board.frozen_ms.lock().iter().any(|at| seen.contains(at));
     if !is_plain || braked || to_ms - from_ms < NOTICED_MS {
         return;
     }

@@ -1,6 +1,6 @@
 //! Prints the progress of the fault injection test, and detects pauses of the test process itself.
 
-use crate::board::{Board, lock};
+use crate::board::Board;
 use crate::server::Server;
 use gslb_tests::loopback;
 use std::io::{Read, Write};
@@ -26,7 +26,7 @@ pub(crate) fn run(board: &Board, length_ms: u64) {
         if last.elapsed() > TICK + STALL_THRESHOLD {
             board.tally.note("pause of the trial itself");
             let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-            lock(&board.stalls_ms).push(u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
+            board.stalls_ms.lock().push(u64::try_from(now.as_millis()).unwrap_or(u64::MAX));
         }
         last = Instant::now();
         if last_progress.elapsed() >= PROGRESS_INTERVAL {

@@ -1,7 +1,7 @@
 //! HTTP clients that use the node's current certificate.
 
-use gslb_sync::IgnorePoison;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 use reqwest::Client;
 
@@ -31,7 +31,7 @@ impl<T> CurrentClients<T> {
     /// flight finish on the old connections.
     pub(crate) fn get(&self, pick: impl FnOnce(&T) -> &Client) -> Client {
         let tls = self.identity.tls();
-        let mut current = self.current.lock().ignore_poison();
+        let mut current = self.current.lock();
         if !Arc::ptr_eq(&current.0, &tls) {
             match (self.factory)(&tls) {
                 Ok(new) => *current = (tls, new),

@@ -1,13 +1,13 @@
 //! An immutable snapshot of the emergency changes that a node holds.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView};
 use gslb_state::served::LocalChanges;
 use gslb_state::sites::LocalFailover;
-use gslb_sync::IgnorePoison;
 
 /// Difference between two clocks above which the time of a change is corrected, in ms. A smaller difference cannot be
 /// told apart from the delay of a message.
@@ -58,7 +58,7 @@ impl HeldChanges {
         {
             return build();
         }
-        let mut cache = self.cache.lock().ignore_poison();
+        let mut cache = self.cache.lock();
         cache.take_if(|(state, _)| !Arc::ptr_eq(state, committed));
         Arc::clone(&cache.get_or_insert_with(|| (Arc::clone(committed), build())).1)
     }

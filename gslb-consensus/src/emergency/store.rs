@@ -1,9 +1,10 @@
 //! Adds and removes a node's emergency changes, and publishes them at once. [`EmergencyStore::save`] then updates the
 //! file, so that a disk which is full or hangs delays no change.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -19,7 +20,6 @@ use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
 use gslb_state::served::LocalChanges;
 use gslb_state::sites::LocalFailover;
-use gslb_sync::IgnorePoison;
 
 /// How long a node keeps a change that it no longer needs. After a crash, the stored state can lag behind the state that
 /// settled the change.
@@ -57,13 +57,13 @@ impl EmergencyStore {
 
     /// Returns whether there are no changes to expire, and no failed write to repeat.
     pub(crate) fn is_idle(&self) -> bool {
-        self.held().is_empty() && self.write_error.lock().ignore_poison().is_none()
+        self.held().is_empty() && self.write_error.lock().is_none()
     }
 
     /// Describes a failed write or a damaged file.
     pub(crate) fn file_error(&self) -> Option<String> {
         let (path, damaged) = (self.file.path(), self.file.damaged_path());
-        if let Some(error) = &*self.write_error.lock().ignore_poison() {
+        if let Some(error) = &*self.write_error.lock() {
             return Some(format!(
                 "cannot write {}: {error}. A restart would lose this node's emergency changes",
                 path.display()
@@ -85,7 +85,7 @@ impl EmergencyStore {
         plan: impl FnOnce() -> Result<EmergencyPlan, EmergencyError>,
     ) -> Result<EmergencyPlan, EmergencyError> {
         in_place(|| {
-            let _updating = self.needed_at.lock().ignore_poison();
+            let _updating = self.needed_at.lock();
             let plan = plan()?;
             let mut changes = self.held().changes_at(now_ms);
             changes.insert(plan.change.id, Arc::clone(&plan.change));
@@ -104,7 +104,7 @@ impl EmergencyStore {
         now_ms: u64,
     ) {
         in_place(|| {
-            let mut needed_at = self.needed_at.lock().ignore_poison();
+            let mut needed_at = self.needed_at.lock();
             let is_unsettled = |id: &EmergencyId| committed.emergencies.outcome(*id).is_none();
             let held = self.held();
             let mut changes = held.changes_at(now_ms);
@@ -137,7 +137,7 @@ impl EmergencyStore {
         is_needed: impl Fn(EmergencyId) -> bool,
     ) {
         in_place(|| {
-            let mut needed_at = self.needed_at.lock().ignore_poison();
+            let mut needed_at = self.needed_at.lock();
             let (held, now) = (self.held(), Instant::now());
             let mut changes = held.changes_at(now_ms);
             changes.retain(|id, _| {
@@ -159,7 +159,7 @@ impl EmergencyStore {
         let file = Arc::clone(&self.file);
         let saved = self.saved.update(|| self.held().changes.clone(), move |it| file.save(it));
         let error = saved.await.err().map(|error| error.to_string());
-        let mut known = self.write_error.lock().ignore_poison();
+        let mut known = self.write_error.lock();
         if let Some(error) = error.as_ref().filter(|_| known.is_none()) {
             tracing::error!(error, "cannot store the emergency changes; retrying");
         }

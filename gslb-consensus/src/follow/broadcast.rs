@@ -1,9 +1,9 @@
 //! Encodes each state change once and broadcasts it to all followers of the feed.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -360,7 +360,7 @@ impl FeedBroadcast {
     }
 
     fn sent(&self) -> MutexGuard<'_, Sent> {
-        self.sent.lock().ignore_poison()
+        self.sent.lock()
     }
 }
 

@@ -15,9 +15,9 @@
 //! in the file `feed-deaths`.
 
 use crate::crash_file::CrashFile;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -107,7 +107,7 @@ impl Deaths {
     }
 
     fn lock(&self) -> MutexGuard<'_, Journal> {
-        self.0.lock().ignore_poison()
+        self.0.lock()
     }
 }
 

@@ -1,8 +1,8 @@
 //! Sends requests to upstream nodes over HTTP/2 with mutual TLS. Only nodes of this cluster are accepted.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -94,7 +94,7 @@ impl Dialer {
     /// Returns the upstream address of each member: its cluster-internal host name and its port. Also records the
     /// `host:port` to which each of these host names resolves.
     pub(crate) fn member_addresses(&self, identity: &Identity, state: &State) -> Vec<String> {
-        let mut addresses = self.addresses.0.write().ignore_poison();
+        let mut addresses = self.addresses.0.write();
         let member = |(id, record): (&u64, &NodeRecord)| {
             let host = identity.host_of(*id);
             addresses.insert(host.clone(), record.raft.clone());
@@ -191,7 +191,7 @@ impl Dialer {
 impl Resolve for MemberAddresses {
     fn resolve(&self, name: Name) -> Resolving {
         let host = name.as_str().to_owned();
-        let known = self.0.read().ignore_poison().get(&host).cloned();
+        let known = self.0.read().get(&host).cloned();
         Box::pin(async move {
             let found: Vec<_> = match known {
                 Some(address) => tokio::net::lookup_host(address).await?.collect(),

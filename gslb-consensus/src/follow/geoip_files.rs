@@ -1,11 +1,10 @@
 //! Serves a node's GeoIP files to the observers that follow the node. Observers request each file by its hash.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::SystemTime;
 
 use aws_lc_rs::digest::{Context, SHA256};
@@ -39,7 +38,7 @@ impl PlaceFileStore {
             paths.iter().map(name).collect::<io::Result<_>>()?;
         let known: BTreeMap<_, _> =
             named.iter().map(|(file, entry)| (file.sha256, entry.clone())).collect();
-        *self.files.lock().ignore_poison() = known;
+        *self.files.lock() = known;
         self.places.send_replace(GeoIpEdition {
             edition: edition.to_owned(),
             label: label.to_owned(),
@@ -49,7 +48,7 @@ impl PlaceFileStore {
     }
 
     pub(super) async fn read(&self, sha256: [u8; 32], from: u64) -> Result<Vec<u8>, String> {
-        let known = self.files.lock().ignore_poison().get(&sha256).cloned();
+        let known = self.files.lock().get(&sha256).cloned();
         let (path, expected_stamp) =
             known.ok_or_else(|| "this node does not have this GeoIP file".to_owned())?;
         let read = spawn_blocking(move || {

@@ -2,9 +2,9 @@
 
 use gslb_state::Generation;
 use gslb_state::feed::Versions;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
@@ -51,7 +51,7 @@ impl ObserverReports {
     /// Records the reports, keeping the newest report of each observer.
     pub(crate) fn record(&self, reports: Vec<ObserverReport>) {
         let now = Instant::now();
-        let mut latest = self.latest.lock().ignore_poison();
+        let mut latest = self.latest.lock();
         latest.retain(|_, (reported_at, _)| reported_at.elapsed() < REPORT_RETENTION);
         for observer in reports {
             let reported_at =
@@ -68,7 +68,7 @@ impl ObserverReports {
     }
 
     pub(crate) fn all(&self) -> Vec<ObserverReport> {
-        let latest = self.latest.lock().ignore_poison();
+        let latest = self.latest.lock();
         let observer = |(id, (reported_at, payload)): (&u64, &TimedPayload)| ObserverReport {
             id: *id,
             age_ms: u64::try_from(reported_at.elapsed().as_millis()).unwrap_or(u64::MAX),

@@ -5,11 +5,11 @@
 //!  member:   key --sign--> SignatureStore --/feed/v1/signatures--> observer: SignatureStore --> its followers
 //! ```
 
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::mem::take;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use gslb_model::digest::sha256;
@@ -138,7 +138,7 @@ impl SignatureStore {
     }
 
     fn lock(&self) -> MutexGuard<'_, Generations> {
-        self.cache.lock().ignore_poison()
+        self.cache.lock()
     }
 }
 

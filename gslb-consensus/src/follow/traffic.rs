@@ -10,11 +10,11 @@
 //! it must stay down on an observer that still serves it. The sender therefore has one feed for each configuration that
 //! its followers use.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use gslb_sync::IgnorePoison;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
@@ -87,9 +87,9 @@ impl TrafficFeeds {
         config: Revision,
         committed: Arc<State>,
     ) -> Option<Arc<FeedBroadcast>> {
-        let mut feeds = self.feeds.lock().ignore_poison();
+        let mut feeds = self.feeds.lock();
         if !feeds.contains_key(&config) && config == config_revision(&committed) {
-            let (latest, status) = self.source.lock().ignore_poison().clone()?;
+            let (latest, status) = self.source.lock().clone()?;
             let mut feed = TrafficFeed::start(&self.cluster_uuid, committed, status);
             feed.update(config, &latest, self.combine);
             feeds.insert(config, feed);
@@ -119,7 +119,7 @@ impl TrafficFeeds {
     }
 
     fn update(&self, latest: Arc<State>, status: &FeederStatusSource) {
-        let (mut feeds, mut unused) = (self.feeds.lock().ignore_poison(), Vec::new());
+        let (mut feeds, mut unused) = (self.feeds.lock(), Vec::new());
         for (config, feed) in feeds.iter_mut().rev() {
             match feed.broadcast.followers() {
                 0 => unused.push((*config, feed.last_used)),
@@ -132,13 +132,13 @@ impl TrafficFeeds {
             }
         }
         feeds.iter_mut().for_each(|(config, feed)| feed.update(*config, &latest, self.combine));
-        *self.source.lock().ignore_poison() = Some((latest, Arc::clone(status)));
+        *self.source.lock() = Some((latest, Arc::clone(status)));
     }
 
     /// Ends all feeds.
     pub(crate) fn stop(&self) {
-        *self.source.lock().ignore_poison() = None;
-        self.feeds.lock().ignore_poison().clear();
+        *self.source.lock() = None;
+        self.feeds.lock().clear();
     }
 }
 

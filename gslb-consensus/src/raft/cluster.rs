@@ -1,9 +1,9 @@
 //! The handle through which the rest of the daemon uses the Raft cluster.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, mpsc};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use axum::Router;
@@ -78,7 +78,7 @@ pub(super) struct Owner {
 impl Owner {
     /// Shuts the runtime down without waiting for its threads to exit.
     fn release(&self) {
-        let runtime = self.runtime.lock().ignore_poison().take();
+        let runtime = self.runtime.lock().take();
         if let Some(runtime) = runtime {
             runtime.shutdown_background();
         }

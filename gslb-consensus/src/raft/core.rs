@@ -1,8 +1,8 @@
 //! The state that all Raft tasks of a node share.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
@@ -111,11 +111,11 @@ impl Core {
     }
 
     pub(crate) fn store(&self) -> Option<LogStore> {
-        self.store.lock().ignore_poison().clone()
+        self.store.lock().clone()
     }
 
     pub(crate) fn set_store(&self, store: Option<LogStore>) {
-        *self.store.lock().ignore_poison() = store;
+        *self.store.lock() = store;
     }
 
     pub(crate) fn metrics(&self) -> Option<Metrics> {
@@ -159,14 +159,14 @@ impl Core {
 
     /// Records that a node that is no longer a member has contacted this node.
     pub(crate) fn record_stray(&self, id: u64) {
-        let mut stray = self.last_stray.lock().ignore_poison();
+        let mut stray = self.last_stray.lock();
         *stray = Some((id, Instant::now()));
     }
 
     /// Returns the ID of a former member that recently contacted this node. Such a node was either removed, or belonged
     /// to the cluster only before a restore from a backup.
     fn stray(&self) -> Option<u64> {
-        let stray = *self.last_stray.lock().ignore_poison();
+        let stray = *self.last_stray.lock();
         stray.filter(|(_, at)| at.elapsed() < STRAY_REPORT_DURATION).map(|(id, _)| id)
     }
 
@@ -210,7 +210,7 @@ impl Core {
     }
 
     pub(crate) fn memory_leader(&self) -> Option<u64> {
-        *self.memory_leader.lock().ignore_poison()
+        *self.memory_leader.lock()
     }
 
     pub(crate) fn leader(&self) -> Option<u64> {

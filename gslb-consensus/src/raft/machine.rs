@@ -1,8 +1,8 @@
 //! The Raft state machine. It holds the replicated state in memory and applies committed entries to it.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures::{Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
@@ -86,7 +86,7 @@ impl StateMachine {
         self.view.hashes.restart_at(&state);
         (self.meta, self.state) = (meta.clone(), state);
         let newest = Some(Snapshot { meta, snapshot });
-        *self.newest.lock().ignore_poison() = newest;
+        *self.newest.lock() = newest;
     }
 
     fn publish(&self) {
@@ -218,7 +218,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<Snapshot>> {
-        Ok(self.newest.lock().ignore_poison().clone())
+        Ok(self.newest.lock().clone())
     }
 }
 
@@ -246,7 +246,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
         self.view.reset_unsaved();
         let file = compute(Priority::Low, move || snapshots.write(&meta, &state)).await??;
         let built = Snapshot { meta: self.meta.clone(), snapshot: file };
-        let mut newest = self.newest.lock().ignore_poison();
+        let mut newest = self.newest.lock();
         // Keep the current snapshot if it is newer. It may have been installed while this snapshot was being built.
         if newest.as_ref().is_none_or(|current| current.meta.last_log_id <= built.meta.last_log_id)
         {

@@ -3,11 +3,10 @@
 //! Heartbeats need no disk, so they continue while the disks of a majority hang. Each member therefore also watches the
 //! entries in its own log. An idle cluster has none that wait, so it keeps its quorum without writing.
 
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use gslb_sync::IgnorePoison;
 use openraft::{Instant as _, ServerState};
 use tokio::time::Instant;
 
@@ -76,7 +75,7 @@ impl Core {
         let committed = self.read_metrics(|it| it.cluster_committed.map(|id| id.index)).flatten();
         let next = committed.max(self.view.applied()).map_or(0, |index| index + 1);
         let waits = self.store().is_some_and(|log| log.has_entry_within(next, SMALL_ENTRY_BYTES));
-        let mut waiting = self.quorum.waiting.lock().ignore_poison();
+        let mut waiting = self.quorum.waiting.lock();
         let known = waiting.filter(|(index, _)| *index == next);
         *waiting = waits.then(|| known.unwrap_or((next, Instant::now())));
         let waited = waiting.map(|(_, since)| since.elapsed());

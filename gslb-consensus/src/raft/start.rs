@@ -1,8 +1,9 @@
 //! Starts Raft on a node: builds the shared state, then spawns the tasks.
 
+use parking_lot::Mutex;
 use std::net::TcpListener;
 use std::panic::AssertUnwindSafe;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;

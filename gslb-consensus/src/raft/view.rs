@@ -1,8 +1,8 @@
 //! The applied state as published to the rest of the node. It remains available across Raft restarts.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use tokio::sync::watch;
 
@@ -33,7 +33,7 @@ impl View {
     /// through older states, which must not be published again. Neither must a late state of a branch that this node
     /// has left.
     pub(crate) fn publish(&self, state: &State, meta: &SnapshotMeta) {
-        let mut published = self.meta.lock().ignore_poison();
+        let mut published = self.meta.lock();
         let applied = meta.last_log_id.map(|id| id.index);
         let is_other_branch =
             published.last_log_id.is_some() && Branch::of(state) != Branch::of(&self.state());
@@ -50,7 +50,7 @@ impl View {
 
     /// Publishes the first state of another branch, whose log index may be lower than the published one.
     pub(crate) fn enter_branch(&self, state: State, meta: SnapshotMeta) {
-        let mut published = self.meta.lock().ignore_poison();
+        let mut published = self.meta.lock();
         self.set_prepared(None);
         self.reset_unsaved();
         self.hashes.restart_at(&state);
@@ -61,13 +61,13 @@ impl View {
 
     /// Returns the published state together with its last log ID and membership.
     pub(crate) fn committed(&self) -> (SnapshotMeta, Arc<State>) {
-        let published = self.meta.lock().ignore_poison();
+        let published = self.meta.lock();
         (published.clone(), self.state())
     }
 
     /// Like [`Self::committed`], but without copying the membership.
     pub(crate) fn last_applied(&self) -> (Option<LogId>, Arc<State>) {
-        let published = self.meta.lock().ignore_poison();
+        let published = self.meta.lock();
         (published.last_log_id, self.state())
     }
 
@@ -112,7 +112,7 @@ impl View {
 
     /// Replaces the precomputed next configuration, and returns the one that was stored before.
     pub(crate) fn set_prepared(&self, prepared: Option<PreparedConfig>) -> Option<PreparedConfig> {
-        std::mem::replace(&mut self.prepared.lock().ignore_poison(), prepared)
+        std::mem::replace(&mut self.prepared.lock(), prepared)
     }
 
     pub(crate) fn count_unsaved(&self, bytes: usize) {

@@ -8,12 +8,12 @@ use super::{expire, read};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::trail::TrailVerification;
 use gslb_state::{Audit, AuditEntry, AuditHash, State};
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 use std::time::Duration;
 use std::{fs, io};
 use tokio::sync::watch;
@@ -78,7 +78,7 @@ impl Trail {
     }
 
     fn writer(&self) -> MutexGuard<'_, Writer> {
-        self.writer.lock().ignore_poison()
+        self.writer.lock()
     }
 
     /// Runs `work` on the blocking pool, while no file can be renumbered.
@@ -88,7 +88,7 @@ impl Trail {
     ) -> io::Result<T> {
         let (dir, order) = (self.dir.clone(), Arc::clone(&self.renumbering));
         let read = move || {
-            let _order = order.read().ignore_poison();
+            let _order = order.read();
             work(&dir)
         };
         spawn_blocking(read).await.map_err(io::Error::other)?
@@ -169,7 +169,7 @@ impl Trail {
     fn write_batches(&self, waiting: &mut VecDeque<Batch>) -> io::Result<()> {
         while let Some(batch) = waiting.front() {
             if let Some(chain) = &batch.chain {
-                let _order = self.renumbering.write().ignore_poison();
+                let _order = self.renumbering.write();
                 self.writer().switch_to(chain)?;
             }
             self.writer().append(&batch.records)?;
@@ -215,7 +215,7 @@ impl Trail {
         };
         let trail = self.clone();
         let delete = move || {
-            let _order = trail.renumbering.write().ignore_poison();
+            let _order = trail.renumbering.write();
             trail.writer().delete_before(&start)
         };
         spawn_blocking(delete).await.map_err(io::Error::other)?
@@ -282,7 +282,7 @@ impl Trail {
         let trail = self.clone();
         let fill = move || {
             let entries = gap.check(&page)?;
-            let _order = trail.renumbering.write().ignore_poison();
+            let _order = trail.renumbering.write();
             let file = trail.writer().insert(&gap, &entries)?;
             Ok(gap.without(&entries, file))
         };

@@ -82,7 +82,7 @@ fn state(probes: Probes, endpoints: usize, ports: [u16; 3]) -> State {
 fn sink(states: &watch::Sender<Arc<State>>) -> Sink {
     let (states, start) = (states.clone(), Instant::now());
     let (compiler, geoip) =
-        (std::sync::Mutex::new(Compiler::new(1)), Arc::new(geo::PlaceTable::empty()));
+        (parking_lot::Mutex::new(Compiler::new(1)), Arc::new(geo::PlaceTable::empty()));
     Arc::new(move |seq, command| {
         let (mut state, stamp_ms) =
             (State::clone(&states.borrow()), start.elapsed().as_millis() as u64);
@@ -95,7 +95,7 @@ fn sink(states: &watch::Sender<Arc<State>>) -> Sink {
             proposal: command.into(),
         };
         state.apply(seq, &envelope);
-        let revision = compiler.lock().unwrap().compile(&state, &geoip).unwrap().revision;
+        let revision = compiler.lock().compile(&state, &geoip).unwrap().revision;
         states.send_replace(Arc::new(state));
         ready(Ok(revision)).boxed()
     })

@@ -1,11 +1,10 @@
 //! The memory limits of this process, and the headroom that remains below them.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// Percentage of each memory limit that measured work must leave free for the rest of the process.
@@ -28,7 +27,7 @@ fn read_file(path: &Path) -> String {
 /// Returns the smallest of the physical memory, the cgroup limits and the rlimits of this process, in bytes.
 pub fn memory_limit() -> Option<u64> {
     static CACHE: Mutex<SystemLimit> = Mutex::new(SystemLimit { bytes: None, read_at: None });
-    let system = CACHE.lock().ignore_poison().get(Instant::now(), &read_file);
+    let system = CACHE.lock().get(Instant::now(), &read_file);
     let rlimits = [Resource::Data, Resource::As].map(|resource| getrlimit(resource).current);
     rlimits.into_iter().chain([system]).flatten().min()
 }

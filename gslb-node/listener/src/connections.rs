@@ -6,10 +6,10 @@
 //!            --> total at the limit?  close the longest-idle connection of the source with the most
 //! ```
 
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 const CONNECTIONS_MAX: usize = 512;
@@ -45,7 +45,7 @@ pub(crate) struct RequestGuard(Arc<ConnectionSlot>);
 
 impl ConnectionSlots {
     fn table(&self) -> MutexGuard<'_, ConnectionTable> {
-        self.0.lock().ignore_poison()
+        self.0.lock()
     }
 
     /// Admits a new connection, evicting another connection if a limit is reached. Returns `None` if the source is at

@@ -1,9 +1,9 @@
 //! One queue per client, so that a busy client does not delay other clients.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use tokio::sync::OwnedMutexGuard;
 
 pub struct Queues<K>(Mutex<HashMap<K, Weak<tokio::sync::Mutex<()>>>>);
@@ -22,7 +22,7 @@ impl<K: Eq + Hash> Queues<K> {
     }
 
     fn queue(&self, key: K) -> Arc<tokio::sync::Mutex<()>> {
-        let mut queues = self.0.lock().ignore_poison();
+        let mut queues = self.0.lock();
         if let Some(queue) = queues.get(&key).and_then(Weak::upgrade) {
             return queue;
         }
@@ -48,6 +48,6 @@ mod tests {
         assert!(queues.turn("a").now_or_never().is_some());
         drop(other);
         drop(queues.turn("c").now_or_never().unwrap());
-        assert_eq!(queues.0.lock().unwrap().len(), 1, "unused queues are removed");
+        assert_eq!(queues.0.lock().len(), 1, "unused queues are removed");
     }
 }

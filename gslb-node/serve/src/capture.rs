@@ -1,19 +1,19 @@
 //! Captures a response from the hickory DNS library as bytes.
 
-use gslb_sync::IgnorePoison;
 use hickory_net::NetError;
 use hickory_proto::rr::Record;
 use hickory_proto::serialize::binary::BinEncoder;
 use hickory_server::server::{ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponse;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Capture(Arc<Mutex<Option<Vec<u8>>>>);
 
 impl Capture {
     pub(super) fn take(&self) -> Option<Vec<u8>> {
-        self.0.lock().ignore_poison().take()
+        self.0.lock().take()
     }
 }
 
@@ -35,7 +35,7 @@ impl ResponseHandler for Capture {
         // Encode without a size limit, because the query engine has already applied the client's limit.
         encoder.set_max_size(u16::MAX);
         let info = response.destructive_emit(&mut encoder)?;
-        *self.0.lock().ignore_poison() = Some(bytes);
+        *self.0.lock() = Some(bytes);
         Ok(info)
     }
 }

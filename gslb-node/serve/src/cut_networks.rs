@@ -1,10 +1,9 @@
 //! Tracks the client networks that are rate-limited. They are reported to operators, because one of them may be a
 //! legitimate resolver.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 /// How long a network is reported after it was last rate-limited.
@@ -35,7 +34,7 @@ impl LimitedNetworks {
     /// Records that `source` was rate-limited. `answers` is its number of answers within one second, and `unlimited` is
     /// how many of them were sent in full. Skips the update if the lock is busy, so that workers never block.
     pub(super) fn record(&self, source: IpAddr, answers: u32, unlimited: u32, at: Instant) {
-        let Ok(mut networks) = self.0.try_lock() else { return };
+        let Some(mut networks) = self.0.try_lock() else { return };
         let network = network_of(source);
         if networks.len() >= NETWORKS_MAX && !networks.contains_key(&network) {
             networks.retain(|_, event| at.saturating_duration_since(event.at) < REPORT_DURATION);
@@ -49,7 +48,7 @@ impl LimitedNetworks {
 
     /// Returns the recently rate-limited networks, highest percentage first.
     pub(super) fn report(&self, now: Instant) -> Vec<LimitedNetwork> {
-        let networks = self.0.lock().ignore_poison();
+        let networks = self.0.lock();
         let recent = networks
             .iter()
             .filter(|(_, event)| now.saturating_duration_since(event.at) < REPORT_DURATION);
@@ -92,7 +91,7 @@ mod tests {
         for n in 0..5_000 {
             limited.record(IpAddr::V4(Ipv4Addr::from_bits(n << 8)), 600, 500, start);
         }
-        assert_eq!(limited.0.lock().unwrap().len(), NETWORKS_MAX);
+        assert_eq!(limited.0.lock().len(), NETWORKS_MAX);
         assert_eq!(report_after(1).len(), REPORTED_MAX);
     }
 }

@@ -10,7 +10,6 @@ use gslb_data_path::wire::header::{self, Header, LENGTH};
 use gslb_data_path::wire::name;
 use gslb_data_path::wire::opt::{PAYLOAD, PLAIN_UDP};
 use gslb_data_path::wire::tsig::Tsig;
-use gslb_sync::IgnorePoison;
 use hickory_net::NetError;
 use hickory_net::runtime::Time;
 use hickory_net::xfer::Protocol;
@@ -20,8 +19,9 @@ use hickory_proto::op::{
 use hickory_proto::serialize::binary::BinEncodable;
 use hickory_server::server::{Request, RequestHandler, ResponseHandler, ResponseInfo};
 use hickory_server::zone_handler::MessageResponseBuilder;
+use parking_lot::Mutex;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 pub(super) struct Handler {
@@ -97,7 +97,7 @@ impl Handler {
         let is_tcp = request.protocol() != Protocol::Udp;
         let meta = self.publication.meta(request.src().ip(), is_tcp);
         let published = self.publication.current();
-        let mut worker = self.worker.lock().ignore_poison();
+        let mut worker = self.worker.lock();
         self.publication.sync_cookie_secrets(&mut worker);
         let mut message = match answer(&mut worker, &published, &mut buffer, bytes.len(), &meta) {
             Disposition::Send(length) => Message::from_vec(buffer.get(..length)?).ok()?,

@@ -5,10 +5,10 @@ use gslb_clock as clock;
 use gslb_data_path::answer::{Meta, Staleness, Worker};
 use gslb_data_path::compile::Published;
 use gslb_data_path::wire::cookie::CookieSecrets;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 /// Holds the current serving set. Readers never block, and publishers block only on each other.
 #[derive(Debug)]
@@ -60,7 +60,7 @@ impl Publication {
     }
 
     pub fn publish(&self, next: Arc<Published>) {
-        let mut old = self.old.lock().ignore_poison();
+        let mut old = self.old.lock();
         old.push(self.current.swap(next));
         old.retain(|set| Arc::strong_count(set) > 1);
     }
@@ -108,7 +108,7 @@ impl Publication {
     }
 
     pub fn set_cookie_secrets(&self, secrets: CookieSecrets) {
-        let mut current = self.cookies.lock().ignore_poison();
+        let mut current = self.cookies.lock();
         if *current != Some(secrets) {
             *current = Some(secrets);
             self.cookie_version.fetch_add(1, Ordering::Relaxed);
@@ -120,7 +120,7 @@ impl Publication {
     pub fn sync_cookie_secrets(&self, worker: &mut Worker) {
         let version = self.cookie_version.load(Ordering::Relaxed);
         if worker.cookie_version() != version {
-            let secrets = *self.cookies.lock().ignore_poison();
+            let secrets = *self.cookies.lock();
             worker.set_cookie_secrets(secrets, version);
         }
     }
@@ -134,7 +134,7 @@ impl Publication {
     /// [`publish`](Self::publish) also frees unused sets. Call this method periodically, so that they are freed even if
     /// no new set is published.
     pub fn sweep(&self) -> usize {
-        let mut old = self.old.lock().ignore_poison();
+        let mut old = self.old.lock();
         old.retain(|set| Arc::strong_count(set) > 1);
         old.len()
     }

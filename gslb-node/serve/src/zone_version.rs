@@ -7,11 +7,11 @@ use gslb_data_path::wire::code::{class, option, rtype};
 use gslb_data_path::wire::header::LENGTH;
 use gslb_data_path::wire::name;
 use gslb_data_path::wire::opt::PAYLOAD;
-use gslb_sync::IgnorePoison;
 use hickory_proto::op::{Edns, Message};
 use hickory_proto::rr::RData;
 use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// SOA-SERIAL, the only version type that RFC 9660 defines.
 const SOA_SERIAL: u8 = 0;
@@ -73,7 +73,7 @@ impl ZoneVersions {
             [&header, apex, &rtype::SOA.to_be_bytes(), &class::IN.to_be_bytes()].concat();
         let length = buffer.len();
         buffer.resize(PAYLOAD.into(), 0);
-        let mut worker = self.0.lock().ignore_poison();
+        let mut worker = self.0.lock();
         let Disposition::Send(length) = answer(&mut worker, published, &mut buffer, length, meta)
         else {
             return None;

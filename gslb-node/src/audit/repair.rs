@@ -14,8 +14,8 @@ use crate::context::text::node_name;
 use gslb_consensus::trail::{FillError, Gap};
 use gslb_model::digest::hex;
 use gslb_state::audit_retention::Cutoff;
-use gslb_sync::IgnorePoison;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -41,11 +41,11 @@ pub(crate) struct UnrepairedGap {
 impl AuditRepair {
     /// Returns the gap that is not repaired yet, or `None` if the trail files have no known gap.
     pub(crate) fn unrepaired_gap(&self) -> Option<UnrepairedGap> {
-        self.0.lock().ignore_poison().clone()
+        self.0.lock().clone()
     }
 
     fn set(&self, gap: Option<UnrepairedGap>) {
-        *self.0.lock().ignore_poison() = gap;
+        *self.0.lock() = gap;
     }
 }
 
@@ -87,7 +87,7 @@ impl AuditTrail {
     async fn deletable(&self, guard: &Arc<Mutex<AgeGuard>>) -> Cutoff {
         let (state, guard) = (self.context.cluster.state(), Arc::clone(guard));
         let (cutoff, now_ms) = (state.audit_cutoff(), state.record_ms(now_ms(&state)));
-        match spawn_blocking(move || guard.lock().ignore_poison().permits(now_ms)).await {
+        match spawn_blocking(move || guard.lock().permits(now_ms)).await {
             Ok(true) => cutoff,
             _ => Cutoff { through: cutoff.through, ..Cutoff::default() },
         }

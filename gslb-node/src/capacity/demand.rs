@@ -10,9 +10,9 @@ use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
 use gslb_model::host_name::HostName;
 use gslb_state::{Feature, State};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -42,7 +42,7 @@ impl MemberDemandCache {
     /// Updates or reads the cached report of member `id`. If `reports` contains the member's own report, caches that
     /// report and returns `None`. Otherwise returns the cached report, unless it is too old.
     fn store_or_recall(&self, id: u64, reports: &[ObserverReport]) -> Option<ObserverReport> {
-        let mut known = self.0.lock().ignore_poison();
+        let mut known = self.0.lock();
         if let Some(own) = reports.iter().find(|report| report.id == id) {
             known.insert(id, (Instant::now(), own.clone()));
             return None;
@@ -268,7 +268,7 @@ mod tests {
         assert_eq!((again.id, again.payload), (1, report(1, 0, 5).payload));
         let long_ago =
             Instant::now().checked_sub(Duration::from_millis(MEMBER_REPORT_MAX_AGE_MS)).unwrap();
-        cache.0.lock().unwrap().get_mut(&1).unwrap().0 = long_ago;
+        cache.0.lock().get_mut(&1).unwrap().0 = long_ago;
         assert_eq!(cache.store_or_recall(1, &[]), None);
     }
 

@@ -12,7 +12,6 @@ use gslb_clock as clock;
 use gslb_data_path::demand::Loads;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +52,7 @@ impl Capacity {
                 .map(|(id, load)| (id.to_string(), BalancerLoad { latest_errors: None, ..load }))
                 .collect();
             let minute = LoadMinute { at, answers, rtt_us, pools, balancers };
-            self.losses.history.lock().ignore_poison().add_minute(at, &minute.answers);
+            self.losses.history.lock().add_minute(at, &minute.answers);
             let history = self.history.clone();
             let written = spawn_blocking(move || history.add(&minute)).await;
             let error = written.map_err(std::io::Error::other).flatten().err();

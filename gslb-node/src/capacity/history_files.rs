@@ -12,13 +12,13 @@ use crate::age_guard::AgeGuard;
 use crate::day_files::DayFiles;
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::region_loss::{DAY_S, HISTORY_DAYS, WeekLoads};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Number of days to retain, including today.
 const RETENTION_DAYS: u64 = 8;
@@ -63,7 +63,7 @@ impl LoadHistory {
     /// Appends a minute. Removes expired files when it starts the file of a new day.
     pub(crate) fn add(&self, minute: &LoadMinute) -> io::Result<()> {
         let day = minute.at / DAY_S;
-        let may_expire = self.1.lock().ignore_poison().permits(minute.at.saturating_mul(1_000));
+        let may_expire = self.1.lock().permits(minute.at.saturating_mul(1_000));
         match self.0.bytes(day) {
             0 if may_expire => self.0.remove_before(day.saturating_sub(RETENTION_DAYS - 1))?,
             DAY_BYTES_MAX.. => return Ok(()),

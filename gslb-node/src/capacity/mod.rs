@@ -27,8 +27,9 @@ use crate::context::Context;
 use crate::dns::sampler::Sampler;
 use crate::geoip::Geoip;
 use crate::health::Probes;
+use parking_lot::Mutex;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 pub(crate) struct Capacity {
     context: Arc<Context>,

@@ -3,9 +3,9 @@
 use geo::Continent;
 use gslb_data_path::demand::Cells;
 use gslb_state::{Feature, Revision, State};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Demand that is uniform across all names and countries, cached until the configuration changes. The key also
 /// has the format generation and the broken paths, on which the classes of the clients depend.
@@ -21,7 +21,7 @@ impl UniformDemand {
             state.steers_with(Feature::FullRanking),
             state.continents_with_detours(),
         );
-        let mut cached = self.0.lock().ignore_poison();
+        let mut cached = self.0.lock();
         cached.take_if(|(cached_key, _)| *cached_key != key);
         let (_, cells) = cached.get_or_insert_with(|| (key, Arc::new(Cells::uniform(state))));
         Arc::clone(cells)

@@ -3,8 +3,7 @@
 
 use crate::context::Principal;
 use gslb_state::{Credential, Credentials, Proof, State};
-use gslb_sync::IgnorePoison;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 
 /// The lifetime from which a token's expiry is announced, in ms. Shorter tokens are meant to expire.
 const LONG_LIVED_MS: u64 = 28 * 86_400_000;
@@ -16,7 +15,7 @@ pub(crate) struct UsedCredentials(Mutex<Credentials>);
 impl UsedCredentials {
     /// Notes the credential of an authenticated caller.
     pub(crate) fn note(&self, state: &State, caller: &Principal, certificate_ends_s: Option<i64>) {
-        let (name, mut used) = (caller.name.clone(), self.0.lock().ignore_poison());
+        let (name, mut used) = (caller.name.clone(), self.0.lock());
         match (caller.caller.proof, certificate_ends_s) {
             (Proof::AdminCertificate | Proof::UserCertificate, Some(ends_s)) => {
                 let latest_s = used.entry(Credential::Certificate(name)).or_default();
@@ -34,7 +33,7 @@ impl UsedCredentials {
 
     /// Returns the credentials that would change `state`, and forgets the others.
     pub(super) fn uncommitted(&self, state: &State) -> Credentials {
-        let mut used = self.0.lock().ignore_poison();
+        let mut used = self.0.lock();
         let merged = state.credentials_with(&used);
         used.retain(|it, ends_s| {
             merged.get(it) == Some(ends_s) && state.credentials.get(it) != Some(ends_s)

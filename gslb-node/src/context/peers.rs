@@ -5,10 +5,10 @@ use bytes::Bytes;
 use futures::future::{OptionFuture, join_all};
 use gslb_api::{Miss, NodeReport, Way};
 use gslb_consensus::raft::PeerError;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
@@ -48,7 +48,7 @@ pub(crate) struct Heartbeats {
 impl Heartbeats {
     fn record_report(&self, id: u64, report: NodeReport) {
         let last = LastReport { at: Instant::now(), report };
-        self.reports.lock().ignore_poison().insert(id, last);
+        self.reports.lock().insert(id, last);
     }
 
     /// Records the outcome of a request to a peer. A success includes the RTT if the request was a plain heartbeat.
@@ -60,7 +60,7 @@ impl Heartbeats {
         id: u64,
         outcome: Result<Option<Duration>, (Miss, Option<String>)>,
     ) -> bool {
-        let mut links = self.links.lock().ignore_poison();
+        let mut links = self.links.lock();
         let new =
             || PeerLink { since: Instant::now(), last_failure: None, rtt_samples: VecDeque::new() };
         let link = links.entry(id).or_insert_with(new);
@@ -85,7 +85,7 @@ impl Heartbeats {
     /// Returns the timeout for a request to a peer while an API caller is waiting. It is short if the previous request
     /// failed.
     pub(crate) fn timeout_for(&self, id: u64) -> Duration {
-        let links = self.links.lock().ignore_poison();
+        let links = self.links.lock();
         match links.get(&id).is_some_and(|link| link.last_failure.is_some()) {
             true => UNRESPONSIVE_PEER_TIMEOUT,
             false => PEER_TIMEOUT,
@@ -94,7 +94,7 @@ impl Heartbeats {
 
     /// Returns the link state for each of `nodes` that this node has tried to contact.
     pub(crate) fn link_states(&self, nodes: impl Iterator<Item = u64>) -> BTreeMap<u64, Way> {
-        let links = self.links.lock().ignore_poison();
+        let links = self.links.lock();
         let link_state = |id: u64| {
             let link = links.get(&id)?;
             let is_reachable = self.last(id).is_some_and(|last| last.at.elapsed() < SILENT_AFTER);
@@ -117,13 +117,13 @@ impl Heartbeats {
     }
 
     pub(crate) fn last(&self, id: u64) -> Option<LastReport> {
-        self.reports.lock().ignore_poison().get(&id).cloned()
+        self.reports.lock().get(&id).cloned()
     }
 
     /// Returns whether a node has not responded for `SILENT_AFTER`. A node that has never been polled is not silent.
     pub(crate) fn is_silent(&self, id: u64) -> bool {
         let first_polled = || {
-            let links = self.links.lock().ignore_poison();
+            let links = self.links.lock();
             links.get(&id).map(|link| link.since)
         };
         let last_contact = self.last(id).map(|last| last.at).or_else(first_polled);

@@ -1,12 +1,11 @@
 //! The instructions that the demo prints once it runs: three commands to try, and all others with `--more`. Each
 //! command can be pasted into a shell.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::env;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::path::Path;
-use std::sync::Mutex;
 
 use super::endpoints::REGIONS;
 use super::files::{CLIENTS, NODES, ZONE, first_address, quoted};
@@ -57,7 +56,7 @@ impl Card {
     }
 
     pub(super) fn set_pids(&self, pids: Vec<Option<u32>>) {
-        *self.pids.lock().ignore_poison() = pids;
+        *self.pids.lock() = pids;
     }
 
     /// Returns the text that is printed at startup. Lines that start with two spaces can be pasted into a shell.
@@ -201,7 +200,7 @@ impl Card {
     }
 
     fn kill_section(&self) -> Section {
-        let pids = self.pids.lock().ignore_poison();
+        let pids = self.pids.lock();
         let mut lines = Vec::new();
         if let Some(Some(pid)) = pids.first() {
             let query = self.query_command(2, europe());
@@ -212,7 +211,7 @@ impl Card {
     }
 
     fn write_tables(&self, text: &mut String) {
-        let (ports, pids) = (self.ports, self.pids.lock().ignore_poison());
+        let (ports, pids) = (self.ports, self.pids.lock());
         let _ =
             writeln!(text, "node  DNS              API (mutual TLS)        metrics          pid");
         for ((name, number), pid) in NODES.iter().zip(1..).zip(pids.iter()) {

@@ -2,9 +2,9 @@
 
 use super::server::Dns;
 use gslb_api::Answers;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -20,7 +20,7 @@ pub(crate) struct Rates {
 
 impl Rates {
     pub(crate) fn sample(&self, now: Instant, counters: BTreeMap<String, u64>) {
-        let mut samples = self.samples.lock().ignore_poison();
+        let mut samples = self.samples.lock();
         samples.push_back((now, counters));
         // Keep one sample that is at least a minute old. It is the baseline for the increase over the last minute.
         while samples.get(1).is_some_and(|(at, _)| now.duration_since(*at) >= MINUTE) {
@@ -36,7 +36,7 @@ impl Rates {
         now: Instant,
         counters: &BTreeMap<String, u64>,
     ) -> BTreeMap<String, u64> {
-        let samples = self.samples.lock().ignore_poison();
+        let samples = self.samples.lock();
         let is_old = |at: &Instant| now.saturating_duration_since(*at) >= window;
         let before = samples.iter().rev().find(|(at, _)| is_old(at)).or(samples.front());
         let since = before.map_or(window, |(at, _)| now.saturating_duration_since(*at));

@@ -4,7 +4,6 @@ use super::server::Dns;
 use crate::telemetry::{Exposition, Labels, by};
 use gslb_data_path::answer::Counters;
 use gslb_data_path::answer::counters::Count;
-use gslb_sync::IgnorePoison;
 use std::collections::BTreeMap;
 use std::fmt;
 
@@ -35,7 +34,7 @@ pub(crate) fn write(dns: &Dns, out: &mut Exposition<'_>) -> fmt::Result {
     out.counters("dns_cookies", help, by("result", by_cookie))?;
     let by_region = by("region", dns.answers());
     out.counters("dns_steered", "Steered answers, by region", by_region)?;
-    let by_pool = by("pool", dns.pool_answers.lock().ignore_poison().counts());
+    let by_pool = by("pool", dns.pool_answers.lock().counts());
     out.counters(
         "dns_pool_answers",
         "Steered answers, by pool, estimated from sampled queries",

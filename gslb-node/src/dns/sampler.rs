@@ -4,9 +4,9 @@ use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::Steered;
 use gslb_model::SteeredName;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -36,7 +36,7 @@ pub(crate) struct Sampler {
 
 impl Sampler {
     pub(crate) fn sample(&self) -> Sample {
-        self.steered.lock().ignore_poison().clone()
+        self.steered.lock().clone()
     }
 
     /// Returns the recent queries per hour for each [key](gslb_data_path::compile::Steered::key) of a steered name.
@@ -86,7 +86,7 @@ impl Sampler {
                     shortened =
                         spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
                 }
-                let mut sample = self.steered.lock().ignore_poison();
+                let mut sample = self.steered.lock();
                 sample.add(now_s, steered_queries, &batch);
                 sample.note_short_ttls(&shortened);
             }
@@ -96,7 +96,7 @@ impl Sampler {
             let (sampler, dns, state) = (self.clone(), Arc::clone(&dns), cluster.served_state());
             let count = move || {
                 drop(sampler.collect_questions());
-                dns.pool_answers.lock().ignore_poison().add(&state, steered_queries, &batch);
+                dns.pool_answers.lock().add(&state, steered_queries, &batch);
             };
             // Thousands of name lookups take some ms, so use the blocking pool.
             if let Err(error) = spawn_blocking(count).await {
@@ -107,7 +107,7 @@ impl Sampler {
 
     /// Counts the pending questions, and returns the locked counts. The lock admits only one reader to the rings.
     fn collect_questions(&self) -> MutexGuard<'_, QuestionCounts> {
-        let mut counts = self.questions.lock().ignore_poison();
+        let mut counts = self.questions.lock();
         if let Some((dns, started)) = self.source.get()
             && let Some(dns) = dns.upgrade()
         {
@@ -115,7 +115,7 @@ impl Sampler {
             dns.questions().iter().for_each(|ring| ring.take(&mut questions));
             let mut dry_run = dns.dry_run(None);
             counts.add(now_s, dry_run.published(), &questions);
-            dns.failures.lock().ignore_poison().add(now_s, &mut dry_run, &questions);
+            dns.failures.lock().add(now_s, &mut dry_run, &questions);
         }
         counts
     }

@@ -1,9 +1,9 @@
 //! The threads that answer DNS queries. They start once there is a serving set.
 
 use crate::probe::workload::sockets_max;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::thread::available_parallelism;
 
 use super::answer_rates::Rates;
@@ -151,7 +151,7 @@ impl Dns {
 
     /// Returns the zones and names that currently answer real queries with SERVFAIL, worst first.
     pub(crate) fn servfail(&self) -> Vec<ServfailLine> {
-        let failures = self.failures.lock().ignore_poison();
+        let failures = self.failures.lock();
         if failures.is_empty() {
             return Vec::new();
         }
@@ -162,7 +162,7 @@ impl Dns {
 
     /// Returns the estimated number of queries in the period that [`Self::servfail`] covers.
     pub(crate) fn recent_queries(&self) -> u64 {
-        self.failures.lock().ignore_poison().queries()
+        self.failures.lock().queries()
     }
 
     /// Returns the sum of a counter over all threads.
@@ -195,6 +195,6 @@ impl Dns {
     }
 
     fn running(&self) -> MutexGuard<'_, Option<Running>> {
-        self.running.lock().ignore_poison()
+        self.running.lock()
     }
 }

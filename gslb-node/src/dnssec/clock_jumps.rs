@@ -3,7 +3,6 @@
 
 use super::Dnssec;
 use gslb_model::limits::CACHED_MS_MAX;
-use gslb_sync::IgnorePoison;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -35,7 +34,7 @@ impl WaitClock {
 impl Dnssec {
     /// Checks for a jump, and returns the clock and the time since the last jump.
     pub(super) fn wait_clock(&self) -> (WaitClock, Option<Duration>) {
-        let mut jumps = self.clock_jumps.lock().ignore_poison();
+        let mut jumps = self.clock_jumps.lock();
         let now_ms = self.context.cluster.time_ms();
         let since_jump = jumps.since_last(now_ms, Instant::now());
         // The clocks may also have jumped while this node was down.

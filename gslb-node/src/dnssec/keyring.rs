@@ -11,10 +11,10 @@ use gslb_model::limits::REGIONS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm, SteeredName};
 use gslb_state::State;
 use gslb_state::dnssec::{KeptKey, SignedZone};
-use gslb_sync::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
 use super::served_keys::ServedKeys;
 use super::signatures::validity::SigningTime;
@@ -85,7 +85,7 @@ impl Keyring {
         if !keys.is_empty() {
             self.0.store.set_needed(signatures_needed(state, &keys));
         }
-        let mut last = lock(&self.0.last);
+        let mut last = self.0.last.lock();
         if **last != keys {
             *last = Arc::new(keys);
         }
@@ -94,7 +94,7 @@ impl Keyring {
 
     /// Records that the node answers with these keys.
     pub(crate) fn note_served(&self, keys: &Arc<ZoneKeys>) {
-        lock(&self.0.served).record(keys, clock::now());
+        self.0.served.lock().record(keys, clock::now());
     }
 
     /// Returns whether a zone lacks its key or is due to be signed for a new validity period.
@@ -112,12 +112,12 @@ impl Keyring {
 
     /// Returns this node's report about the signatures that it serves, or `None` if it serves no signed zone.
     pub(crate) fn report(&self) -> Option<SigningReport> {
-        lock(&self.0.served).report(self.0.clock.voters_ms() / 1_000, clock::now())
+        self.0.served.lock().report(self.0.clock.voters_ms() / 1_000, clock::now())
     }
 
     /// Returns the signed zones whose key cannot be decrypted.
     pub(crate) fn zones_without_key(&self) -> Vec<DnsName> {
-        lock(&self.0.served).zones_without_key()
+        self.0.served.lock().zones_without_key()
     }
 
     /// Returns the wall clock, which is compared with the clocks of the other voters.
@@ -194,7 +194,7 @@ impl Keyring {
     }
 
     fn open(&self, public: &[u8], sealed: &[u8]) -> Option<Arc<dyn Sign>> {
-        let mut open = lock(&self.0.open);
+        let mut open = self.0.open.lock();
         if let Some(known) = open.get(public) {
             return Some(Arc::clone(known));
         }

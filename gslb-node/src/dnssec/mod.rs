@@ -31,9 +31,9 @@ use clock_jumps::ClockJumps;
 use gslb_state::State;
 use keyring::Keyring;
 use parent_watch::ParentRecords;
+use parking_lot::Mutex;
 use std::fmt;
 use std::sync::Arc;
-use std::sync::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 

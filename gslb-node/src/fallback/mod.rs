@@ -25,10 +25,10 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::disk_watch::DiskWatch;
 use gslb_data_path::compile::pending_change::{with_structure_of, with_zones_of};
 use gslb_state::{Revision, State};
-use gslb_sync::lock;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -133,7 +133,7 @@ impl Fallback {
 
     /// Returns the last working state. The first call blocks if the state has to be read from its file.
     fn last_good_state(&self) -> Arc<State> {
-        let mut last_good = lock(&self.0.last_good);
+        let mut last_good = self.0.last_good.lock();
         let LastGood { header, state } = &mut *last_good;
         Arc::clone(state.get_or_insert_with(|| {
             let stored = files::read_state(&self.0.data);
@@ -158,12 +158,12 @@ impl Fallback {
         if !self.0.has_failures && !state.is_partial {
             return BTreeSet::new();
         }
-        let (versions, last_good) = (Versions::new(state), lock(&self.0.last_good).header.versions);
+        let (versions, last_good) = (Versions::new(state), self.0.last_good.lock().header.versions);
         let skipped = match versions.differs(&last_good, ServingPart::Configuration) {
             true => ServingPart::Configuration,
             false => ServingPart::Records,
         };
-        let journal = lock(&self.0.journal);
+        let journal = self.0.journal.lock();
         let parts = journal.failed(&versions).map(|suspect| suspect.part);
         parts
             .filter(|part| versions.differs(&last_good, *part))
@@ -207,7 +207,7 @@ impl Fallback {
 
     /// Writes the files that a crash during the build of `state` would need. Blocks on file I/O.
     fn attempt(&self, state: &State) -> Attempt {
-        let last_good = lock(&self.0.last_good).clone();
+        let last_good = self.0.last_good.lock().clone();
         let suspects = Versions::new(state).suspects(&last_good.header.versions);
         let is_suspect = |part| suspects.iter().any(|suspect| suspect.part == part);
         let is_large = !suspects.is_empty() && !is_suspect(ServingPart::Records);
@@ -223,7 +223,7 @@ impl Fallback {
             self.store_traffic(&state);
         }
         if !suspects.is_empty() {
-            lock(&self.0.journal).begin(&suspects);
+            self.0.journal.lock().begin(&suspects);
         }
         if is_large {
             let parts: Vec<_> = suspects.iter().map(|suspect| suspect.part).collect();
@@ -249,13 +249,13 @@ impl Fallback {
 
     /// Returns the revision up to which every change has been served.
     pub(crate) fn revision(&self) -> Revision {
-        lock(&self.0.last_good).header.revision
+        self.0.last_good.lock().header.revision
     }
 
     /// Records that the node serves `state`, with every change up to `revision`.
     pub(crate) fn note_served(&self, state: &Arc<State>, revision: Revision) {
         let versions = Versions::new(state);
-        let mut last_good = lock(&self.0.last_good);
+        let mut last_good = self.0.last_good.lock();
         let known = last_good.header.revision;
         // Ignore states that are older than the last working state. A node may serve such states while it replays its
         // log.
@@ -266,7 +266,7 @@ impl Fallback {
             LastGood { header: Header { revision, versions }, state: Some(Arc::clone(state)) };
         drop(last_good);
         // The holder of the lock may be waiting for the disk. The next build clears the counts too.
-        if let Ok(mut journal) = self.0.journal.try_lock() {
+        if let Some(mut journal) = self.0.journal.try_lock() {
             journal.clear_served(&versions);
         }
         self.0.changed.notify_one();
@@ -276,7 +276,7 @@ impl Fallback {
     /// Records a new traffic state, such as health and weights. Ignores `state` if its configuration, records, keys,
     /// latency table or GeoIP data differ from those of the last working state.
     pub(crate) fn note_traffic(&self, state: &Arc<State>) {
-        let mut last_good = lock(&self.0.last_good);
+        let mut last_good = self.0.last_good.lock();
         if let Some(known) = &mut last_good.state
             && known.has_same_structure(state)
         {
@@ -302,7 +302,7 @@ impl Fallback {
         let mut written: Option<State> = None;
         loop {
             self.0.traffic_changed.notified().await;
-            let Some(state) = lock(&self.0.last_good).state.clone() else { continue };
+            let Some(state) = self.0.last_good.lock().state.clone() else { continue };
             if written.as_ref().is_some_and(|written| written.has_same_traffic(&state)) {
                 continue;
             }
@@ -315,7 +315,7 @@ impl Fallback {
     }
 
     fn store_traffic(&self, state: &State) {
-        let _stored = lock(&self.0.stored);
+        let _stored = self.0.stored.lock();
         if let Err(error) = files::write_traffic(&self.0.data, &self.0.disk, state) {
             tracing::warn!(%error, "cannot store the health of the last state that worked");
         }
@@ -323,8 +323,8 @@ impl Fallback {
 
     /// Writes the state if `is_due` returns true for the stored and the current versions. Blocks on file I/O.
     fn store(&self, is_due: impl Fn(&Versions, &Versions) -> bool) {
-        let mut stored = lock(&self.0.stored);
-        let LastGood { header, state } = lock(&self.0.last_good).clone();
+        let mut stored = self.0.stored.lock();
+        let LastGood { header, state } = self.0.last_good.lock().clone();
         let Some(state) = state.filter(|_| is_due(&stored, &header.versions)) else { return };
         match files::write_structure(&self.0.data, &self.0.disk, header, &state) {
             Ok(()) => *stored = header.versions,
@@ -335,14 +335,14 @@ impl Fallback {
     /// Clears all crash counts at a clean shutdown, so that the next start tries the failed builds again, perhaps with
     /// more memory.
     pub(crate) fn close(&self) {
-        lock(&self.0.journal).close();
+        self.0.journal.lock().close();
     }
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
         if !self.suspects.is_empty() {
-            lock(&self.fallback.0.journal).end(&self.suspects);
+            self.fallback.0.journal.lock().end(&self.suspects);
         }
     }
 }

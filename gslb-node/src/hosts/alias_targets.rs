@@ -9,7 +9,6 @@ use futures::StreamExt as _;
 use gslb_dns_client::stub::Answer;
 use gslb_model::{DnsName, EndpointId, Target};
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -47,7 +46,7 @@ impl HostNames {
             let (names, applied) =
                 (BTreeSet::from_iter(unwatched(&state).into_keys()), state.config_index);
             drop(state);
-            self.alias_targets.lock().ignore_poison().retain(|name, _| names.contains(name));
+            self.alias_targets.lock().retain(|name, _| names.contains(name));
             let lookups = futures::stream::iter(names);
             lookups
                 .for_each_concurrent(CONCURRENT_LOOKUPS, |name| self.check_alias_target(name))
@@ -62,7 +61,7 @@ impl HostNames {
 
     async fn check_alias_target(&self, name: DnsName) {
         let Some(answer) = self.answer_now(&name, Family::Ipv4).await else { return };
-        let mut exists = self.alias_targets.lock().ignore_poison();
+        let mut exists = self.alias_targets.lock();
         if answer != Answer::NxDomain || exists.contains_key(&name) {
             exists.insert(name, answer != Answer::NxDomain);
         }
@@ -82,7 +81,7 @@ impl HostNames {
     }
 
     pub(crate) fn deleted_alias_warnings(&self, state: &State) -> Vec<String> {
-        let exists = self.alias_targets.lock().ignore_poison().clone();
+        let exists = self.alias_targets.lock().clone();
         if exists.values().all(|exists| *exists) {
             return Vec::new();
         }

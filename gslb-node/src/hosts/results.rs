@@ -6,10 +6,10 @@ use crate::config::Family;
 use gslb_dns_client::stub::Answer;
 use gslb_model::DnsName;
 use gslb_state::Hosts;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -103,7 +103,7 @@ impl FamilyState {
 
 impl HostNames {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<DnsName, [FamilyState; 2]>> {
-        self.lookups.lock().ignore_poison()
+        self.lookups.lock()
     }
 
     /// Sets the names to track and drops all others. A new name starts with its committed addresses, so that a freshly

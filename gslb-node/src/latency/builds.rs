@@ -2,8 +2,8 @@
 
 use gslb_model::latency::Measured;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::{Arc, Weak};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -71,7 +71,7 @@ impl BuildProgress {
     }
 
     fn lock(&self) -> MutexGuard<'_, Progress> {
-        self.0.lock().ignore_poison()
+        self.0.lock()
     }
 }
 

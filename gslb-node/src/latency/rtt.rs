@@ -12,9 +12,9 @@ use geo::Prefix;
 use gslb_model::RegionId;
 use gslb_model::latency::Sample;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -82,8 +82,7 @@ impl RttSamples {
 
     /// Locks the store, and empties it if `state` has a new rollback.
     fn lock(&self, state: &State) -> MutexGuard<'_, Store> {
-        let (mut store, rolled_back_ms) =
-            (self.0.lock().ignore_poison(), state.latency.rolled_back_ms);
+        let (mut store, rolled_back_ms) = (self.0.lock(), state.latency.rolled_back_ms);
         if store.rolled_back_ms < rolled_back_ms {
             *store = Store { rolled_back_ms, samples: HashMap::new() };
         }

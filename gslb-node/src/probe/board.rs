@@ -7,10 +7,10 @@ use gslb_state::health::Relearned;
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::served::{Failure, OwnResult, OwnResults};
 use gslb_state::{Degradation, Revision, State, Subject};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::watch;
 
 use super::failure::Evidence;
@@ -245,7 +245,7 @@ impl Board {
     /// Records that the board holds verdicts only on the targets of `state`.
     pub fn set_targets_of(&self, state: &State) {
         let current = runtime_targets(state);
-        let known = self.previous_targets.lock().ignore_poison().replace(current);
+        let known = self.previous_targets.lock().replace(current);
         if known.is_some_and(|known| known != runtime_targets(state)) {
             self.changes.send_modify(|count| *count += 1);
         }
@@ -254,21 +254,21 @@ impl Board {
 
     /// Returns whether the verdicts may refer to other targets than those of `state`.
     pub fn is_outdated(&self, state: &State) -> bool {
-        let known = self.previous_targets.lock().ignore_poison().clone();
+        let known = self.previous_targets.lock().clone();
         known.is_some_and(|known| known != runtime_targets(state))
             || self.is_older_than(state.config_revision())
     }
 
     /// Records that the board no longer holds verdicts on the targets of configurations before `revision`.
     fn set_config(&self, revision: Revision) {
-        if self.config.lock().ignore_poison().replace(revision) != Some(revision) {
+        if self.config.lock().replace(revision) != Some(revision) {
             self.changes.send_modify(|count| *count += 1);
         }
     }
 
     /// Returns whether the verdicts refer to a configuration before the one at `revision`.
     fn is_older_than(&self, revision: Revision) -> bool {
-        self.config.lock().ignore_poison().is_some_and(|own| own < revision)
+        self.config.lock().is_some_and(|own| own < revision)
     }
 
     pub fn all(&self) -> BTreeMap<EndpointId, OwnVerdict> {
@@ -305,7 +305,7 @@ impl Board {
 
     /// Registers a reader of changes, and returns its number.
     pub(super) fn add_reader(&self) -> usize {
-        let mut unread = self.unread.lock().ignore_poison();
+        let mut unread = self.unread.lock();
         unread.push(BTreeSet::new());
         unread.len() - 1
     }
@@ -317,13 +317,8 @@ impl Board {
         wanted: Option<BTreeSet<EndpointId>>,
     ) -> Vec<(Subject, OwnVerdict)> {
         self.with(|all| {
-            let changed = self
-                .unread
-                .lock()
-                .ignore_poison()
-                .get_mut(reader)
-                .map(std::mem::take)
-                .unwrap_or_default();
+            let changed =
+                self.unread.lock().get_mut(reader).map(std::mem::take).unwrap_or_default();
             let entries: Vec<_> = match wanted {
                 Some(wanted) => {
                     wanted.union(&changed).filter_map(|id| all.get_key_value(id)).collect()
@@ -335,7 +330,7 @@ impl Board {
     }
 
     fn mark(&self, id: &EndpointId) {
-        self.unread.lock().ignore_poison().iter_mut().for_each(|ids| _ = ids.insert(id.clone()));
+        self.unread.lock().iter_mut().for_each(|ids| _ = ids.insert(id.clone()));
     }
 
     /// Requests a reset of all verdicts, and waits until the scheduler has discarded the old ones.
@@ -363,7 +358,7 @@ impl Board {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, Entry>) -> T) -> T {
-        act(&mut self.endpoints.lock().ignore_poison())
+        act(&mut self.endpoints.lock())
     }
 }
 

@@ -4,10 +4,10 @@ use super::observation::{Observation, Passed};
 use super::stopwatch::within;
 use gslb_model::document::units::format_ms;
 use gslb_model::{EndpointId, Monitor};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::pin::pin;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -41,7 +41,7 @@ impl Heartbeats {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut BTreeMap<EndpointId, watch::Sender<u64>>) -> T) -> T {
-        act(&mut self.known.lock().ignore_poison())
+        act(&mut self.known.lock())
     }
 }
 

@@ -3,9 +3,9 @@
 use super::schedule::TaskId;
 use gslb_model::EndpointId;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
 /// Maximum number of waiting hints. More would exceed the spare budget of their receivers.
@@ -31,7 +31,7 @@ pub struct Mailbox {
 
 impl Mailbox {
     pub fn add(&self, hints: impl IntoIterator<Item = TaskId>) {
-        let mut waiting = self.waiting.lock().ignore_poison();
+        let mut waiting = self.waiting.lock();
         for hint in hints.into_iter().take(WAITING_MAX - waiting.len()) {
             waiting.push(hint);
             self.added.notify_one();
@@ -40,7 +40,7 @@ impl Mailbox {
 
     pub async fn take(&self) -> Vec<TaskId> {
         loop {
-            let hints = std::mem::take(&mut *self.waiting.lock().ignore_poison());
+            let hints = std::mem::take(&mut *self.waiting.lock());
             if !hints.is_empty() {
                 return hints;
             }

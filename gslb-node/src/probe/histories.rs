@@ -7,11 +7,11 @@ use super::target::Target;
 use super::verdict::Learned;
 use gslb_identity::write_atomic;
 use gslb_state::{Feature, State};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::task::spawn_blocking;
@@ -58,16 +58,16 @@ impl Histories {
     /// Returns the history that a task had before the node started, unless its request has changed.
     pub(super) fn take(&self, id: &TaskId, target: &Target) -> Option<Learned> {
         let key = target.monitor.learns_response_time().then(|| key(id))?;
-        let entry = self.stored.lock().ignore_poison().tasks.remove(&key);
+        let entry = self.stored.lock().tasks.remove(&key);
         let entry = entry
             .filter(|(known, history)| *known == checksum(target) && history.times.is_valid())?;
-        self.current.lock().ignore_poison().insert(key, entry.clone());
+        self.current.lock().insert(key, entry.clone());
         Some(entry.1)
     }
 
     /// Stores or removes the history of a task.
     pub(super) fn put(&self, id: &TaskId, history: Option<(&Target, Learned)>) {
-        let mut current = self.current.lock().ignore_poison();
+        let mut current = self.current.lock();
         if let Some((target, history)) = history {
             current.insert(key(id), (checksum(target), history));
             self.changed.notify_one();
@@ -84,7 +84,7 @@ impl Histories {
     ) {
         while states.wait_for(|it| it.has(Feature::ResponseTimeFile)).await.is_ok() {
             self.changed.notified().await;
-            let tasks = self.current.lock().ignore_poison().clone();
+            let tasks = self.current.lock().clone();
             let path = directory.join(FILE_NAME);
             let write = move || {
                 write_atomic(&path, &serde_json::to_vec(&File { version: VERSION, tasks })?, 0o600)

@@ -4,9 +4,8 @@ use gslb_api::Shortage;
 use gslb_api::{BalancerLoad, ProbeDigest};
 use gslb_clock as clock;
 use gslb_model::EndpointId;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use super::error_rate::aged;
@@ -152,7 +151,7 @@ pub struct Measures {
 
 impl Measures {
     pub(crate) fn timing(&self) -> MutexGuard<'_, Timing> {
-        self.timing.lock().ignore_poison()
+        self.timing.lock()
     }
 
     pub(super) fn record(
@@ -201,7 +200,7 @@ impl Measures {
     }
 
     pub(super) fn set_shortage(&self, target: &TaskId, shortage: Option<Shortage>) {
-        let mut all = self.shortages.lock().ignore_poison();
+        let mut all = self.shortages.lock();
         match shortage {
             Some(shortage) => all.insert(target.clone(), shortage),
             None => all.remove(target),
@@ -209,7 +208,7 @@ impl Measures {
     }
 
     pub(crate) fn shortage(&self) -> Option<Shortage> {
-        self.shortages.lock().ignore_poison().values().min().copied()
+        self.shortages.lock().values().min().copied()
     }
 
     pub(super) fn forget(&self, target: &TaskId) {
@@ -270,7 +269,7 @@ impl Measures {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut HashMap<TaskId, Window>) -> T) -> T {
-        act(&mut self.targets.lock().ignore_poison())
+        act(&mut self.targets.lock())
     }
 }
 

@@ -3,11 +3,11 @@
 use super::target::Purpose;
 use futures::future::join_all;
 use gslb_model::{Monitor, MonitorId};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -113,7 +113,7 @@ impl OneOffProber {
         let addresses = Addresses::new(target, |target| Prober::new(target, &self.tls));
         let wait_for_slot = || async move {
             if let Some(pace) = paces.get(&target.address.ip()) {
-                let slot = pace.lock().ignore_poison().reserve(Instant::now());
+                let slot = pace.lock().reserve(Instant::now());
                 sleep_until(slot).await;
             }
         };

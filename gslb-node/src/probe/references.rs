@@ -5,10 +5,10 @@ use futures::future::{BoxFuture, Either};
 use futures::stream::{FuturesUnordered, StreamExt};
 use gslb_api::Shortage;
 use gslb_dns_client::{shortage, shortage_towards};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::{sleep, timeout};
@@ -105,7 +105,7 @@ impl ReferenceHosts {
 
 impl Reference {
     fn with<T>(&self, act: impl FnOnce(&mut ReferenceState) -> T) -> T {
-        act(&mut self.state.lock().ignore_poison())
+        act(&mut self.state.lock())
     }
 
     fn was_reached(&self) -> bool {

@@ -9,8 +9,9 @@ use gslb_model::{EndpointId, MonitorId};
 use gslb_state::command::{ExpireProbingNode, PutConfig, SetGeneration, SetSite};
 use gslb_state::{Command, Envelope, Generation, NodeRecord, Reply, Report, State, Subject};
 use gslb_test_traffic::TrafficFile;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
@@ -62,9 +63,9 @@ impl MockCluster {
             let cluster = Arc::clone(&cluster);
             Box::pin(async move {
                 if let Command::ReportHealth(report) = &command {
-                    cluster.reports.lock().unwrap().push((Instant::now(), report.clone()));
+                    cluster.reports.lock().push((Instant::now(), report.clone()));
                 }
-                let mut refuse = cluster.refuse.lock().unwrap();
+                let mut refuse = cluster.refuse.lock();
                 if *refuse > 0 {
                     *refuse -= 1;
                     return Err("no quorum".to_owned());
@@ -86,7 +87,7 @@ impl MockCluster {
     }
 
     fn reported(&self) -> Vec<Vec<String>> {
-        let reports = self.reports.lock().unwrap();
+        let reports = self.reports.lock();
         let names = |r: &Report| r.changes.iter().map(|(id, _, _)| id.to_string()).collect();
         reports.iter().map(|(_, report)| names(report)).collect()
     }
@@ -151,7 +152,7 @@ async fn first_change_is_immediate_and_later_ones_batched() {
     cluster.vote_is("c", true).await;
     assert!(Instant::now() - begin <= BATCH + Duration::from_millis(1));
     assert_eq!(cluster.reported(), [vec!["a"], vec!["b", "c"]]);
-    let reports = cluster.reports.lock().unwrap();
+    let reports = cluster.reports.lock();
     assert!(reports.iter().all(|(_, r)| r.node == 1 && r.incarnation == 77));
     assert_eq!(reports.iter().map(|(_, r)| r.seq).collect::<Vec<_>>(), [1, 2]);
 }
@@ -159,10 +160,10 @@ async fn first_change_is_immediate_and_later_ones_batched() {
 #[tokio::test(start_paused = true)]
 async fn rejected_report_is_retried_with_new_changes() {
     let cluster = MockCluster::new();
-    *cluster.refuse.lock().unwrap() = 2;
+    *cluster.refuse.lock() = 2;
     let board = start(&cluster);
     board.set(&id("a"), &m(), false, "refused");
-    while cluster.reports.lock().unwrap().is_empty() {
+    while cluster.reports.lock().is_empty() {
         tokio::task::yield_now().await;
     }
     board.set(&id("b"), &m(), true, "ok");

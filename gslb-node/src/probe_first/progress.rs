@@ -4,8 +4,8 @@ use super::ProbeFirst;
 use crate::context::{ApiError, Principal, Result};
 use axum::{Extension, Json};
 use gslb_api::{ErrorCode, ProbeProgress};
-use gslb_sync::IgnorePoison;
-use std::sync::{Arc, Mutex, Weak};
+use parking_lot::Mutex;
+use std::sync::{Arc, Weak};
 
 /// Maximum number of changes and previews for which a node runs probes at the same time.
 const ROUNDS_MAX: usize = 16;
@@ -18,7 +18,7 @@ pub(super) struct Running {
 
 impl Running {
     pub(super) fn note_node_done(&self) {
-        self.progress.lock().ignore_poison().nodes_done += 1;
+        self.progress.lock().nodes_done += 1;
     }
 }
 
@@ -28,7 +28,7 @@ pub(super) struct Rounds(Mutex<Vec<Weak<Running>>>);
 impl Rounds {
     /// Registers a round of `caller`. Fails with a 429 error if too many rounds are running.
     pub(super) fn start(&self, caller: String, progress: ProbeProgress) -> Result<Arc<Running>> {
-        let mut rounds = self.0.lock().ignore_poison();
+        let mut rounds = self.0.lock();
         rounds.retain(|round| round.strong_count() > 0);
         if rounds.len() >= ROUNDS_MAX {
             let message = "this node is probing the endpoints of too many changes; nothing was changed: try again \
@@ -41,9 +41,9 @@ impl Rounds {
     }
 
     fn of(&self, caller: &str) -> Vec<ProbeProgress> {
-        let rounds = self.0.lock().ignore_poison();
+        let rounds = self.0.lock();
         let own = rounds.iter().filter_map(Weak::upgrade).filter(|round| round.caller == caller);
-        own.map(|round| round.progress.lock().ignore_poison().clone()).collect()
+        own.map(|round| round.progress.lock().clone()).collect()
     }
 }
 

@@ -3,12 +3,12 @@
 
 use super::writer::Output;
 use crate::config::LogFiles;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 /// Number of files that the size limit is divided into. One rotation therefore discards only that fraction of the log.
 const PARTS: u64 = 8;
@@ -41,7 +41,7 @@ impl LogDirectory {
     }
 
     pub(super) fn removed_until_ms(&self) -> MutexGuard<'_, u64> {
-        self.removed_until_ms.lock().ignore_poison()
+        self.removed_until_ms.lock()
     }
 
     fn current(&self) -> PathBuf {

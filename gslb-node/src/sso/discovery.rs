@@ -4,12 +4,12 @@ use super::id_token::{Key, parse_keys};
 use crate::config::OutboundConfig;
 use crate::outbound;
 use gslb_state::sso::{Provider, ProviderUse};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use reqwest::header::ACCEPT;
 use reqwest::{Client, RequestBuilder, StatusCode};
 use serde::Deserialize;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -109,23 +109,18 @@ impl Discoveries {
     }
 
     pub(super) fn is_failing(&self, provider: &Provider) -> bool {
-        self.slot(provider).entry.lock().ignore_poison().is_failing
+        self.slot(provider).entry.lock().is_failing
     }
 
     fn slot(&self, provider: &Provider) -> Arc<Slot> {
         let key = (provider.issuer.clone(), provider.ca.clone());
-        Arc::clone(self.slots.lock().ignore_poison().entry(key).or_default())
+        Arc::clone(self.slots.lock().entry(key).or_default())
     }
 }
 
 impl Slot {
     fn known(&self, age_max: Duration) -> Option<Arc<Discovery>> {
-        self.entry
-            .lock()
-            .ignore_poison()
-            .known
-            .clone()
-            .filter(|it| it.fetched_at.elapsed() < age_max)
+        self.entry.lock().known.clone().filter(|it| it.fetched_at.elapsed() < age_max)
     }
 
     /// Fetches the data, and returns the error. Unless the need is trusted, the result of the last attempt stands
@@ -137,14 +132,14 @@ impl Slot {
         need: Need,
     ) -> Option<String> {
         let _fetching = self.fetching.lock().await;
-        let attempt = self.entry.lock().ignore_poison().attempts.get(&need).cloned();
+        let attempt = self.entry.lock().attempts.get(&need).cloned();
         if let Some((_, error)) =
             attempt.filter(|(at, _)| need != Need::Trusted && at.elapsed() < RETRY_INTERVAL)
         {
             return error;
         }
         let fetched = discover(network, provider).await.map(Arc::new);
-        let mut entry = self.entry.lock().ignore_poison();
+        let mut entry = self.entry.lock();
         entry.is_failing = fetched.is_err();
         entry.known = fetched.clone().ok().or(entry.known.take());
         entry.attempts.insert(need, (Instant::now(), fetched.clone().err()));

@@ -1,11 +1,10 @@
 //! Passes log lines to a thread that writes them, so that a blocked standard error delays nothing else.
 
+use parking_lot::{Condvar, Mutex};
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
-
-use gslb_sync::IgnorePoison;
 
 /// The size of the unwritten lines from which further lines are dropped.
 const QUEUE_BYTES: usize = 1 << 20;
@@ -51,16 +50,16 @@ impl LogQueue {
 
     /// Ends the previous write, and waits for more lines.
     fn take(&self) -> Vec<u8> {
-        let mut lines = self.lines.lock().ignore_poison();
+        let mut lines = self.lines.lock();
         lines.is_writing = false;
         self.changed.notify_all();
-        let mut lines = self.changed.wait_while(lines, |it| it.waiting.is_empty()).ignore_poison();
+        self.changed.wait_while(&mut lines, |it| it.waiting.is_empty());
         lines.is_writing = true;
         std::mem::take(&mut lines.waiting)
     }
 
     pub(super) fn push(&self, line: &[u8]) {
-        let mut lines = self.lines.lock().ignore_poison();
+        let mut lines = self.lines.lock();
         if lines.waiting.len() < QUEUE_BYTES {
             lines.waiting.extend_from_slice(line);
             self.changed.notify_all();
@@ -75,9 +74,9 @@ impl LogQueue {
 
     /// Waits until all lines are written, but no longer than `timeout`.
     pub(super) fn flush(&self, timeout: Duration) {
-        let lines = self.lines.lock().ignore_poison();
+        let mut lines = self.lines.lock();
         let is_busy = |it: &mut Lines| it.is_writing || !it.waiting.is_empty();
-        drop(self.changed.wait_timeout_while(lines, timeout, is_busy));
+        self.changed.wait_while_for(&mut lines, is_busy, timeout);
     }
 }
 

@@ -1,7 +1,7 @@
 //! The node's metrics.
 
 use gslb_api::version;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::encoding::text;
@@ -11,7 +11,7 @@ use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use super::exposition::{Exposition, Source, by};
@@ -133,7 +133,7 @@ impl Metrics {
 
 impl Scrape {
     fn last_probes(&self) -> MutexGuard<'_, BTreeMap<String, LastProbe>> {
-        self.last_probes.lock().ignore_poison()
+        self.last_probes.lock()
     }
 }
 

@@ -18,11 +18,11 @@ use gslb_state::dnssec::ChangeAlgorithm;
 use gslb_state::history::{AppliedConfig, Revert, RevertTarget};
 use gslb_state::safety::Risk;
 use gslb_state::{Command, Proposal, State};
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -141,7 +141,7 @@ pub(crate) struct Refusals(Mutex<BTreeMap<Subject, (String, Instant)>>);
 
 impl Refusals {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<Subject, (String, Instant)>> {
-        self.0.lock().ignore_poison()
+        self.0.lock()
     }
 
     /// Returns whether the change was refused too recently to be tried again.
@@ -185,13 +185,13 @@ pub(crate) struct LatencyOverride(Mutex<Option<Instant>>);
 
 impl LatencyOverride {
     pub(crate) fn grant(&self) {
-        *self.0.lock().ignore_poison() = Some(Instant::now());
+        *self.0.lock() = Some(Instant::now());
     }
 
     /// Removes the admin's override of the budget, and returns whether it was still valid. The override expires,
     /// because this node may have lost leadership since the override was granted.
     pub(crate) fn take(&self) -> bool {
-        let granted = self.0.lock().ignore_poison().take();
+        let granted = self.0.lock().take();
         granted.is_some_and(|at| at.elapsed() < RETRY_AFTER)
     }
 }

@@ -9,9 +9,8 @@ use gslb_model::limits::{RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::{DnsName, Zone};
 use gslb_serve::release_free_memory;
 use gslb_state::{Reply, State};
-use gslb_sync::lock;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::Trials;
@@ -44,7 +43,7 @@ struct Pending {
 
 impl Transfers {
     pub(super) fn force_next(&self, apex: &DnsName) {
-        lock(&self.forced).insert(apex.clone());
+        self.forced.lock().insert(apex.clone());
     }
 }
 
@@ -57,7 +56,7 @@ impl Trials {
     ) -> Result<(), Reply> {
         let growth_bytes =
             transferred_bytes(&next, apex).saturating_sub(transferred_bytes(before, apex));
-        let is_forced = lock(&self.transfers.forced).remove(apex);
+        let is_forced = self.transfers.forced.lock().remove(apex);
         let (subject, is_exempt) = match next.is_catalog(apex) {
             true => (Subject::Catalog(apex.clone()), is_forced),
             false => (Subject::Transfer(apex.clone()), is_forced || growth_bytes == 0),
@@ -67,7 +66,7 @@ impl Trials {
         if !is_exempt && growth_bytes > 0 {
             self.admit(&change, apex, growth_bytes)?;
         }
-        self.check(&change).inspect_err(|_| _ = lock(&self.transfers.pending).remove(apex))
+        self.check(&change).inspect_err(|_| _ = self.transfers.pending.lock().remove(apex))
     }
 
     /// Refuses a transfer if compiling all secondary zones together would exceed the budget afterwards.
@@ -78,7 +77,7 @@ impl Trials {
             return Ok(());
         }
         let stored = estimate(zones.total().records, zones.total().bytes);
-        let mut pending = lock(&self.transfers.pending);
+        let mut pending = self.transfers.pending.lock();
         pending.retain(|other, transfer| {
             let is_due = zones.get(other).is_some_and(|zone| zone.index == transfer.base);
             other != apex && is_due && transfer.since.elapsed() < PENDING_TIMEOUT

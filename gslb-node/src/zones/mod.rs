@@ -31,11 +31,11 @@ use crate::geoip::Geoip;
 use crate::serving::Serving;
 use crate::telemetry::{Exposition, by};
 use crate::trial::runner::TrialRunner;
-use gslb_sync::lock;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::time::Instant;
 
 pub(crate) struct Zones {
@@ -108,7 +108,7 @@ impl Zones {
         out.gauges("hidden_names", help, hidden)?;
         let help =
             "Updates, transfers and signed requests that this node refused, by request and cause";
-        let refused = lock(&self.refusals).samples();
+        let refused = self.refusals.lock().samples();
         out.counters("dns_refused_requests", help, refused)?;
         let help = "Secondary servers that do not follow, by problem: key (rejected), ahead or behind (in serial)";
         out.gauges(
@@ -121,6 +121,6 @@ impl Zones {
     }
 
     pub(crate) fn silent(&self) -> MutexGuard<'_, BTreeSet<(String, SocketAddr)>> {
-        lock(&self.silent)
+        self.silent.lock()
     }
 }

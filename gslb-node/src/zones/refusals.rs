@@ -3,7 +3,7 @@
 //! Anyone can send such requests, so the log is limited separately for each kind of request and each cause. A flood of
 //! unsigned updates therefore does not hide a secondary with a wrong key.
 
-use super::{Zones, lock};
+use super::Zones;
 use crate::telemetry::Labels;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::header::{self, Header};
@@ -193,10 +193,10 @@ impl Zones {
         let key = Tsig::find(message).and_then(|tsig| DnsName::from_wire(&tsig.key).ok());
         if matches!(kind, RequestKind::Transfer | RequestKind::Query) {
             let state = self.context.cluster.state();
-            let mut requests = lock(&self.secondary_requests);
+            let mut requests = self.secondary_requests.lock();
             requests.note_refused(&state.secondaries, key.as_ref(), source, cause, Instant::now());
         }
-        let Some(suppressed) = lock(&self.refusals).count(kind, cause, Instant::now()) else {
+        let Some(suppressed) = self.refusals.lock().count(kind, cause, Instant::now()) else {
             return;
         };
         // The sender chooses both names. Their presentation format escapes all bytes except printable ASCII.

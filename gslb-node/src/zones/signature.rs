@@ -1,8 +1,8 @@
 //! Verifies the TSIG signatures of requests, and signs the responses (RFC 8945 5.2, 5.3).
 
+use super::Zones;
 use super::refusals::{Cause, Incoming};
 use super::requests::reply;
-use super::{Zones, lock};
 use crate::context::Context;
 use crate::tsig::keys::{Signer, now_s};
 use aws_lc_rs::constant_time::verify_slices_are_equal;
@@ -32,7 +32,7 @@ impl Zones {
         match Authenticated::new(&self.context, request.message) {
             Ok(signed) => {
                 let state = self.context.cluster.state();
-                let mut requests = lock(&self.secondary_requests);
+                let mut requests = self.secondary_requests.lock();
                 requests.note_verified(&state.secondaries, &signed.name, request.source);
                 Ok(signed)
             }

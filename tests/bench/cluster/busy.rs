@@ -17,10 +17,10 @@ use gslb_tests::cluster::Cluster;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::list;
 use gslb_tests::{loopback, traffic};
+use parking_lot::Mutex;
 use serde_json::json;
 use std::collections::HashMap;
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, park_timeout};
 use std::time::{Duration, Instant};
@@ -91,7 +91,7 @@ fn measure(runtime: &Runtime, options: &Options, work: Work) -> [Vec<f64>; 2] {
         worked.expect("the work succeeds");
         down_at
     });
-    let seen = seen.into_inner().unwrap();
+    let seen = seen.into_inner();
     let mut results = [Vec::new(), Vec::new()];
     for (victim, down_at) in times.into_iter().enumerate() {
         if let Some(last) = seen.get(&address(victim)).filter(|last| **last + RECENT > down_at) {
@@ -130,13 +130,13 @@ fn query(node: SocketAddr, seen: &LastSeen, is_running: &AtomicBool) {
         assert_eq!(answer.rcode, "NOERROR");
         let now = Instant::now();
         let addresses = answer.data().into_iter().filter(|data| data.starts_with("198.51."));
-        seen.lock().unwrap().extend(addresses.map(|address| (address, now)));
+        seen.lock().extend(addresses.map(|address| (address, now)));
         park_timeout(BETWEEN_QUERIES);
     }
 }
 
 fn last_victim(seen: &LastSeen) -> Instant {
-    let seen = seen.lock().unwrap();
+    let seen = seen.lock();
     (0..VICTIMS).filter_map(|victim| seen.get(&address(victim))).copied().max().expect("answers")
 }
 

@@ -3,10 +3,10 @@
 use crate::incident::Incident;
 use crate::network::Network;
 use crate::plan::{CAPACITY, COUNTED, Endpoint, Role};
-use gslb_sync::IgnorePoison as _;
 use gslb_tests::load::random::Random;
+use parking_lot::Mutex;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -78,7 +78,7 @@ async fn respond(mut stream: TcpStream, endpoint: Endpoint, state: Arc<Mutex<Sta
         Role::Failing(_) if Instant::now() < endpoint.start => Role::Healthy,
         role => role,
     };
-    let status = if state.lock().ignore_poison().fails(role, is_health) { 500 } else { 200 };
+    let status = if state.lock().fails(role, is_health) { 500 } else { 200 };
     sleep(if role == Role::Failing(Incident::Slow) { WORK * 10 } else { WORK }).await;
     let response =
         format!("HTTP/1.1 {status} Test\r\ncontent-length: 2\r\nconnection: close\r\n\r\nok");

@@ -8,13 +8,14 @@ use gslb_tests::hosts::Hosts;
 use gslb_tests::node::Node;
 use gslb_tests::process::Process;
 use gslb_tests::{programs, tree, wait};
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 const SERVICE: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(Ipv4Addr::new(192, 0, 2, 53)), 53);
@@ -49,16 +50,16 @@ impl Client {
                 let id = usize::from(u16::from_be_bytes([answer[0], answer[1]]));
                 // The response ends with the node name in the TXT record.
                 let name = String::from_utf8_lossy(&answer[length - 2..length]).into_owned();
-                seen.lock().unwrap()[id].1 = Some(name);
+                seen.lock()[id].1 = Some(name);
             }
         });
         let (seen, stop) = (Arc::clone(&client.seen), Arc::clone(&client.stop));
         std::thread::spawn(move || {
             let mut query = ID_SERVER_QUERY.to_vec();
             while !stop.load(Ordering::Relaxed) {
-                let id = seen.lock().unwrap().len() as u16;
+                let id = seen.lock().len() as u16;
                 query[..2].copy_from_slice(&id.to_be_bytes());
-                seen.lock().unwrap().push((Instant::now(), None));
+                seen.lock().push((Instant::now(), None));
                 // A query that cannot be sent for lack of a route also counts as lost.
                 let _ = socket.send_to(&query, SERVICE);
                 std::thread::park_timeout(QUERY_INTERVAL);
@@ -70,7 +71,7 @@ impl Client {
     pub(crate) fn wait_for(&self, node: &str) {
         let since = Instant::now();
         wait::until(&format!("{node} to answer"), || {
-            let seen = self.seen.lock().unwrap();
+            let seen = self.seen.lock();
             let last = seen.iter().rev().find(|(_, answer)| answer.is_some());
             let is_from_node =
                 |query: &&SentQuery| query.0 > since && query.1.as_deref() == Some(node);
@@ -80,9 +81,9 @@ impl Client {
 
     /// Waits until `node` has answered `count` further queries.
     pub(crate) fn wait_for_answers(&self, node: &str, count: usize) {
-        let first = self.seen.lock().unwrap().len();
+        let first = self.seen.lock().len();
         let answered = || {
-            let seen = self.seen.lock().unwrap();
+            let seen = self.seen.lock();
             seen[first..].iter().filter(|(_, answer)| answer.as_deref() == Some(node)).count()
         };
         wait::until_matches(&format!("{count} answers from {node}"), answered, |seen| {
@@ -94,7 +95,7 @@ impl Client {
     /// from `since` to the sending of the first query that the new node answered.
     fn wait_for_failover(&self, node: &str, since: Instant) -> (String, Duration) {
         wait::until(&format!("a node other than {node} to answer"), || {
-            let seen = self.seen.lock().unwrap();
+            let seen = self.seen.lock();
             let mut later = seen.iter().filter(|(at, _)| *at > since);
             let other = later.find_map(|(at, answer)| {
                 let name = answer.clone().filter(|name| name != node)?;
@@ -108,7 +109,7 @@ impl Client {
     pub(crate) fn lost_since(&self, since: Instant) -> usize {
         let now = Instant::now();
         let lost = || {
-            let seen = self.seen.lock().unwrap();
+            let seen = self.seen.lock();
             seen.iter().filter(|(at, answer)| *at > since && *at < now && answer.is_none()).count()
         };
         wait::until_true("the outstanding answers", || {

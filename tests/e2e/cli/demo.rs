@@ -1,13 +1,12 @@
 //! Tests the demo. The commands in its banner must move clients between regions, all other suggested commands must work
 //! as pasted, and no keys may be left behind.
 
-use gslb_sync::IgnorePoison;
 use gslb_tests::operator::CommandOutput;
 use gslb_tests::process::Process;
 use gslb_tests::{programs, tree, wait};
+use parking_lot::{Mutex, MutexGuard};
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Mutex, MutexGuard};
 
 /// Extracts the suggested commands from the demo's output, without their comments.
 fn commands(printed: &str) -> Vec<String> {
@@ -27,7 +26,7 @@ fn paste(line: &str) -> String {
 /// Serializes the demo tests, because nodes left over from a killed demo may still bind the ports of the next demo.
 pub(super) fn lock_demo() -> MutexGuard<'static, ()> {
     static LOCK: Mutex<()> = Mutex::new(());
-    LOCK.lock().ignore_poison()
+    LOCK.lock()
 }
 
 /// Returns a command that runs the demo with its temporary directory inside `temp_dir`.

@@ -3,10 +3,11 @@
 use crate::traffic;
 use gslb_tests::wait;
 use nix::pty::{Winsize, openpty};
+use parking_lot::Mutex;
 use std::fs::File;
 use std::io::{Read, Write};
 use std::process::{Child, Command};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const ROWS: u16 = 40;
 const COLUMNS: u16 = 140;
@@ -34,7 +35,7 @@ impl Terminal {
         std::thread::spawn(move || {
             let mut buffer = [0; 4_096];
             while let Ok(length @ 1..) = screen.read(&mut buffer) {
-                sink.lock().unwrap().extend_from_slice(&buffer[..length]);
+                sink.lock().extend_from_slice(&buffer[..length]);
             }
         });
         Self { keys, output, child }
@@ -43,7 +44,7 @@ impl Terminal {
     /// Reconstructs the screen from the terminal output. `top` sends only the changed cells, and precedes each group of
     /// adjacent cells with an escape sequence that positions the cursor.
     pub(crate) fn screen(&self) -> String {
-        let output = String::from_utf8_lossy(&self.output.lock().unwrap()).into_owned();
+        let output = String::from_utf8_lossy(&self.output.lock()).into_owned();
         let mut cells = vec![[' '; COLUMNS as usize]; ROWS.into()];
         let (mut row, mut column, mut rest) = (0, 0, output.as_str());
         while let Some(letter) = rest.chars().next() {

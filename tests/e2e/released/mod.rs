@@ -14,13 +14,13 @@ use gslb_tests::node::Node;
 use gslb_tests::operator::Operator;
 use gslb_tests::{tree, wait};
 use lzma_rust2::XzReader;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::Mutex;
 use tempfile::TempDir;
 
 /// The names and addresses of the stored cluster's nodes.

@@ -7,18 +7,18 @@ mod programs_in_go;
 mod programs_in_python;
 
 use crate::traffic;
-use gslb_sync::IgnorePoison;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, find};
 use gslb_tests::{programs, tree};
 use message::{Key, Message};
+use parking_lot::Mutex;
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -36,7 +36,7 @@ pub(crate) fn shared() -> Arc<Cluster> {
         file.finish()
     }
     static SHARED: Mutex<Weak<Cluster>> = Mutex::new(Weak::new());
-    let mut shared = SHARED.lock().ignore_poison();
+    let mut shared = SHARED.lock();
     shared.upgrade().unwrap_or_else(|| {
         let cluster = Arc::new(Cluster::form(&Setup { nodes: 1, ..Setup::default() }));
         cluster.apply(&(traffic::file(&[]) + &more_tables()));

@@ -6,11 +6,12 @@
 //! ```
 
 use gslb_slowdown::scaled;
+use parking_lot::Mutex;
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// A proxy that forwards all connections to one address with a delay. Dropping this value stops the proxy.
@@ -60,7 +61,7 @@ impl Drop for DelayProxy {
     fn drop(&mut self) {
         self.ended.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address);
-        for stream in self.streams.lock().expect("the lock is not poisoned").drain(..) {
+        for stream in self.streams.lock().drain(..) {
             let _ = stream.shutdown(Shutdown::Both);
         }
     }
@@ -83,7 +84,7 @@ fn forward(
         let byte_us = Arc::clone(byte_us);
         std::thread::spawn(move || write(to, &receiver, &byte_us));
     }
-    streams.lock().expect("the lock is not poisoned").extend([client, server]);
+    streams.lock().extend([client, server]);
     Ok(())
 }
 

@@ -1,11 +1,11 @@
 //! A mock endpoint for health probes: a small HTTP server whose response status can be changed.
 
 use gslb_slowdown::scaled;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 /// An HTTP server that answers every request with the same configurable status.
@@ -69,7 +69,7 @@ impl Endpoint {
     }
 
     pub fn answer_after(&self, delay: Duration) {
-        *self.shared.delay.lock().ignore_poison() = delay;
+        *self.shared.delay.lock() = delay;
     }
 
     /// Starts or stops answering every second request with status 500.
@@ -79,12 +79,12 @@ impl Endpoint {
 
     /// Makes the server respond with status 404 to requests for any other path.
     pub fn serve_only(&self, path: &'static str) {
-        *self.shared.path.lock().ignore_poison() = Some(path);
+        *self.shared.path.lock() = Some(path);
     }
 
     /// Returns the times at which the server closed a connection without responding.
     pub fn failed_at(&self) -> Vec<Instant> {
-        self.shared.failed.lock().ignore_poison().clone()
+        self.shared.failed.lock().clone()
     }
 
     pub fn requests(&self) -> u64 {
@@ -105,18 +105,18 @@ impl Shared {
             return drop((&mut &*stream).write_all(moved.as_bytes()));
         }
         let is_odd = self.requests.fetch_add(1, Ordering::Relaxed) % 2 == 1;
-        let only = *self.path.lock().ignore_poison();
+        let only = *self.path.lock();
         let exists = only.is_none() || request.split(' ').nth(1) == only;
         let status = if exists { self.status.load(Ordering::Relaxed) } else { 404 };
         let status = if is_odd && self.alternates.load(Ordering::Relaxed) { 500 } else { status };
-        let delay = *self.delay.lock().ignore_poison();
+        let delay = *self.delay.lock();
         crate::wait::let_time_pass(delay);
         if status != 0 {
             let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n");
             let _ =
                 (&mut &*stream).write_all(format!("{head}connection: close\r\n\r\n").as_bytes());
         } else {
-            self.failed.lock().ignore_poison().push(Instant::now());
+            self.failed.lock().push(Instant::now());
         }
     }
 }

@@ -1,13 +1,13 @@
 //! An HTTP server that records the POST requests of webhooks.
 
 use crate::loopback;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 #[derive(Clone, Debug)]
@@ -55,7 +55,7 @@ impl Receiver {
                         return;
                     };
                     let head = format!("HTTP/1.1 {} Test\r\nconnection: close\r\n", request.status);
-                    shared.1.lock().ignore_poison().push(request);
+                    shared.1.lock().push(request);
                     let _ = write!(
                         &stream,
                         "{head}content-length: {}\r\n\r\n{RESPONSE_BODY}",
@@ -77,7 +77,7 @@ impl Receiver {
 
     /// Returns the requests for a path, oldest first.
     pub fn requests(&self, path: &str) -> Vec<Request> {
-        self.shared.1.lock().ignore_poison().iter().filter(|it| it.path == path).cloned().collect()
+        self.shared.1.lock().iter().filter(|it| it.path == path).cloned().collect()
     }
 }
 

@@ -11,11 +11,10 @@ use crate::history::{self, Operation, RegisterOp, RegisterValue};
 use crate::load::random::Random;
 use crate::node::Node;
 use crate::operator::{CommandOutput, Operator};
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The lowest weight that clients write. A weight below the regions' declared weights would change the answers.
@@ -85,7 +84,7 @@ impl Registers {
 
     /// Returns the operations on one register, in no particular order.
     pub fn history(&self, register: usize) -> Vec<Operation> {
-        lock(&self.histories[register]).clone()
+        self.histories[register].lock().clone()
     }
 
     pub fn check(&self) -> Result<(), String> {
@@ -97,7 +96,7 @@ impl Registers {
     }
 
     fn acknowledged(&self) -> MutexGuard<'_, Vec<u64>> {
-        lock(&self.acknowledged)
+        self.acknowledged.lock()
     }
 
     fn record(
@@ -108,12 +107,8 @@ impl Registers {
         to: Option<u64>,
         action: RegisterOp,
     ) {
-        lock(&self.histories[register]).push(Operation { client, from, to, action });
+        self.histories[register].lock().push(Operation { client, from, to, action });
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().ignore_poison()
 }
 
 fn code(output: &CommandOutput) -> String {

@@ -1,16 +1,16 @@
 //! Counts the events of a test run. A run in which a required event never occurred has not tested everything that it
 //! claims to.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Mutex, MutexGuard};
 
 #[derive(Debug, Default)]
 pub struct Tally(Mutex<BTreeMap<String, u64>>);
 
 impl Tally {
     fn counts(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        self.0.lock().expect("the lock is not poisoned")
+        self.0.lock()
     }
 
     pub fn note(&self, event: &str) {

@@ -12,8 +12,9 @@ use gslb_identity::Authority;
 use gslb_model::{Config, document};
 use gslb_state::command::{AddWitness, PutConfig, PutNode};
 use gslb_state::{Command, Generation, Reply};
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tempfile::TempDir;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,11 +66,11 @@ impl Lab {
     }
 
     pub(super) fn timelines(&self) -> MutexGuard<'_, BTreeMap<u64, Timeline>> {
-        self.timelines.lock().unwrap()
+        self.timelines.lock()
     }
 
     pub(super) fn has(&self, fault: Fault) -> bool {
-        self.faults.lock().unwrap().contains(&fault)
+        self.faults.lock().contains(&fault)
     }
 
     /// Replaces the current faults.
@@ -81,7 +82,7 @@ impl Lab {
             let cut = layout.nodes().filter(|to| faults.contains(&Fault::Link(from_site, to.1)));
             cut.for_each(|(to, _)| self.network.cut(from, to, false));
         }
-        *self.faults.lock().unwrap() = faults;
+        *self.faults.lock() = faults;
     }
 
     /// Returns the first node of a site, which must be running.

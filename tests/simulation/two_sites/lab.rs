@@ -15,8 +15,9 @@ use gslb_identity::Authority;
 use gslb_state::command::{AddWitness, PutConfig, PutNode};
 use gslb_state::{Command, Generation, Reply};
 use gslb_tests::tally::Tally;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use tempfile::TempDir;
 
 /// Timeout for each stage of forming the cluster, in ms.
@@ -70,7 +71,7 @@ impl SiteLab {
     }
 
     pub(super) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        self.ledger.lock().unwrap()
+        self.ledger.lock()
     }
 
     pub(super) fn count(&self, event: &str) {

@@ -12,7 +12,8 @@ use clap::ValueEnum;
 use gslb_consensus::raft::Timers;
 use gslb_consensus::raft::simulation::FaultInjector;
 use gslb_state::{Proposal, State};
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 const SURVIVOR: u64 = 3;
 const STANDBY: u64 = 4;
@@ -148,7 +149,7 @@ impl FaultInjector for AfterTakeover {
         if state.config.regions.is_empty() {
             return;
         }
-        let mut first = self.first.lock().unwrap();
+        let mut first = self.first.lock();
         let first = first.get_or_insert_with(|| state.clone());
         if state.takeovers.records.is_empty() {
             return;

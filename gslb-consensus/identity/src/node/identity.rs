@@ -1,9 +1,9 @@
 //! A node's own identity, loaded from its identity directory.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::RwLock;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use rustls::{ClientConfig, ServerConfig};
@@ -85,12 +85,12 @@ impl Identity {
         let host = member_host(&self.as_peer(), self.node_id, &self.cluster);
         tls.check_usable(&host, UnixTime::since_unix_epoch(since))
             .map_err(|error| IdentityError::broken(&self.dir.join(CERTIFICATE), error))?;
-        *self.tls.write().ignore_poison() = Arc::new(tls);
+        *self.tls.write() = Arc::new(tls);
         Ok(())
     }
 
     pub fn tls(&self) -> Arc<NodeTls> {
-        Arc::clone(&self.tls.read().ignore_poison())
+        Arc::clone(&self.tls.read())
     }
 
     pub fn validity(&self) -> Validity {

@@ -1,10 +1,9 @@
 //! Detects two processes with one node identity, such as a virtual machine and its copy.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
-use gslb_sync::IgnorePoison;
 use tokio::time::Instant;
 
 /// Number of returns of an earlier process from which a node counts as cloned. After a restart, a delayed message of
@@ -33,7 +32,7 @@ impl Processes {
 
 impl Clones {
     pub(super) fn record(&self, node: u64, process: u64) {
-        let mut nodes = self.0.lock().ignore_poison();
+        let mut nodes = self.0.lock();
         let known = nodes.entry(node).or_default();
         if known.recent.iter().skip(1).any(|earlier| *earlier == process) {
             known.returns = Some((known.returns().saturating_add(1), Instant::now()));
@@ -44,7 +43,7 @@ impl Clones {
     }
 
     pub(in crate::raft) fn nodes(&self) -> BTreeSet<u64> {
-        let nodes = self.0.lock().ignore_poison();
+        let nodes = self.0.lock();
         nodes
             .iter()
             .filter(|(_, known)| known.returns() >= RETURNS_MIN)

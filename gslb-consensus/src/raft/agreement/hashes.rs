@@ -1,9 +1,7 @@
 //! The log hashes at this node's recent revisions, with which it checks the hash of a member that is behind it.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-
-use gslb_sync::IgnorePoison;
 
 use gslb_state::{LogHash, Revision, State};
 
@@ -15,7 +13,7 @@ pub(crate) struct RecentHashes(Mutex<BTreeMap<Revision, LogHash>>);
 
 impl RecentHashes {
     pub(in crate::raft) fn record(&self, state: &State) {
-        let mut hashes = self.0.lock().ignore_poison();
+        let mut hashes = self.0.lock();
         hashes.extend(state.log_hash.map(|hash| (state.revision(), hash)));
         if hashes.len() > HASHES_MAX {
             hashes.pop_first();
@@ -24,17 +22,17 @@ impl RecentHashes {
 
     /// Starts again from the state in a snapshot.
     pub(in crate::raft) fn restart_at(&self, state: &State) {
-        self.0.lock().ignore_poison().clear();
+        self.0.lock().clear();
         self.record(state);
     }
 
     pub(super) fn newest(&self) -> Option<(Revision, LogHash)> {
-        self.0.lock().ignore_poison().last_key_value().map(|(revision, hash)| (*revision, *hash))
+        self.0.lock().last_key_value().map(|(revision, hash)| (*revision, *hash))
     }
 
     /// Returns the hash at a revision, or `None` if this node has not reached or has forgotten that revision.
     pub(super) fn at(&self, revision: Revision) -> Option<LogHash> {
-        let hashes = self.0.lock().ignore_poison();
+        let hashes = self.0.lock();
         // This node may have a blank entry at that index, which leaves the hash unchanged.
         let (before, hash) = hashes.range(..=revision).next_back()?;
         let (after, _) = hashes.range(revision..).next()?;

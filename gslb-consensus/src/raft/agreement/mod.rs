@@ -12,15 +12,15 @@
 mod clones;
 mod hashes;
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::State;
 use bytes::Bytes;
 use futures::future::join_all;
-use gslb_sync::IgnorePoison;
 use openraft::raft::AppendEntriesRequest;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
@@ -72,11 +72,11 @@ impl Agreement {
     }
 
     fn differs_at(&self, branch: Branch, node: u64) -> Option<u64> {
-        self.differences.lock().ignore_poison().get(&(branch, node)).copied()
+        self.differences.lock().get(&(branch, node)).copied()
     }
 
     fn record(&self, branch: Branch, node: u64, index: u64) {
-        self.differences.lock().ignore_poison().entry((branch, node)).or_insert_with(|| {
+        self.differences.lock().entry((branch, node)).or_insert_with(|| {
             tracing::error!(
                 node,
                 index,
@@ -91,7 +91,7 @@ impl Core {
     /// Returns the members on this node's branch that have committed a different log.
     pub(super) fn diverged_members(&self) -> BTreeSet<u64> {
         let state = self.view.state();
-        let differences = self.agreement.differences.lock().ignore_poison();
+        let differences = self.agreement.differences.lock();
         let current = differences.keys().filter(|(branch, _)| *branch == Branch::of(&state));
         current.map(|(_, node)| *node).filter(|node| !state.has_removed(*node)).collect()
     }
@@ -147,7 +147,7 @@ impl Core {
             Some((index, false)) => agreement.record(branch, node, index),
             // Equal hashes before the difference do not refute it.
             Some((index, true)) if Some(index) >= known => {
-                agreement.differences.lock().ignore_poison().remove(&(branch, node));
+                agreement.differences.lock().remove(&(branch, node));
             }
             _ => known.into_iter().for_each(|index| agreement.record(branch, node, index)),
         }

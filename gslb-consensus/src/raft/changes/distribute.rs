@@ -3,14 +3,14 @@
 //! The log is replicated in order, so a large entry would hold back the health changes and drains behind it. Once the
 //! members have its pieces, the entry is as quick to replicate as a small one.
 
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
-use gslb_sync::IgnorePoison;
 use tokio::time::{Instant, sleep_until};
 
 use crate::pieces::{self, LARGE_BYTES};
@@ -32,13 +32,13 @@ pub(crate) struct Series(Mutex<Option<(Instant, Instant)>>);
 impl Series {
     /// Returns the start of the series to which a new command belongs.
     fn join(&self) -> Instant {
-        let (mut series, now) = (self.0.lock().ignore_poison(), Instant::now());
+        let (mut series, now) = (self.0.lock(), Instant::now());
         let current = series.filter(|(_, active)| active.elapsed() < PAUSE_MAX);
         series.insert((current.map_or(now, |(start, _)| start), now)).0
     }
 
     fn extend(&self, start: Instant) {
-        *self.0.lock().ignore_poison() = Some((start, Instant::now()));
+        *self.0.lock() = Some((start, Instant::now()));
     }
 }
 

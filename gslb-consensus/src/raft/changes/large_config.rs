@@ -11,7 +11,6 @@
 //! The configuration has no effect until the final `PutStaged` command. If an attempt is interrupted, the next attempt
 //! from any node can reuse its staged chunks. Unused chunks expire automatically.
 
-use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,7 +105,7 @@ impl Core {
         let done = compute(Priority::Low, work).await;
         let done = done.map_err(|error| ProposeError::Stopped { reason: error.to_string() })?;
         if let Ok(cut) = &done {
-            *self.last_tried.lock().ignore_poison() = Some(cut.put.clone());
+            *self.last_tried.lock() = Some(cut.put.clone());
         }
         Ok(done)
     }
@@ -160,7 +159,7 @@ impl Core {
     /// Returns whether `command` applies the staged configuration that this node last checked in a dry run. If so, the
     /// dry run need not be repeated.
     pub(crate) fn has_tried(&self, command: &Command) -> bool {
-        let tried = self.last_tried.lock().ignore_poison();
+        let tried = self.last_tried.lock();
         matches!((command, &*tried), (Command::PutStaged(put), Some(tried)) if put == tried)
     }
 }

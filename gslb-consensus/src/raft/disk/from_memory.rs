@@ -9,11 +9,11 @@
 //!
 //! The node still probes. Its polls go to the leader, which keeps its health votes for as long as the polls advance.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
-use gslb_sync::IgnorePoison;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -51,7 +51,7 @@ struct Progress {
 impl MemoryFollowers {
     /// Records a poll by a member that has applied the log up to `applied`, while this node is at `newest`.
     fn record_poll(&self, member: u64, applied: u64, newest: u64) {
-        let mut members = self.0.lock().ignore_poison();
+        let mut members = self.0.lock();
         // A member that cannot apply the next entry repeats its poll, but follows nothing.
         let is_stuck =
             applied < newest && members.get(&member).is_some_and(|last| last.applied == applied);
@@ -62,7 +62,7 @@ impl MemoryFollowers {
 
     /// Returns the time since a member was last up to date or catching up, or `None` if it has never polled this node.
     pub(in crate::raft) fn time_since_progress(&self, member: u64) -> Option<Duration> {
-        self.0.lock().ignore_poison().get(&member).map(|progress| progress.at.elapsed())
+        self.0.lock().get(&member).map(|progress| progress.at.elapsed())
     }
 }
 
@@ -77,7 +77,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
                 leader = core.follow(source).await;
                 turn += 1;
             }
-            *core.memory_leader.lock().ignore_poison() = leader;
+            *core.memory_leader.lock() = leader;
             if core.cannot_write() {
                 core.refresh_status();
             }

@@ -4,18 +4,17 @@
 //! "GSLBSNP1" | meta length u32 | meta (wire v1) | body length u64 | State::encode() | CRC-32
 //! ```
 
+use parking_lot::{RwLock, RwLockReadGuard};
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{RwLock, RwLockReadGuard};
 
 use crate::raft::takeover::Branch;
 use crate::raft::transport::wire::Wire;
 use crate::raft::types::SnapshotMeta;
 use gslb_identity::write_atomic;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
 
 /// The first bytes of a snapshot file. The last character is the format version.
 const MAGIC: &[u8; 8] = b"GSLBSNP1";
@@ -105,7 +104,7 @@ impl SnapshotDir {
 
     /// Keeps the directory on `branch` until the guard is dropped. Fails if this node has left that branch.
     fn stay_on(&self, branch: Branch) -> io::Result<RwLockReadGuard<'_, Option<Branch>>> {
-        let current = self.branch.read().ignore_poison();
+        let current = self.branch.read();
         if current.is_some_and(|current| current != branch) {
             return Err(io::Error::other("the snapshot belongs to the history before a takeover"));
         }
@@ -128,7 +127,7 @@ impl SnapshotDir {
 
     /// Replaces all snapshots with the first snapshot of the next branch.
     pub(crate) fn enter_next_branch(&self, meta: &SnapshotMeta, branch: Branch) -> io::Result<()> {
-        *self.branch.write().ignore_poison() = Some(branch);
+        *self.branch.write() = Some(branch);
         self.list()?.into_iter().try_for_each(fs::remove_file)?;
         // Make the deletions durable first, because an old snapshot may have a higher index than the new one.
         File::open(&self.dir)?.sync_all()?;

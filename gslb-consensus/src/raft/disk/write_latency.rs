@@ -3,9 +3,8 @@
 //! Every change waits for the disks of a majority, and a leader whose disk stalls for longer than an election timeout
 //! loses leadership. These measurements let a node report a slow disk before that happens.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -103,7 +102,7 @@ impl Stopwatch {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Inner) -> T) -> T {
-        work(&mut self.inner.lock().ignore_poison())
+        work(&mut self.inner.lock())
     }
 }
 

@@ -16,7 +16,6 @@ use crate::raft::core::Core;
 use crate::raft::transport::client::Lane;
 use gslb_state::emergency::{DropCause, EmergencyChange, EmergencyId, Outcome, PendingChange};
 use gslb_state::{decode_message, encode_message};
-use gslb_sync::IgnorePoison;
 
 pub(super) const OFFER_PATH: &str = "/emergency/v1/offer";
 pub(super) const POLL_PATH: &str = "/emergency/v1/poll";
@@ -70,7 +69,7 @@ impl Core {
         if source.is_some()
             && (!offer.changes.is_empty() || self.emergency_view().changes.is_empty())
         {
-            *self.emergency.source.lock().ignore_poison() = source;
+            *self.emergency.source.lock() = source;
         }
         let (state, now_ms) = (self.view.state(), self.estimated_time_ms());
         self.emergency.store.add_received(offer.changes, &state, offer.now_ms, now_ms);

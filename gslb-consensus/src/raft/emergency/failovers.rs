@@ -7,10 +7,11 @@
 //! ```
 
 use super::served_alone::ServedAlone;
+use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::{Arc, MutexGuard};
+use std::sync::Arc;
 
 use axum::Json;
 use bytes::Bytes;
@@ -19,7 +20,6 @@ use gslb_identity::write_atomic;
 use gslb_state::served::LocalChanges;
 use gslb_state::sites::{LocalFailover, RecordFailovers};
 use gslb_state::{Command, Feature, Revision, State, Subject, decode_message, encode_message};
-use gslb_sync::IgnorePoison;
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -203,7 +203,7 @@ impl Cluster {
 
 impl Core {
     fn failovers(&self) -> MutexGuard<'_, Memory> {
-        self.emergency.failovers.lock().ignore_poison()
+        self.emergency.failovers.lock()
     }
 
     fn change_failovers(&self, change: impl FnOnce(&mut Memory)) {

@@ -22,8 +22,9 @@ mod unconfirmed;
 #[cfg(test)]
 mod tests;
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use tokio::sync::watch;
 
@@ -35,7 +36,6 @@ use crate::disk_watch::DiskWatch;
 use crate::emergency::{Delivery, EmergencyStore, ServingReporter};
 use crate::follow::Dialer;
 use gslb_state::emergency::{EmergencyId, EmergencyView, RequestTag};
-use gslb_sync::IgnorePoison;
 
 pub use submit::EmergencyRequest;
 
@@ -90,7 +90,7 @@ impl Core {
     /// Returns the address of a node that signs the answers of this observer's unsettled changes, if there are any.
     /// Without a quorum, that node also signs the answers that follow the expiry of a committed change.
     pub(super) fn emergency_source(&self) -> Option<String> {
-        let source = self.emergency.source.lock().ignore_poison().clone();
+        let source = self.emergency.source.lock().clone();
         let (view, has_quorum) =
             (self.emergency_view(), self.has_recent_quorum(self.timers.quorum_timeout()));
         source.filter(|_| !view.changes.is_empty() || (view.is_overlaid && !has_quorum))

@@ -20,7 +20,6 @@ use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
 use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView, RequestTag, Submission};
 use gslb_state::{Envelope, Proposal, RefusalCode, Reply, ServedState, State, Subject};
-use gslb_sync::IgnorePoison;
 
 /// How long a node waits for the leader to confirm a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
@@ -111,7 +110,7 @@ impl Core {
     /// Remembers an ordinary request that this node is about to propose.
     pub(in crate::raft) fn note_request(&self, proposal: &Proposal, origin: &Origin) {
         if proposal.command.moves_traffic() {
-            let mut recent = self.emergency.recent_requests.lock().ignore_poison();
+            let mut recent = self.emergency.recent_requests.lock();
             if recent.len() >= RECENT_REQUESTS_MAX {
                 recent.pop_front();
             }
@@ -142,7 +141,7 @@ impl Core {
             });
         }
         let unconfirmed = self.unconfirmed_changes();
-        let mut recent = Vec::from(self.emergency.recent_requests.lock().ignore_poison().clone());
+        let mut recent = Vec::from(self.emergency.recent_requests.lock().clone());
         let newest = unconfirmed.iter().rev().take(RECENT_REQUESTS_MAX);
         recent.extend(newest.map(|change| RequestTag::new(change.client, change.seq)));
         let envelope = Envelope { stamp_ms: now_ms, ..origin.clone().envelope(&request.proposal) };

@@ -18,9 +18,8 @@
 //! 5 % slower until the two meet. After a large error they never do, so durations must stay nearly exact meanwhile.
 
 use super::wall_clock::{CORRECTION_MS, WallClock, has_jumped, ms};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -87,7 +86,7 @@ impl Timekeeper {
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Inner) -> T) -> T {
-        work(&mut self.inner.lock().ignore_poison())
+        work(&mut self.inner.lock())
     }
 
     pub(in crate::raft) fn observe_cluster_time(&self, cluster_ms: u64, now: Instant) {

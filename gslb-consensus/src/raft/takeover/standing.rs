@@ -1,10 +1,9 @@
 //! The summary that nodes exchange to find other branches, and this node's verdicts on the branches that it has seen.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
-use gslb_sync::IgnorePoison;
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -142,7 +141,7 @@ impl Core {
     ) -> Result<(), TakeoverError> {
         let sightings = &self.takeover.sightings;
         if standing.branch == self.branch() {
-            sightings.by_node.lock().ignore_poison().remove(&node);
+            sightings.by_node.lock().remove(&node);
             return Ok(());
         }
         self.addresses.set_if_unknown(node, &standing.raft);
@@ -155,7 +154,7 @@ impl Core {
             at: Instant::now(),
         };
         let conflict = sighting.conflict();
-        let previous = sightings.by_node.lock().ignore_poison().insert(node, sighting);
+        let previous = sightings.by_node.lock().insert(node, sighting);
         if let Some(reason) = conflict
             && previous.is_none_or(|previous| previous.conflict().is_none())
         {
@@ -168,7 +167,7 @@ impl Core {
     /// Returns the nodes that were recently seen on other branches.
     pub(super) fn sightings(&self) -> Vec<Sighting> {
         let own = self.branch();
-        let mut by_node = self.takeover.sightings.by_node.lock().ignore_poison();
+        let mut by_node = self.takeover.sightings.by_node.lock();
         by_node.retain(|_, seen| seen.judged_on == own && seen.at.elapsed() < SIGHTING_LIFETIME);
         by_node.values().cloned().collect()
     }

@@ -1,10 +1,10 @@
 //! Reads a node's whole log, including the tail that it has not applied. Other nodes may have committed those entries.
 
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
-use gslb_sync::IgnorePoison;
 use openraft::EntryPayload;
 use serde::{Deserialize, Serialize};
 
@@ -107,16 +107,16 @@ impl Core {
         let cache = &self.takeover.replayed.0;
         let (branch, end) = (Branch::of(&tail.applied), LogEnd::of(&tail.meta));
         if tail.entries.is_empty() {
-            *cache.lock().ignore_poison() = None;
+            *cache.lock() = None;
             return Ok(tail.applied);
         }
-        let cached = cache.lock().ignore_poison().clone();
+        let cached = cache.lock().clone();
         if let Some(cached) = cached.filter(|cached| cached.branch == branch && cached.end == end) {
             return Ok(cached.state);
         }
         let state = in_background(move || apply_all(&tail.applied, &tail.entries)).await;
         let state = Arc::new(state.map_err(TakeoverError::failed)?);
-        *cache.lock().ignore_poison() = Some(Replayed { branch, end, state: Arc::clone(&state) });
+        *cache.lock() = Some(Replayed { branch, end, state: Arc::clone(&state) });
         Ok(state)
     }
 

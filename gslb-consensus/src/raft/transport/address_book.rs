@@ -1,10 +1,9 @@
 //! Resolves the TLS server name of each node to the node's known address. The server name itself is never looked up in
 //! DNS.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::RwLock;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::RwLock;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
@@ -37,7 +36,7 @@ impl NodeAddress {
 
 impl AddressBook {
     pub(crate) fn set(&self, id: u64, address: &str) {
-        let mut book = self.0.write().ignore_poison();
+        let mut book = self.0.write();
         if book.get(&id).is_none_or(|known| known.recorded != address) {
             book.insert(id, NodeAddress::new(address));
         }
@@ -48,33 +47,33 @@ impl AddressBook {
     pub(crate) fn set_found(&self, id: u64, recorded: &str, address: &str) -> bool {
         let found = (address != recorded).then(|| address.to_owned());
         let entry = NodeAddress { found: found.clone(), ..NodeAddress::new(recorded) };
-        let mut book = self.0.write().ignore_poison();
+        let mut book = self.0.write();
         let before = book.insert(id, entry).and_then(|before| before.found);
         found.is_some() && found != before
     }
 
     pub(super) fn set_source(&self, id: u64, source: IpAddr) {
-        if let Some(known) = self.0.write().ignore_poison().get_mut(&id) {
+        if let Some(known) = self.0.write().get_mut(&id) {
             known.source = Some((source.to_canonical(), Instant::now()));
         }
     }
 
     /// Returns the source of a node's recent connection with its recorded port, if the node is recorded by host name.
     pub(super) fn source(&self, id: u64) -> Option<String> {
-        let book = self.0.read().ignore_poison();
+        let book = self.0.read();
         let known = book.get(&id).filter(|it| it.recorded.parse::<SocketAddr>().is_err())?;
         let (source, _) = known.source.filter(|(_, at)| at.elapsed() < SOURCE_LIFETIME)?;
         Some(SocketAddr::new(source, known.recorded.rsplit_once(':')?.1.parse().ok()?).to_string())
     }
 
     pub(crate) fn set_if_unknown(&self, id: u64, address: &str) {
-        let mut book = self.0.write().ignore_poison();
+        let mut book = self.0.write();
         book.entry(id).or_insert_with(|| NodeAddress::new(address));
     }
 
     /// Returns a node's possible addresses, most likely first.
     fn get(&self, id: u64) -> Vec<String> {
-        let book = self.0.read().ignore_poison();
+        let book = self.0.read();
         let Some(NodeAddress { recorded, found, .. }) = book.get(&id) else { return Vec::new() };
         // Include the recorded address too, because the node may have moved back.
         found.iter().chain([recorded]).cloned().collect()

@@ -1,12 +1,11 @@
 //! Holds the pieces that other members have uploaded, until a manifest turns them into the body of a request.
 
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
-use gslb_sync::IgnorePoison;
 use tokio::time::Instant;
 
 use super::upload::Part;
@@ -30,7 +29,7 @@ impl Inbox {
     /// Stores a compressed piece, which is preceded by its name. Returns `None` if `message` is too short.
     pub(super) fn store(&self, message: &[u8]) -> Option<()> {
         let (name, piece) = message.split_first_chunk()?;
-        let mut contents = self.0.lock().ignore_poison();
+        let mut contents = self.0.lock();
         // Copy the piece, or it would keep the connection's whole read buffer alive.
         contents.pieces.insert(*name, Bytes::copy_from_slice(piece));
         contents.last_piece = Some(Instant::now());
@@ -38,12 +37,12 @@ impl Inbox {
     }
 
     pub(super) fn record_entries(&self) {
-        self.0.lock().ignore_poison().last_entries = Some(Instant::now());
+        self.0.lock().last_entries = Some(Instant::now());
     }
 
     /// Returns the time since log entries or a piece last arrived, or `None` if none ever has.
     pub(in crate::raft) fn silence(&self) -> Option<Duration> {
-        let contents = self.0.lock().ignore_poison();
+        let contents = self.0.lock();
         contents.last_piece.max(contents.last_entries).map(|at| at.elapsed())
     }
 
@@ -52,7 +51,7 @@ impl Inbox {
         &self,
         manifest: Vec<Part>,
     ) -> Result<impl Iterator<Item = io::Result<Bytes>> + use<>, BTreeSet<PieceName>> {
-        let pieces = &mut self.0.lock().ignore_poison().pieces;
+        let pieces = &mut self.0.lock().pieces;
         let (mut taken, mut missing) = (Vec::new(), BTreeSet::new());
         for part in manifest {
             match part {
@@ -78,7 +77,7 @@ impl Inbox {
 
     /// Drops the pieces of abandoned transfers.
     pub(in crate::raft) fn expire(&self) {
-        let mut contents = self.0.lock().ignore_poison();
+        let mut contents = self.0.lock();
         if contents.last_piece.is_some_and(|at| at.elapsed() > IDLE_TIMEOUT) {
             contents.pieces.clear();
         }

@@ -3,12 +3,12 @@
 //! Each member pings every other member, and the response lists the responder's own results. The results select a relay
 //! around a broken link, and distinguish such a link from a dead node.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use gslb_sync::IgnorePoison;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
@@ -67,7 +67,7 @@ impl Links {
     /// Returns the member that should carry requests to `node`, or `None` for the direct link. That member must have
     /// reached the node after the direct link failed, so requests to a dead node are not relayed.
     pub(super) fn relay_to(&self, node: u64) -> Option<u64> {
-        let links = self.0.lock().ignore_poison();
+        let links = self.0.lock();
         let since = links.get(&node)?.unstable_since?;
         let relays = links.iter().filter(|(_, link)| {
             let is_recent =
@@ -80,7 +80,7 @@ impl Links {
     /// Returns whether the last ping has reached `node`, or a relay reaches it.
     pub(in crate::raft) fn reaches(&self, node: u64) -> bool {
         self.relay_to(node).is_some()
-            || self.0.lock().ignore_poison().get(&node).is_some_and(|link| link.failures == 0)
+            || self.0.lock().get(&node).is_some_and(|link| link.failures == 0)
     }
 
     /// Returns whether `node` has stopped responding to pings, and no relay reaches it.
@@ -89,13 +89,13 @@ impl Links {
     }
 
     pub(super) fn has_failed(&self, node: u64) -> bool {
-        self.0.lock().ignore_poison().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
+        self.0.lock().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
     }
 
     /// Returns for how long `node` has had no contact with this member (`own_id`), or with any member that it reaches.
     /// Both directions count, because a node that only receives requests cannot update its votes.
     pub(in crate::raft) fn silence(&self, own_id: u64, node: u64) -> Duration {
-        let links = self.0.lock().ignore_poison();
+        let links = self.0.lock();
         let Some(direct) = links.get(&node) else { return Duration::ZERO };
         let reached = || links.iter().filter(|(_, link)| link.failures < FAILURES_MIN);
         let inbound =
@@ -112,14 +112,14 @@ impl Links {
 
     /// Encodes the response to a ping.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let links = self.0.lock().ignore_poison();
+        let links = self.0.lock();
         let listed = links.iter().filter(|(_, link)| link.theirs.is_some());
         postcard::to_stdvec(&Contacts::from_iter(listed.map(|(id, link)| (*id, link.contact()))))
             .unwrap_or_default()
     }
 
     fn record(&self, node: u64, sent: Instant, response: Option<(StatusCode, &[u8])>) {
-        let mut links = self.0.lock().ignore_poison();
+        let mut links = self.0.lock();
         let new = Link {
             reached_at: sent,
             failures: 0,
@@ -171,7 +171,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
     loop {
         let members = Arc::clone(&core.view.state().nodes);
         core.learn_addresses(&core.view.state());
-        messenger.links.0.lock().ignore_poison().retain(|id, _| members.contains_key(id));
+        messenger.links.0.lock().retain(|id, _| members.contains_key(id));
         let ping = async |id: u64| {
             let sent = Instant::now();
             let response = messenger

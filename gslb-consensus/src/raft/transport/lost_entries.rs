@@ -4,9 +4,8 @@
 //! directory is restored. The leader resends the entries. Operators must still be warned, because a second such loss at
 //! the wrong moment could undo a committed change.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use openraft::raft::AppendEntriesRequest;
@@ -27,11 +26,11 @@ impl LostEntries {
             "the node lost log entries that it had confirmed: its disk loses data that it reports as written, or \
              an old copy of its data directory was restored; sending the entries again"
         );
-        self.0.lock().ignore_poison().insert(id, Instant::now());
+        self.0.lock().insert(id, Instant::now());
     }
 
     pub(crate) fn recent(&self) -> BTreeSet<u64> {
-        let mut lost = self.0.lock().ignore_poison();
+        let mut lost = self.0.lock();
         lost.retain(|_, at| at.elapsed() < REPORT_DURATION);
         lost.keys().copied().collect()
     }

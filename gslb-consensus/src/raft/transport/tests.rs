@@ -1,6 +1,7 @@
 //! Tests that a slow link, a stalled snapshot or a flood of commands does not block other traffic.
 
-use std::sync::{Arc, Condvar, Mutex};
+use parking_lot::{Condvar, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::slow_link::{Pace, SlowLink};
@@ -163,9 +164,9 @@ async fn excess_commands_are_refused_as_busy() {
     let hold = Arc::clone(&held);
     let gate: Gate = Arc::new(move |_, _| {
         let (is_held, changed) = &*hold;
-        let mut held = is_held.lock().unwrap();
+        let mut held = is_held.lock();
         while *held {
-            held = changed.wait(held).unwrap();
+            changed.wait(&mut held);
         }
         Ok(())
     });
@@ -193,7 +194,7 @@ async fn excess_commands_are_refused_as_busy() {
     });
     assert_eq!(refused.await.unwrap(), Err(ProposeError::Busy));
     let own = send(&one, Proof::Node);
-    *held.0.lock().unwrap() = false;
+    *held.0.lock() = false;
     held.1.notify_all();
     for answer in waiting.into_iter().chain([own]) {
         let answer = answer.await.unwrap();

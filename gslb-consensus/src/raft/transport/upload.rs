@@ -6,14 +6,13 @@
 //!
 //! The receiver keeps the pieces of a failed attempt, and an upload times out only if it makes no progress.
 
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
-use std::sync::Mutex;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
-use gslb_sync::IgnorePoison;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -112,15 +111,15 @@ pub(crate) struct Uploads(Mutex<BTreeMap<u64, Option<Instant>>>);
 
 impl Uploads {
     pub(in crate::raft) fn has_failed(&self, node: u64) -> bool {
-        self.0.lock().ignore_poison().get(&node) == Some(&None)
+        self.0.lock().get(&node) == Some(&None)
     }
 
     fn record(&self, node: u64, is_acknowledged: bool) {
-        self.0.lock().ignore_poison().insert(node, is_acknowledged.then(Instant::now));
+        self.0.lock().insert(node, is_acknowledged.then(Instant::now));
     }
 
     fn is_stalled(&self, node: u64, started: Instant) -> bool {
-        let acknowledged = self.0.lock().ignore_poison().get(&node).copied().flatten();
+        let acknowledged = self.0.lock().get(&node).copied().flatten();
         acknowledged.map_or(started, |at| at.max(started)).elapsed() > STALL_TIMEOUT
     }
 }

@@ -17,14 +17,14 @@ pub use resolv_conf::ResolvConf;
 
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::DnsName;
-use gslb_sync::IgnorePoison;
 use hosts_file::HostsFile;
+use parking_lot::Mutex;
 use response::{CNAMES_MAX, ChainEnd};
 use servers::{Question, Servers};
 use std::collections::BTreeSet;
 use std::io;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::time::Instant;
 
@@ -115,7 +115,7 @@ impl StubResolver {
     }
 
     fn files(&self) -> Arc<Files> {
-        let mut loaded = self.files.lock().ignore_poison();
+        let mut loaded = self.files.lock();
         if let Some((checked, files)) = &*loaded
             && checked.elapsed() < RELOAD_INTERVAL
         {

@@ -12,10 +12,9 @@ use futures::stream::FuturesUnordered;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, records};
 use gslb_model::DnsName;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -158,7 +157,7 @@ impl Servers {
         {
             return Err(LookupError::Shortage(crate::shortage_towards(shortage, server)));
         }
-        let mut contacts = self.contacts.lock().ignore_poison();
+        let mut contacts = self.contacts.lock();
         let Ok(result) = result else {
             if !matches!(contacts.get(&server), Some(Contact::Responded(at)) if *at > sent) {
                 contacts.insert(server, Contact::TimedOut(Instant::now()));
@@ -170,7 +169,7 @@ impl Servers {
     }
 
     fn is_silent(&self, server: SocketAddr) -> bool {
-        let contact = self.contacts.lock().ignore_poison().get(&server).copied();
+        let contact = self.contacts.lock().get(&server).copied();
         matches!(contact, Some(Contact::TimedOut(at)) if at.elapsed() < SILENCE_MEMORY)
     }
 }

@@ -18,13 +18,13 @@ use gslb_api::{
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
 use gslb_model::limits::TIMEOUT_MS_MAX;
-use gslb_sync::IgnorePoison;
 use jiff::fmt::rfc2822::DateTimeParser;
+use parking_lot::Mutex;
 use reqwest::{Method, RequestBuilder, Response, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 /// Connect timeout, after which the client tries the next node.
@@ -367,7 +367,7 @@ impl Client {
         if let Some(id) = id {
             request = request.header("gslb-client", format!("{id:032x}")).header("gslb-seq", 1);
         }
-        if let Some(person) = &*self.user_address.lock().ignore_poison() {
+        if let Some(person) = &*self.user_address.lock() {
             request = request.header(PERSON_HEADER, person);
         }
         if let Some(accepted) = &self.accepted {

@@ -11,11 +11,11 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::middleware::Next;
 use axum::response::IntoResponse;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::Serialize;
 use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 const VERSION_HEADER: &str = "page-version";
 /// Number of pages that a session keeps. Each visible tab needs one; further tabs get whole pages.
@@ -52,7 +52,7 @@ impl SentPages {
         let mut hasher = DefaultHasher::new();
         html.hash(&mut hasher);
         let version = format!("{:x}", hasher.finish());
-        let mut pages = self.0.lock().ignore_poison();
+        let mut pages = self.0.lock();
         let index = pages.iter().position(|page| page.version.as_bytes() == base);
         let old = index.and_then(|index| pages.remove(index));
         let edits = edits(old.as_ref().map_or("", |page| &page.html), &html);

@@ -13,10 +13,10 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use gslb_identity::crypto::random;
 use gslb_model::digest::hex;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// Security headers for every response. Pages may load scripts and other resources only from the console. The referrer
 /// policy is `same-origin`, because with `no-referrer` browsers would also omit the origin of form submissions.
@@ -77,7 +77,7 @@ impl Guard {
 
     /// Returns the one-time URL that signs a browser in.
     pub(super) fn address(&self) -> String {
-        let key = self.key.lock().ignore_poison().clone();
+        let key = self.key.lock().clone();
         let mut host = self.bound;
         if host.ip().is_unspecified() {
             host.set_ip(if host.is_ipv4() {
@@ -146,7 +146,7 @@ pub(super) async fn enter(
     State((guard, home)): State<(Arc<Guard>, String)>,
     Query(given): Query<Key>,
 ) -> Result<Response, Failure> {
-    let mut key = guard.key.lock().ignore_poison();
+    let mut key = guard.key.lock();
     if key.as_ref() != Some(&given.key) {
         return Err(Failure::new(StatusCode::FORBIDDEN, KEY_USED_MESSAGE));
     }

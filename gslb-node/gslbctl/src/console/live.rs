@@ -10,9 +10,9 @@ use axum::response::IntoResponse;
 use axum::response::sse::{Event, Sse};
 use futures::stream::unfold;
 use gslb_api::StatusReply;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -38,7 +38,7 @@ pub(super) struct PolledStatus(Mutex<Option<(Instant, StatusReply)>>);
 
 impl PolledStatus {
     pub(super) fn take(&self) -> Option<StatusReply> {
-        let (at, status) = self.0.lock().ignore_poison().take()?;
+        let (at, status) = self.0.lock().take()?;
         (at.elapsed() < POLLED_AGE_MAX).then_some(status)
     }
 }
@@ -62,7 +62,7 @@ async fn poll(console: &Console) -> Result<PollResult> {
     let summary =
         format!("{revision} {summary} {warnings:?} {regions:?} {leader:?} {failed} {period}");
     let time = clock(status.now_ms);
-    *console.polled.0.lock().ignore_poison() = Some((Instant::now(), status));
+    *console.polled.0.lock() = Some((Instant::now(), status));
     Ok(Ok((summary, time)))
 }
 

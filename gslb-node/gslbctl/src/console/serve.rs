@@ -21,8 +21,9 @@ use gslb_api::{
     LoadReply, WhoReply,
 };
 use gslb_state::Role;
+use parking_lot::Mutex;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Instant;
 use tokio::net::TcpListener;
 

@@ -1,10 +1,10 @@
 //! The sessions of the team console. A user who signs in repeatedly evicts only that user's own sessions.
 
 use axum::Router;
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use std::cmp::Reverse;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The lifetime of a session.
@@ -34,7 +34,7 @@ pub(super) struct Sessions(Mutex<HashMap<String, Session>>);
 
 impl Sessions {
     fn all(&self) -> MutexGuard<'_, HashMap<String, Session>> {
-        self.0.lock().ignore_poison()
+        self.0.lock()
     }
 
     pub(super) fn add(&self, id: String, session: Session, now: Instant) {

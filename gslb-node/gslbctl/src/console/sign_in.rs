@@ -17,7 +17,6 @@ use axum::{Extension, Form};
 use data_encoding::BASE64URL_NOPAD;
 use gslb_api::{ErrorCode, SignInProviders, WhoReply};
 use gslb_listener::source_of;
-use gslb_sync::IgnorePoison;
 use serde::Deserialize;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -86,7 +85,7 @@ fn client_for(
     headers: &HeaderMap,
 ) -> Result<Client, Failure> {
     let client = Client::new(&team.context)?.with_token(token);
-    *client.user_address().lock().ignore_poison() = Some(client_address(from, headers));
+    *client.user_address().lock() = Some(client_address(from, headers));
     Ok(client)
 }
 

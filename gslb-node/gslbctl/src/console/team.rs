@@ -21,7 +21,6 @@ use axum::routing::{get, post};
 use axum::{Extension, Router};
 
 use gslb_listener::Queues;
-use gslb_sync::IgnorePoison;
 use rustls::ServerConfig;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -163,7 +162,7 @@ async fn page(
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
     let is_read = request.method() == Method::GET;
     if let Some((pages, user_address)) = team.sessions.pages(&id, Instant::now()) {
-        *user_address.lock().ignore_poison() = Some(client_address(from, request.headers()));
+        *user_address.lock() = Some(client_address(from, request.headers()));
         let response = pages.oneshot(request).await.into_response();
         if response.status() != StatusCode::UNAUTHORIZED {
             return response;

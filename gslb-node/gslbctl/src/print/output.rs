@@ -4,10 +4,9 @@ use super::table::{Screen, Table, View};
 use super::text::wrap;
 use crate::{CtlError, Result};
 use gslb_model::text::{escape_json, sanitize};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::Serialize;
 use std::io::{ErrorKind, IsTerminal, Write};
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 static IS_READER_GONE: AtomicBool = AtomicBool::new(false);
@@ -28,11 +27,11 @@ pub struct Page(Mutex<String>);
 impl Page {
     /// Returns the collected text and empties the buffer.
     pub fn take(&self) -> String {
-        std::mem::take(&mut self.0.lock().ignore_poison())
+        std::mem::take(&mut self.0.lock())
     }
 
     fn add(&self, text: &str) {
-        self.0.lock().ignore_poison().push_str(text);
+        self.0.lock().push_str(text);
     }
 }
 

@@ -17,14 +17,14 @@ use crate::protocol::Protocol;
 use gslb_clock as clock;
 use gslb_data_path::answer::counters::Count;
 use gslb_data_path::wire::header::{self, Header};
-use gslb_sync::IgnorePoison;
+use parking_lot::{Mutex, MutexGuard};
 use rtrb::{Consumer, Producer, RingBuffer};
 use std::cell::RefCell;
 use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::net::SocketAddr;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 /// Size of the ring buffer between one thread and one log, in bytes. It holds about 7,000 ordinary queries with their
 /// answers.
@@ -82,7 +82,7 @@ impl Tap {
     }
 
     fn rings(&self) -> MutexGuard<'_, Vec<Ring>> {
-        self.rings.lock().ignore_poison()
+        self.rings.lock()
     }
 }
 

@@ -14,10 +14,10 @@ mod supervisor;
 pub(crate) use lane::{Order, XdpLane};
 pub(crate) use supervisor::Supervisor;
 
-use gslb_sync::IgnorePoison;
 use gslb_xdp::{Mode, Totals};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::mpsc::{self, Sender};
-use std::sync::{Arc, Mutex};
 
 /// The AF_XDP settings of a node, with its run-time switch and the state of its interfaces.
 #[derive(Debug)]
@@ -75,14 +75,14 @@ impl Xdp {
 
     /// Returns the state of each interface, which is at most a second old.
     pub fn reports(&self) -> Vec<InterfaceReport> {
-        self.reports.lock().ignore_poison().clone()
+        self.reports.lock().clone()
     }
 
     /// Switches AF_XDP on or off, and blocks until the change has taken effect. Switching on retries failed interfaces.
     pub fn switch(&self, is_on: bool) {
         let (done, finished) = mpsc::channel();
         let request = Request { is_on, _done: done };
-        let mut switch = self.switch.lock().ignore_poison();
+        let mut switch = self.switch.lock();
         switch.is_off = !is_on;
         let is_sent = switch.supervisor.as_ref().is_some_and(|to| to.send(request).is_ok());
         drop(switch);

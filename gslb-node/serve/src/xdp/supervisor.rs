@@ -6,7 +6,6 @@ use super::{InterfaceState, Order, Request, Xdp};
 use crate::own_addresses::is_local;
 use crate::sys;
 use gslb_data_path::answer::Counters;
-use gslb_sync::IgnorePoison;
 use gslb_xdp::{ADDRESSES_MAX, interface_addresses};
 use std::collections::BTreeSet;
 use std::io;
@@ -45,7 +44,7 @@ impl Supervisor {
         workers: &[Sender<Order>],
     ) -> io::Result<Self> {
         let (sender, requests) = mpsc::channel();
-        let mut switch = xdp.switch.lock().ignore_poison();
+        let mut switch = xdp.switch.lock();
         switch.supervisor = Some(sender);
         let interface =
             |report| Interface::new(report, xdp.preferred, xdp.memory_bytes, workers.to_vec());
@@ -72,7 +71,7 @@ impl Supervisor {
 
 impl Drop for Supervisor {
     fn drop(&mut self) {
-        self.xdp.switch.lock().ignore_poison().supervisor = None;
+        self.xdp.switch.lock().supervisor = None;
         // Ignore the result, because a thread that panicked has already reported the panic.
         let _ = self.thread.take().map(JoinHandle::join);
     }
@@ -119,7 +118,7 @@ impl Task {
         let reports: Vec<_> = self.interfaces.iter().map(Interface::report).collect();
         let rejected: u64 = reports.iter().map(|report| report.totals.rejected).sum();
         self.counters.dropped.add_many(rejected.saturating_sub(self.counters.dropped.get()));
-        *self.xdp.reports.lock().ignore_poison() = reports;
+        *self.xdp.reports.lock() = reports;
     }
 }
 

@@ -6,13 +6,14 @@ use gslb_data_path::answer::Identity;
 use gslb_data_path::wire::code::rtype;
 use gslb_serve::{Operations, Publication, ResponseFuture, Running, ServeConfig, SignAnswer, Tls};
 use gslb_slowdown::scaled;
+use parking_lot::Mutex;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ClientConnection, StreamOwned, SupportedProtocolVersion};
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream, UdpSocket};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Semaphore, mpsc};
 
@@ -191,7 +192,7 @@ impl MockNode {
 
 impl Operations for MockNode {
     fn update(&self, mut message: Vec<u8>, source: SocketAddr) -> ResponseFuture {
-        self.sources.lock().unwrap().push(source);
+        self.sources.lock().push(source);
         let commits = Arc::clone(&self.commits);
         Box::pin(async move {
             commits.acquire().await.unwrap().forget();
@@ -205,7 +206,7 @@ impl Operations for MockNode {
     }
 
     fn note_refusal(&self, _: &[u8], source: SocketAddr, _: gslb_serve::ListenerRefusal) {
-        self.refused.lock().unwrap().push(source);
+        self.refused.lock().push(source);
     }
 
     fn authenticate(&self, _: &[u8], _: SocketAddr) -> Result<SignAnswer, Vec<u8>> {
@@ -218,7 +219,7 @@ impl Operations for MockNode {
         source: SocketAddr,
         _: gslb_serve::Protocol,
     ) -> mpsc::Receiver<Vec<u8>> {
-        self.sources.lock().unwrap().push(source);
+        self.sources.lock().push(source);
         message[2] |= 0x80;
         let (sender, messages) = mpsc::channel(4);
         std::thread::spawn(move || {

@@ -41,7 +41,7 @@ fn burst_above_the_source_limit_is_answered() {
         stream
     };
     // The update blocks the server's thread on this lock, so that the burst waits in the listen queue.
-    let lock = node.sources.lock().unwrap();
+    let lock = node.sources.lock();
     let _updater = open(update());
     wait_until("the first connection", || running.stream_counters().accepted.get() == 1);
     let burst: Vec<_> = (0..40).map(|_| open(txt_query())).collect();

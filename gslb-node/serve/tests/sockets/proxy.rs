@@ -129,11 +129,11 @@ fn updates_and_transfers_come_from_the_client() {
     let mut stream = connect_for(WEST, running.addresses()[0]);
     exchange(&mut stream, &update());
     exchange(&mut stream, &ask("example.org", rtype::AXFR));
-    assert_eq!(*node.sources.lock().unwrap(), [WEST.parse().unwrap(); 3]);
+    assert_eq!(*node.sources.lock(), [WEST.parse().unwrap(); 3]);
     let over_udp = ask("example.org", rtype::AXFR);
     proxy.send(&from(WEST, &over_udp)).unwrap();
     assert_eq!(receive_udp(&proxy, &over_udp).code(), ResponseCode::Refused);
-    assert_eq!(*node.refused.lock().unwrap(), [WEST.parse().unwrap()]);
+    assert_eq!(*node.refused.lock(), [WEST.parse().unwrap()]);
 }
 
 #[test]

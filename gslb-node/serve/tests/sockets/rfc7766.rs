@@ -41,9 +41,9 @@ fn section_6_2_1_1_queries_overtake_ordered_updates() {
     let (first, second) = (update().byte(1, 1), update().byte(1, 2));
     send(&mut stream, &[first.clone(), second.clone(), txt_query()]);
     assert_eq!(receive(&mut stream, &txt_query()).answers().len(), 1);
-    wait_until("the first update to begin", || !node.sources.lock().unwrap().is_empty());
+    wait_until("the first update to begin", || !node.sources.lock().is_empty());
     assert_eq!(exchange(&mut stream, &txt_query()).answers().len(), 1);
-    assert_eq!(node.sources.lock().unwrap().len(), 1, "the second waits for the first");
+    assert_eq!(node.sources.lock().len(), 1, "the second waits for the first");
     node.commits.add_permits(2);
     for query in [first, second] {
         assert_eq!(receive(&mut stream, &query).code(), ResponseCode::NoError);

@@ -13,7 +13,6 @@ use gslb_clock as clock;
 use gslb_data_path::demand::{Tally, final_name_shares};
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -161,7 +160,7 @@ impl Capacity {
     fn record_minute(&self, tally: Option<&Tally>) {
         let state = self.context.cluster.served_state();
         let rates = tally.map(|tally| rates(tally, &state));
-        let mut hour = self.last_hour.lock().ignore_poison();
+        let mut hour = self.last_hour.lock();
         hour.advance(clock::unix_ms() / MINUTE_MS);
         rates.into_iter().for_each(|rates| hour.set_queries(rates));
         for (id, summary) in self.probes.measures.take_summaries() {

@@ -11,7 +11,6 @@ use gslb_data_path::demand::Tally;
 use gslb_model::{DnsName, PoolId};
 use gslb_state::State;
 use gslb_state::hosts::NestedPools;
-use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -54,7 +53,7 @@ async fn own_records(
         let (names, pools) = selection(&state, &params)?;
         let pools = with_nested(&state, pools);
         capacity.record_minute(tally.as_deref());
-        Ok(capacity.last_hour.lock().ignore_poison().read(&names, &pools))
+        Ok(capacity.last_hour.lock().read(&names, &pools))
     };
     // The work takes a lock that the probes need, so it must not run at a low priority.
     let failed = |_| ApiError::internal("cannot read the last hour: see the node's log");

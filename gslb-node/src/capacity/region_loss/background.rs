@@ -7,7 +7,6 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::capacities;
 use gslb_data_path::demand::region_loss::LossInputs;
 use gslb_state::{Revision, State};
-use gslb_sync::IgnorePoison;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -51,7 +50,7 @@ impl Capacity {
         let files = self.history.clone();
         let read = move || files.last_week(clock::unix_ms() / 1_000);
         match on_thread(Priority::Low, read).await.flatten() {
-            Ok(week) => *self.losses.history.lock().ignore_poison() = week,
+            Ok(week) => *self.losses.history.lock() = week,
             Err(error) => tracing::warn!(%error, "cannot read the load history"),
         }
         let cluster = &self.context.cluster;
@@ -62,7 +61,7 @@ impl Capacity {
             let interval = if capacities(&state).is_empty() { INTERVAL_MAX } else { INTERVAL };
             let work = move || Forecast::new(&state, inputs, started);
             match on_thread(Priority::Low, work).await {
-                Ok(new) => *self.losses.latest.lock().ignore_poison() = Some(Arc::new(new)),
+                Ok(new) => *self.losses.latest.lock() = Some(Arc::new(new)),
                 Err(error) => tracing::warn!(%error, "cannot forecast the loss of regions"),
             }
             let health_pause = (started.elapsed() * HEALTH_PAUSE_FACTOR).min(INTERVAL);
@@ -83,7 +82,7 @@ impl Capacity {
         LossInputs {
             missing_nodes: demand.missing.len() + demand.missing_observers,
             tally: demand.tally,
-            history: self.losses.history.lock().ignore_poison().clone(),
+            history: self.losses.history.lock().clone(),
             now_ms: clock::unix_ms(),
         }
     }

@@ -19,9 +19,9 @@ use gslb_clock as clock;
 use gslb_data_path::demand::region_loss::{LossInputs, WeekLoads, forecast_losses};
 use gslb_model::RegionId;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -105,7 +105,7 @@ impl Capacity {
             let cause = "without a quorum, the health of the regions may be outdated";
             return Err(Unavailable { reason: LossUnknown::NoQuorum, cause });
         }
-        let latest = self.losses.latest.lock().ignore_poison().clone().ok_or(PENDING)?;
+        let latest = self.losses.latest.lock().clone().ok_or(PENDING)?;
         if latest.started.elapsed() > AGE_MAX {
             let cause = "the last forecast is more than 5 minutes old";
             return Err(Unavailable { reason: LossUnknown::Stale, cause });
@@ -133,7 +133,7 @@ mod tests {
         let reason = |state: &State| capacity.loss_summary(state).unwrap().unknown;
         let publish = |age: Duration| {
             let forecast = Forecast::new(&state, LossInputs::default(), Instant::now() - age);
-            *capacity.losses.latest.lock().unwrap() = Some(Arc::new(forecast));
+            *capacity.losses.latest.lock() = Some(Arc::new(forecast));
         };
         assert_eq!(reason(&state), Some(LossUnknown::Pending));
         publish(AGE_MAX / 2);

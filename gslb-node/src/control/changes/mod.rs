@@ -30,7 +30,8 @@ mod weights_and_overrides;
 use crate::context::{Context, Principal};
 use crate::features::Features;
 use gslb_model::document::parts::PartChecksums;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;
 
 /// The components of the node that are needed to make a change, and the limits on concurrent changes.

@@ -14,7 +14,6 @@ use gslb_model::document::{self, Base, Document, Extent};
 use gslb_model::error::lines;
 use gslb_model::{Config, DnsName, Fault, Faults};
 use gslb_state::{Feature, State};
-use gslb_sync::IgnorePoison;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -142,7 +141,7 @@ pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = state.config_revision().to_string();
     let work = move || {
-        let mut cached = changes.sums.lock().ignore_poison();
+        let mut cached = changes.sums.lock();
         *cached = cached.updated_for(&state.declared_by(None));
         cached.to_text_map()
     };

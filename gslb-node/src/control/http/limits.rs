@@ -6,9 +6,8 @@
 //! ```
 
 use axum::http::Method;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -70,7 +69,7 @@ impl Throttle {
         cost: f64,
         now: Instant,
     ) -> Result<(), Duration> {
-        let mut levels = self.levels.lock().ignore_poison();
+        let mut levels = self.levels.lock();
         if levels.len() >= CALLERS_MAX && !levels.contains_key(caller) {
             levels.retain(|_, level| level.tokens_at(now) < level.bucket.burst);
             if levels.len() >= CALLERS_MAX {
@@ -139,7 +138,7 @@ mod tests {
         assert!(throttle.take("one more", ANONYMOUS_LIMIT, 1.0, start).is_err());
         let later = start + Duration::from_secs(60);
         assert!(throttle.take("one more", ANONYMOUS_LIMIT, 1.0, later).is_ok());
-        assert_eq!(throttle.levels.lock().unwrap().len(), 1);
+        assert_eq!(throttle.levels.lock().len(), 1);
     }
 
     #[test]

@@ -24,9 +24,9 @@ use gslb_data_path::demand::{
 use gslb_model::{AppId, DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, ServedState, State, Subject};
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
@@ -182,7 +182,7 @@ impl Clients {
 
     /// Returns the client shares that were computed last, for a metrics scrape.
     pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
-        let last = self.last_answers.lock().ignore_poison();
+        let last = self.last_answers.lock();
         last.as_ref()?.1.clients.clone()
     }
 
@@ -210,7 +210,7 @@ impl Clients {
             servfail,
             open: self.features.incidents.sightings.borrow().open(),
         };
-        let last = match &*self.last_answers.lock().ignore_poison() {
+        let last = match &*self.last_answers.lock() {
             Some((cached, answers)) if cached.has_same_answers(&inputs) => {
                 if cached.has_same_demand(&inputs) {
                     return Arc::clone(answers);
@@ -223,7 +223,7 @@ impl Clients {
         // The computation is slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
             let answers = Arc::new(inputs.answers(last.as_deref(), |state| uniform.cells(state)));
-            *clients.last_answers.lock().ignore_poison() = Some((inputs, Arc::clone(&answers)));
+            *clients.last_answers.lock() = Some((inputs, Arc::clone(&answers)));
             answers
         };
         // If the computation panics, return the replicated state with empty results.

@@ -18,7 +18,8 @@ use gslbctl::context::{Context, FILE_NAME};
 use gslbctl::error::CtlError;
 use gslbctl::print::Output;
 use gslbctl::session::Session;
-use std::sync::{Arc, Mutex};
+use parking_lot::Mutex;
+use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
@@ -186,7 +187,7 @@ async fn busy_node_is_retried_with_same_change_id() {
     let seen = Arc::clone(&ids);
     let busy = move |headers: HeaderMap| async move {
         let id = ["gslb-client", "gslb-seq"].map(|name| headers[name].to_str().unwrap().to_owned());
-        let mut seen = seen.lock().unwrap();
+        let mut seen = seen.lock();
         seen.push(id.join(" "));
         match seen.len() {
             1 => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "0")]).into_response(),
@@ -202,7 +203,7 @@ async fn busy_node_is_retried_with_same_change_id() {
     assert_eq!(done["done"], true);
     let refused = client.post::<serde_json::Value>("/v1/weights", &()).await.unwrap_err();
     assert!(matches!(refused, CtlError::Refused { status: 429, .. }), "{refused}");
-    let ids = ids.lock().unwrap();
+    let ids = ids.lock();
     assert_eq!(ids.len(), 4, "a reply without Retry-After is not retried: {ids:?}");
     assert!(ids[0] == ids[1] && ids[1] == ids[2] && ids[2] != ids[3], "{ids:?}");
 }

@@ -10,10 +10,10 @@ use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_state::{OverrideTarget, Revision, State};
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// The suspect changes at one point in time, newest first.
@@ -33,7 +33,7 @@ impl Suspects {
         now_ms: u64,
     ) -> Self {
         let (cache, answers) = (Arc::clone(cache), Arc::clone(answers));
-        let work = move || Self::new(&mut cache.lock().ignore_poison(), &answers, now_ms);
+        let work = move || Self::new(&mut cache.lock(), &answers, now_ms);
         spawn_blocking(work).await.unwrap_or_default()
     }
 

@@ -16,13 +16,13 @@ use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
 use gslb_state::State;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -184,7 +184,7 @@ impl FedSigner {
     }
 
     fn take_missing(&self) -> BTreeSet<SignedDataHash> {
-        take(&mut *self.missing.lock().ignore_poison())
+        take(&mut *self.missing.lock())
     }
 }
 
@@ -194,7 +194,7 @@ impl Sign for FedSigner {
         if let Some(signature) = self.store.get(&name) {
             return Some(signature);
         }
-        self.missing.lock().ignore_poison().insert(name);
+        self.missing.lock().insert(name);
         self.placeholder.clone()
     }
 }

@@ -9,11 +9,11 @@ use super::record::{Fact, Record};
 use super::spans::{Span, Spans};
 use crate::age_guard::AgeGuard;
 use crate::day_files::DayFiles;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 pub(super) const RETENTION_DAYS: u64 = 400;
@@ -117,7 +117,7 @@ impl History {
             let first = excess.map_or(if by_age { oldest } else { 0 }, |day| today.min(day + 1));
             // Without the records of the names, a day is unknown. That is noted first, in case of a crash.
             if kind == Kind::Names {
-                let mut floor_ms = self.floor_ms.lock().ignore_poison();
+                let mut floor_ms = self.floor_ms.lock();
                 *floor_ms = (first * DAY_MS).max(*floor_ms).min(today * DAY_MS);
                 self.span_files().remove_before(first)?;
             }
@@ -127,27 +127,27 @@ impl History {
     }
 
     pub(super) fn floor_ms(&self) -> u64 {
-        *self.floor_ms.lock().ignore_poison()
+        *self.floor_ms.lock()
     }
 
     pub(super) fn recorded(&self) -> Spans {
         let kept = Span(self.floor_ms(), u64::MAX);
-        self.recorded.lock().ignore_poison().within(kept)
+        self.recorded.lock().within(kept)
     }
 
     /// Notes that no other member has further records of these periods.
     pub(super) fn note_missing_everywhere(&self, periods: Vec<Span>) {
-        *self.requested.lock().ignore_poison() = periods;
+        *self.requested.lock() = periods;
     }
 
     /// Returns whether every other member has confirmed that it has no records for a gap either.
     pub(super) fn is_missing_everywhere(&self, gap: Span) -> bool {
-        self.requested.lock().ignore_poison().iter().any(|period| period.overlap(gap) == Some(gap))
+        self.requested.lock().iter().any(|period| period.overlap(gap) == Some(gap))
     }
 
     /// Notes in memory that a period is recorded.
     pub(crate) fn extend(&self, span: Span) {
-        self.recorded.lock().ignore_poison().add(span);
+        self.recorded.lock().add(span);
     }
 
     /// Returns the records that are to be stored now, and summarises the others. `ends_summaries` returns all summaries.
@@ -157,7 +157,7 @@ impl History {
         now_ms: u64,
         ends_summaries: bool,
     ) -> Vec<Record> {
-        let mut summaries = self.summaries.lock().ignore_poison();
+        let mut summaries = self.summaries.lock();
         let mut due = summaries.take_due(now_ms, ends_summaries);
         due.extend(records.into_iter().filter_map(|(subject, record)| match subject {
             Some(subject) => summaries.admit(subject, record),
@@ -168,7 +168,7 @@ impl History {
 
     /// Stores records, and then notes that `span` is recorded.
     pub(crate) fn append(&self, records: &[Record], span: Option<Span>) -> io::Result<()> {
-        let _writing = self.writing.lock().ignore_poison();
+        let _writing = self.writing.lock();
         let mut by_file: BTreeMap<(Kind, u64), Vec<&Record>> = BTreeMap::new();
         for record in records {
             by_file
@@ -201,7 +201,7 @@ impl History {
         for kind in Kind::ALL {
             records.extend(self.files(kind).read(day)?);
         }
-        let summaries = self.summaries.lock().ignore_poison();
+        let summaries = self.summaries.lock();
         records.extend(summaries.pending().filter(|it| it.at_ms / DAY_MS == day).cloned());
         records.sort_by_key(|record| record.at_ms);
         Ok(records)

@@ -6,7 +6,7 @@ mod trust;
 
 use gslb_identity::CertificateFiles;
 use gslb_model::monitor::TlsOptions;
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::CertificateDer;
@@ -15,7 +15,7 @@ use std::collections::HashMap;
 use std::fmt::Display;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::check::Alpn;
@@ -97,7 +97,7 @@ impl TlsSettings {
     fn cached(&self, key: Key) -> Result<Arc<ClientConfig>, String> {
         let bundle = if key.ca.is_none() { system_bundle() } else { None };
         let key = Key { bundle, ..key };
-        let mut cache = self.cache.lock().ignore_poison();
+        let mut cache = self.cache.lock();
         if let Some(found) = cache.get(&key) {
             return found.clone();
         }

@@ -1,7 +1,7 @@
 //! Prepares the steered answers, keys and zones that are transferred to secondary servers.
 
 use super::failover::with_failovers;
-use crate::zones::{Zones, lock};
+use crate::zones::Zones;
 use gslb_data_path::compile::explain::client_in;
 use gslb_data_path::compile::{Published, SteeredRecords, ZoneCopy, ZoneKeys};
 use gslb_model::digest::sha256;
@@ -37,7 +37,7 @@ impl Zones {
     /// Returns the steered answers and keys for zone transfers at `state`. The result is cached, and is reused for all
     /// zones while it stays valid. Blocks while it compiles.
     pub(crate) fn prepared(&self, state: &Arc<State>) -> Result<Arc<Prepared>, String> {
-        let mut last = lock(&self.prepared);
+        let mut last = self.prepared.lock();
         let is_valid =
             |it: &&Arc<Prepared>| it.state.revision() == state.revision() || it.is_fresh_for(state);
         if let Some(known) =

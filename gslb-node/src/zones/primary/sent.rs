@@ -3,7 +3,7 @@
 //! The copies are kept separately for each server. Nodes create different ECDSA signatures for the same records, so the
 //! serial alone does not identify the data that a server has.
 
-use crate::zones::{Zones, lock};
+use crate::zones::Zones;
 use gslb_api::TransferLine;
 use gslb_data_path::compile::ZoneCopy;
 use gslb_model::DnsName;
@@ -70,7 +70,7 @@ impl SentCopies {
 
 impl Zones {
     pub(crate) fn sent_copy(&self, recipient: &Recipient, serial: u32) -> Option<Arc<ZoneCopy>> {
-        let sent = lock(&self.sent);
+        let sent = self.sent.lock();
         sent.all.get(recipient)?.copies().find(|copy| copy.serial == serial).cloned()
     }
 
@@ -82,7 +82,7 @@ impl Zones {
         before: Option<Arc<ZoneCopy>>,
     ) {
         let last = LastTransfer { copy, before, at_ms: gslb_clock::unix_ms() };
-        let mut sent = lock(&self.sent);
+        let mut sent = self.sent.lock();
         sent.remove(&recipient);
         while sent.bytes + last.bytes() > BYTES_MAX
             && let Some((_, oldest)) = sent.by_age.pop_first()
@@ -134,6 +134,6 @@ impl Zones {
             node: self.context.identity.name.clone(),
             at_ms: last.at_ms,
         };
-        lock(&self.sent).all.iter().map(line).collect()
+        self.sent.lock().all.iter().map(line).collect()
     }
 }

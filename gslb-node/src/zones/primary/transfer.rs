@@ -4,7 +4,7 @@ use super::messages::Messages;
 use crate::context::now_ms;
 use crate::zones::refusals::{Cause, Incoming, RequestKind};
 use crate::zones::signature::Authenticated;
-use crate::zones::{Recipient, Zones, lock};
+use crate::zones::{Recipient, Zones};
 use gslb_data_path::compile::ZoneCopy;
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::records::Reader;
@@ -128,7 +128,7 @@ impl Transfer<'_> {
         let apex = &self.query.apex;
         let recipient = self.authorize(signed)?;
         if let Some(Recipient { secondary, address, .. }) = &recipient {
-            lock(&self.zones.secondary_requests).note_authorized(secondary, *address);
+            self.zones.secondary_requests.lock().note_authorized(secondary, *address);
         }
         let failed = |reason: &str| (Cause::Failed, reason.to_owned());
         let zone = self.state.zone(apex).ok_or_else(|| failed("the zone has no records"))?;

@@ -1,8 +1,8 @@
 //! Reports the names that the delegations and DNAME records of transferred zones hide.
 
 use crate::context::finding::Finding;
+use crate::zones::Zones;
 use crate::zones::warnings::listed;
-use crate::zones::{Zones, lock};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Config, DnsName};
 use gslb_state::secondary_zones::{HiddenNames, SecondaryZones};
@@ -27,7 +27,7 @@ impl Zones {
     /// Returns the hidden names in `state`. Reads only the zones that have changed since the last call, unless the
     /// configuration has changed.
     pub(crate) fn hidden(&self, state: &State) -> HiddenReport {
-        let mut last = lock(&self.hidden);
+        let mut last = self.hidden.lock();
         last.update(state);
         last.clone()
     }

@@ -1,18 +1,19 @@
 //! Handles a NOTIFY from the primary of a secondary zone (RFC 1996). Any member accepts it and informs the leader.
 
 use crate::context::{Context, Params};
+use crate::zones::Zones;
 use crate::zones::refusals::{Incoming, RequestKind};
 use crate::zones::requests::reply;
-use crate::zones::{Zones, lock};
 use gslb_data_path::wire::code::{class, rcode, rtype};
 use gslb_data_path::wire::header::{AA, LENGTH, write_answer};
 use gslb_data_path::wire::records::Reader;
 use gslb_data_path::wire::tsig::Tsig;
 use gslb_model::DnsName;
+use parking_lot::Mutex;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tokio::sync::Notify;
 
 /// Returns the response to a NOTIFY. Returns `None` if the leader is unreachable, so that the primary gets no response
@@ -96,7 +97,7 @@ impl Notified {
     /// Waits until a NOTIFY has arrived, then takes the notified zones.
     pub(crate) async fn take(&self) -> Senders {
         self.wake.notified().await;
-        std::mem::take(&mut lock(&self.zones))
+        std::mem::take(&mut self.zones.lock())
     }
 }
 
@@ -122,7 +123,7 @@ impl Zones {
         let Some(primaries) = self.context.cluster.state().primaries(apex) else { return };
         // A signed NOTIFY may come from any address.
         let sender = sender.filter(|ip| primaries.addresses.iter().any(|at| at.ip() == *ip));
-        lock(&self.notified.zones).entry(apex.clone()).or_default().extend(sender);
+        self.notified.zones.lock().entry(apex.clone()).or_default().extend(sender);
         self.notified.wake.notify_one();
     }
 }

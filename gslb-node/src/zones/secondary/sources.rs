@@ -1,11 +1,10 @@
 //! Chooses the source addresses of the requests to a primary, and remembers the attempts that timed out.
 
 use crate::config::NodeConfig;
-use crate::zones::lock;
 use crate::zones::primary::notify::source_for;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
-use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -44,13 +43,13 @@ impl TransferSources {
 
     /// Returns whether the recent requests to a primary timed out from every source address.
     pub(super) fn is_unresponsive(&self, primary: SocketAddr) -> bool {
-        let has_any = lock(&self.timeouts).keys().any(|(known, _)| *known == primary);
+        let has_any = self.timeouts.lock().keys().any(|(known, _)| *known == primary);
         has_any && self.for_primary(primary).iter().all(|at| self.has_timed_out(primary, *at))
     }
 
     /// Records the result of an attempt. `failed_after` is `None` if the attempt succeeded.
     pub(super) fn record(&self, primary: SocketAddr, from: IpAddr, failed_after: Option<Duration>) {
-        let mut timeouts = lock(&self.timeouts);
+        let mut timeouts = self.timeouts.lock();
         timeouts.retain(|key, at| *key != (primary, from) && at.elapsed() < TIMEOUT_MEMORY);
         if failed_after.is_some_and(|duration| duration >= SLOW_FAILURE) {
             timeouts.insert((primary, from), Instant::now());
@@ -58,7 +57,7 @@ impl TransferSources {
     }
 
     fn has_timed_out(&self, primary: SocketAddr, source: IpAddr) -> bool {
-        lock(&self.timeouts).get(&(primary, source)).is_some_and(|at| at.elapsed() < TIMEOUT_MEMORY)
+        self.timeouts.lock().get(&(primary, source)).is_some_and(|at| at.elapsed() < TIMEOUT_MEMORY)
     }
 
     /// Returns the configured address. Without one, returns the node's DNS address and the system's `default` address.

@@ -1,12 +1,12 @@
 //! Clients that keep querying the working names, and record each answer that does not lead to a live address.
 
-use gslb_sync::IgnorePoison;
 use gslb_tests::client::Query;
 use gslb_tests::wait;
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ impl Clients {
             while !own.is_stopped.load(Ordering::Relaxed) {
                 for (name, rtype) in QUESTIONS {
                     let failure = internet.resolve(name, rtype, 0).err();
-                    own.failures.lock().ignore_poison().extend(failure);
+                    own.failures.lock().extend(failure);
                 }
                 own.rounds.fetch_add(1, Ordering::Relaxed);
                 wait::let_time_pass(PAUSE);
@@ -108,7 +108,7 @@ impl Clients {
         let rounds = || self.shared.rounds.load(Ordering::Relaxed);
         let enough = rounds() + 4;
         wait::until_true("the clients to query all names", || rounds() >= enough);
-        std::mem::take(&mut *self.shared.failures.lock().ignore_poison())
+        std::mem::take(&mut *self.shared.failures.lock())
     }
 }
 

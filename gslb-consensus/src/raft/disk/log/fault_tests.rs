@@ -1,7 +1,8 @@
 //! Tests the log on a disk that fails at any call, fills up, or loses unsynced writes.
 
+use parking_lot::Mutex;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use openraft::EntryPayload;
 use redb::StorageBackend;
@@ -53,7 +54,7 @@ impl Disk {
     /// Returns the disk contents after a power loss. An unsynced write survives if its bit is set in
     /// `surviving_writes`.
     fn after_power_loss(&self, surviving_writes: u64) -> Vec<u8> {
-        let state = self.0.lock().unwrap();
+        let state = self.0.lock();
         let mut bytes = state.synced.clone();
         for (number, (offset, data)) in state.unsynced.iter().enumerate() {
             if surviving_writes & (1 << (number % 64)) != 0 {
@@ -78,11 +79,11 @@ impl State {
 
 impl StorageBackend for Disk {
     fn len(&self) -> Result<u64, io::Error> {
-        Ok(self.0.lock().unwrap().current.len() as u64)
+        Ok(self.0.lock().current.len() as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
-        let mut state = self.0.lock().unwrap();
+        let mut state = self.0.lock();
         if state.call() == Some(DiskFault::Dead) {
             return Err(broken());
         }
@@ -94,7 +95,7 @@ impl StorageBackend for Disk {
     }
 
     fn set_len(&self, len: u64) -> Result<(), io::Error> {
-        let mut state = self.0.lock().unwrap();
+        let mut state = self.0.lock();
         match state.call() {
             None => state.current.resize(len as usize, 0),
             Some(DiskFault::Full) => return Err(io::ErrorKind::StorageFull.into()),
@@ -104,7 +105,7 @@ impl StorageBackend for Disk {
     }
 
     fn sync_data(&self) -> Result<(), io::Error> {
-        let mut state = self.0.lock().unwrap();
+        let mut state = self.0.lock();
         match state.call() {
             None | Some(DiskFault::Full) => {
                 state.synced = state.current.clone();
@@ -116,7 +117,7 @@ impl StorageBackend for Disk {
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
-        let mut state = self.0.lock().unwrap();
+        let mut state = self.0.lock();
         let offset = offset as usize;
         let fault = state.call();
         let arrives = match fault {
@@ -165,7 +166,7 @@ fn on_a_good_disk() -> (Vec<Contents>, usize) {
         database.commit([change]).unwrap();
         states.push(database.contents().unwrap());
     }
-    let calls = disk.0.lock().unwrap().calls;
+    let calls = disk.0.lock().calls;
     (states, calls)
 }
 
@@ -206,7 +207,7 @@ fn log_recovers_after_full_disk() {
     let disk = Disk::with(Some((calls / 2, DiskFault::Full)));
     let acknowledged = run(&disk);
     assert!(acknowledged > 0 && acknowledged < script().len(), "{acknowledged}");
-    disk.0.lock().unwrap().fault = None;
+    disk.0.lock().fault = None;
     let database = Database::with_backend(disk).unwrap();
     let found = database.contents().unwrap();
     let position = states.iter().position(|state| *state == found).unwrap();
@@ -226,10 +227,10 @@ fn failed_compaction_preserves_contents() {
             database.commit([change]).unwrap();
         }
         let before = database.contents().unwrap();
-        let calls = disk.0.lock().unwrap().calls;
-        disk.0.lock().unwrap().fault = from.map(|from| (calls + from, DiskFault::Full));
+        let calls = disk.0.lock().calls;
+        disk.0.lock().fault = from.map(|from| (calls + from, DiskFault::Full));
         let done = database.compact().is_ok();
-        let calls = disk.0.lock().unwrap().calls - calls;
+        let calls = disk.0.lock().calls - calls;
         for surviving_writes in [0, u64::MAX, 0x5555_5555_5555_5555] {
             let (found, _) = Database::read(&disk.after_power_loss(surviving_writes)).unwrap();
             assert_eq!(found, before, "full from call {from:?}, kept {surviving_writes:x}");

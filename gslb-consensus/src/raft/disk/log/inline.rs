@@ -2,9 +2,9 @@
 //!
 //! A thread would not work, because simulated time advances whenever all tasks are idle, even if a thread is busy.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -60,13 +60,13 @@ impl Inline {
 
     /// Returns whether a commit index is waiting to be written with the next change, or `None` if the log is closed.
     fn has_pending_commit_index(&self) -> Option<bool> {
-        let log = self.log.lock().ignore_poison();
+        let log = self.log.lock();
         log.as_ref().map(|(log, _)| log.has_pending_commit_index())
     }
 
     /// Processes all queued jobs. Returns whether the log is still open.
     fn work(&self) -> bool {
-        let mut slot = self.log.lock().ignore_poison();
+        let mut slot = self.log.lock();
         let Some((log, jobs)) = slot.as_mut() else { return false };
         let mut next = jobs.try_recv().ok();
         loop {

@@ -1,10 +1,10 @@
 //! Implements openraft's log storage traits.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
-use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
@@ -79,11 +79,11 @@ impl LogStore {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, Contents> {
-        self.contents.read().ignore_poison()
+        self.contents.read()
     }
 
     fn change(&self) -> RwLockWriteGuard<'_, Contents> {
-        self.contents.write().ignore_poison()
+        self.contents.write()
     }
 
     async fn write(&self, change: Change) -> io::Result<()> {

@@ -1,10 +1,10 @@
 //! The single thread that writes the Raft log. It preserves the order of changes and commits all queued changes
 //! together.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::io;
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -94,7 +94,7 @@ impl Writer {
         let _ = self.send(Job::Close);
         match &self.worker {
             Worker::Thread(thread) => {
-                let thread = thread.lock().ignore_poison().take();
+                let thread = thread.lock().take();
                 if let Some(thread) = thread {
                     let _ = thread.join();
                 }

@@ -14,7 +14,6 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
 use gslb_state::Role;
-use gslb_sync::IgnorePoison;
 
 /// The error codes of refusals that an admin may override.
 const OVERRIDABLE_CODES: [ErrorCode; 3] =
@@ -147,6 +146,6 @@ pub(in crate::console) async fn submit(visit: Visit, Form(form): Form<ChangeForm
         return visit.done(applied.revision);
     };
     let overview = format!("/?emergency={}", delivery.id);
-    *visit.console.last_emergency.lock().ignore_poison() = Some(delivery);
+    *visit.console.last_emergency.lock() = Some(delivery);
     visit.redirect(&overview)
 }

@@ -16,13 +16,13 @@ mod tests;
 use super::log::Log;
 use crate::print::Output;
 use crate::{CtlError, Result};
-use gslb_sync::IgnorePoison;
 use lines::Lines;
+use parking_lot::Mutex;
 use rotation::RotatedLog;
 use std::fs::{self, File};
 use std::io::{self, stdin};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -96,7 +96,7 @@ impl Input {
         let (unreported, (ended, end)) = (Arc::<Mutex<Log>>::default(), oneshot::channel());
         let log = Arc::clone(&unreported);
         thread::spawn(move || {
-            let _ = ended.send(read(&mut |line| log.lock().ignore_poison().add(line)));
+            let _ = ended.send(read(&mut |line| log.lock().add(line)));
         });
         Self { unreported, end }
     }
@@ -106,7 +106,7 @@ impl Input {
     pub(super) async fn read_for(&mut self, time: Duration) -> (Log, Option<Result<()>>) {
         let stopped = |_| Err(CtlError::File("the thread that reads the log stopped".to_owned()));
         let end = timeout(time, &mut self.end).await.ok().map(|end| end.unwrap_or_else(stopped));
-        (std::mem::take(&mut *self.unreported.lock().ignore_poison()), end)
+        (std::mem::take(&mut *self.unreported.lock()), end)
     }
 }
 

@@ -12,8 +12,7 @@ mod upstreams;
 use futures::future::join_all;
 use gslb_clock as clock;
 use gslb_model::monitor::{BalancerCheck, BalancerKind};
-use gslb_sync::IgnorePoison;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -94,7 +93,7 @@ impl BalancerProbe {
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
             BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
-        let (mut history, now) = (self.history.lock().ignore_poison(), clock::now());
+        let (mut history, now) = (self.history.lock(), clock::now());
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
             history.update_rates(now, stats.counters, stats.age, &mut stats.load);

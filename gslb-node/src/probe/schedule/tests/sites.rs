@@ -9,7 +9,7 @@ use crate::probe::{Failure, Passed, parse_config};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Degradation, Degraded, Generation, Health, NodeRecord};
 use gslb_test_traffic::TrafficFile;
-use std::sync::Mutex;
+use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -89,18 +89,18 @@ impl Lab {
         let (free_at, requests) = (Mutex::new(Instant::now()), Mutex::new(0..));
         let checker: Checker = Arc::new(move |target| {
             let is_fra = target.endpoint.as_str().starts_with("fra");
-            probes.lock().unwrap().extend(is_fra.then(Instant::now));
+            probes.lock().extend(is_fra.then(Instant::now));
             let mode =
                 if is_fra || *fra.borrow() == Fra::Blind { *fra.borrow() } else { Fra::Healthy };
             let is_admitted = match mode {
                 Fra::Limited(ms, burst) => {
                     let (mut free_at, gap, now) =
-                        (free_at.lock().unwrap(), Duration::from_millis(ms), Instant::now());
+                        (free_at.lock(), Duration::from_millis(ms), Instant::now());
                     (*free_at <= now + gap * burst)
                         .then(|| *free_at = now.max(*free_at) + gap)
                         .is_some()
                 }
-                Fra::Flaky => requests.lock().unwrap().next().unwrap() % 4 != 0,
+                Fra::Flaky => requests.lock().next().unwrap() % 4 != 0,
                 _ => false,
             };
             Box::pin(async move {
@@ -149,9 +149,9 @@ impl Lab {
     async fn rates(&self, seconds: usize) -> Vec<usize> {
         let mut rates = Vec::new();
         for _ in 0..seconds {
-            self.probes.lock().unwrap().clear();
+            self.probes.lock().clear();
             pass(1_000).await;
-            rates.push(self.probes.lock().unwrap().len());
+            rates.push(self.probes.lock().len());
         }
         rates
     }

@@ -2,9 +2,9 @@
 
 use super::Server;
 use super::progress::{Observation, Progress, Trigger};
+use crate::zones::Zones;
 use crate::zones::primary::notify::source_for;
 use crate::zones::primary::remote::{CONCURRENT_REQUESTS, PAUSE, Remote, Response, SoaAnswer};
-use crate::zones::{Zones, lock};
 use futures::future::join_all;
 use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
@@ -69,7 +69,7 @@ impl Checker<'_> {
 
     fn publish(&self) {
         let (worst, lags) = (self.progress.worst(), self.progress.lags());
-        lock(&self.zones.findings).set(self.server, worst, lags);
+        self.zones.findings.lock().set(self.server, worst, lags);
     }
 
     async fn check_due(&mut self) {

@@ -5,9 +5,9 @@ use super::progress::{Lag, Problem, ProblemKind};
 use super::requests::RefusedRequest;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::text::format_span;
+use crate::zones::Zones;
 use crate::zones::primary::remote::Response;
 use crate::zones::refusals::Cause;
-use crate::zones::{Zones, lock};
 use gslb_api::{LagLine, LagState};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ impl Zones {
     pub(in crate::zones) fn secondary_lags(&self) -> Vec<LagLine> {
         let is_stale = has_lost_quorum(&self.context.cluster.status());
         let mut lines = Vec::new();
-        for (server, lags) in &lock(&self.findings).lags {
+        for (server, lags) in &self.findings.lock().lags {
             lines.extend(lags.iter().map(|lag| LagLine {
                 secondary: server.name.clone(),
                 zone: lag.zone.to_string(),
@@ -76,8 +76,8 @@ impl Zones {
     /// about unanswered NOTIFY messages covers the problem.
     fn failing_secondaries(&self, state: &State) -> Vec<(ProblemKind, Option<String>)> {
         let (now, is_stale) = (Instant::now(), has_lost_quorum(&self.context.cluster.status()));
-        let refused = |name: &str| lock(&self.secondary_requests).last_refused(name, now);
-        let (mut findings, silent) = (lock(&self.findings).worst.clone(), self.silent().clone());
+        let refused = |name: &str| self.secondary_requests.lock().last_refused(name, now);
+        let (mut findings, silent) = (self.findings.lock().worst.clone(), self.silent().clone());
         // A node without a quorum may itself be behind.
         findings.retain(|_, (problem, _)| !(is_stale && problem.kind == ProblemKind::Ahead));
         let mut failing = Vec::new();

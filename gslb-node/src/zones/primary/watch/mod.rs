@@ -15,7 +15,7 @@ mod requests;
 pub(in crate::zones) use findings::Findings;
 pub(in crate::zones) use requests::SecondaryRequests;
 
-use crate::zones::{Zones, lock};
+use crate::zones::Zones;
 use check::Checker;
 use futures::future::join_all;
 use gslb_state::State;
@@ -52,8 +52,8 @@ pub(crate) async fn watch_secondaries(zones: Arc<Zones>, own: Vec<IpAddr>) {
                 all.entry(server).or_insert(progress);
             }
         }
-        lock(&zones.findings).retain(|server| all.contains_key(server));
-        lock(&zones.secondary_requests).forget_removed(&secondaries);
+        zones.findings.lock().retain(|server| all.contains_key(server));
+        zones.secondary_requests.lock().forget_removed(&secondaries);
         let mut checkers = Vec::new();
         for (server, progress) in &mut all {
             let Some(secondary) = secondaries.get(&server.name) else { continue };

@@ -23,7 +23,6 @@ use axum::extract::Query;
 use gslb_api::{
     EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply, TrafficReply,
 };
-use gslb_sync::IgnorePoison;
 use headline::Headline;
 use key_figures::Figure;
 use problems::Problems;
@@ -122,7 +121,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         regions.add_history(&visit.console.loads().await, status.now_ms);
     }
     let selected = if filter.is_empty() { Vec::new() } else { regions.matching_ids() };
-    let delivery = visit.console.last_emergency.lock().ignore_poison().clone();
+    let delivery = visit.console.last_emergency.lock().clone();
     render(&Overview {
         frame: visit.frame("overview", &status),
         headline: Headline::new(shown),

@@ -1,8 +1,7 @@
 //! Keeps failed servers failed across a reload. A new HAProxy process lists every server as up until its first check.
 
-use gslb_sync::IgnorePoison;
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
-use std::sync::Mutex;
 
 use super::page::{Proxy, ServerState};
 
@@ -14,7 +13,7 @@ impl FailedServers {
     /// Marks the servers as failed that had failed before and have not been checked since. Records all failed servers
     /// for the next page.
     pub(super) fn carry_over(&self, proxies: &mut [Proxy]) {
-        let mut failed = self.0.lock().ignore_poison();
+        let mut failed = self.0.lock();
         let unchecked = unchecked_servers(proxies);
         let mut still_failed = HashSet::new();
         for server in proxies.iter_mut().flat_map(|proxy| &mut proxy.servers) {
