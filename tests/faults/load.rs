@@ -98,11 +98,7 @@ impl Load {
     }
 
     pub(crate) fn tally(&self) -> Tally {
-        self.shared
-            .tally
-            .lock()
-            .expect("the query thread does not panic while holding the lock")
-            .clone()
+        self.shared.tally.lock().clone()
     }
 }
 
