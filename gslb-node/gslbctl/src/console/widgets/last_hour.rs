@@ -99,7 +99,7 @@ impl LastHour {
             let peak = peak(&hour.queries);
             (lowest < peak / 2.0, bad.count(), peak.to_bits())
         };
-        shown.sort_by(|a, b| rank(b.1).cmp(&rank(a.1)));
+        shown.sort_by_key(|entry| std::cmp::Reverse(rank(entry.1)));
         let omitted = shown.len().saturating_sub(ROWS_MAX);
         shown.truncate(ROWS_MAX);
         shown.sort_by_key(|(region, _)| *region);
