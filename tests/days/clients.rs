@@ -21,7 +21,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// only in some rounds.
 const QUIET_ROUNDS: u64 = 15;
 
-/// What the clients may demand of a node.
+/// The answers that the clients may demand of a node.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Duty {
     /// The node gives the expected answer to every query.
@@ -234,9 +234,12 @@ impl Sender {
             let Row { id, .. } = audience.row;
             let description = || {
                 let expected = &before.expectations[position].present;
-                let given =
-                    answer.as_ref().map_or("no response".to_owned(), |it| format!("{it:?}"));
-                format!("{node_name} gives {:?} {given} instead of {expected:?}", audience.client)
+                match &answer {
+                    Some(answer) => {
+                        format!("at {node_name}, {}", audience.describe_mistake(answer, expected))
+                    }
+                    None => format!("{node_name} does not respond"),
+                }
             };
             match grades.into_iter().min().unwrap() {
                 Grade::Right => {}

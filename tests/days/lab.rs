@@ -5,7 +5,7 @@
 
 use crate::clients::{self, Clients, Duty, PUBLIC_RESOLVER};
 use crate::recipe::{self, Check, Recipe, Server};
-use crate::rows::{ROWS, Row, Service, Variant};
+use crate::rows::{Row, Service};
 use crate::verdict::Verdict;
 use crate::world::{Addresses, World};
 use gslb_tests::cluster::{Cluster, Setup};
@@ -31,6 +31,9 @@ pub(crate) const IAD: usize = 1;
 /// about 10 s. The rest allows for an election.
 pub(crate) const DETECTION_TIME: Duration = Duration::from_secs(20);
 
+/// The time within which an applied file is served. It is short, because a mistake in a row shows here.
+const START_TIME: Duration = Duration::from_secs(40);
+
 const CLOUD_ZONE: &str = "cloud.example.net";
 
 pub(crate) struct Lab {
@@ -55,9 +58,7 @@ pub(crate) struct Machines {
 impl Lab {
     /// Starts a cluster that serves all rows, and returns once every endpoint has a verdict.
     pub(crate) fn start() -> Self {
-        let mut last_host = 0;
-        let recipes: Vec<Recipe> =
-            ROWS.iter().map(|row| Recipe::read(row, &mut last_host)).collect();
+        let recipes = recipe::read_all();
         let mut world = World::new(&recipes);
 
         let hosts = Arc::new(connect_sites(&world));
@@ -221,9 +222,8 @@ fn connect_sites(world: &World) -> Hosts {
 
 fn hide_private_servers(hosts: &Hosts, world: &World) {
     for (node, site) in SITES.iter().enumerate() {
-        let is_hidden = |(row, server): &&(&Row, Server)| {
-            row.variant == Variant::PrivateChecks && server.region != *site
-        };
+        let is_hidden =
+            |(row, server): &&(&Row, Server)| !row.is_public() && server.region != *site;
         let hidden = world.servers.iter().filter(is_hidden).map(|(_, server)| server.address);
         block(hosts, node, &hidden.collect());
     }
@@ -293,17 +293,26 @@ fn declare(cluster: &Cluster, recipes: &[Recipe]) {
 
 /// Waits until each endpoint has a verdict and each client its answer. Notes the servers that sticky clients get.
 fn wait_until_served(cluster: &Cluster, world: &mut World) {
-    cluster.operator.until("a verdict on each endpoint", "health", |health| {
-        list(&health["endpoints"]).iter().all(|endpoint| endpoint["agreed_up"] == true)
+    wait::until_within(START_TIME, "each endpoint to pass a check", || {
+        let health = cluster.operator.json("health");
+        let waiting =
+            list(&health["endpoints"]).iter().filter(|endpoint| endpoint["agreed_up"] != true);
+        let ids: Vec<String> = waiting.map(|endpoint| endpoint["id"].to_string()).collect();
+        if ids.is_empty() { Ok(()) } else { Err(ids.join(", ")) }
     });
 
     for position in 0..world.audiences.len() {
         let audience = &world.audiences[position];
         let expected = world.expected(audience);
+        let label = format!("row {} to give its first answer", audience.row.id);
         let answers = cluster.nodes.iter().map(|node| {
-            let label = format!("row {} to answer with {expected:?}", audience.row.id);
-            let ask = || clients::ask(audience, node.dns()).unwrap_or_default();
-            wait::until_matches(&label, ask, |answer| clients::is_among(answer, &expected))
+            wait::until_within(START_TIME, &label, || {
+                let answer = clients::ask(audience, node.dns()).unwrap_or_default();
+                if clients::is_among(&answer, &expected) {
+                    return Ok(answer);
+                }
+                Err(audience.describe_mistake(&answer, &expected))
+            })
         });
         let answers: Addresses = answers.flatten().collect();
         if audience.row.service == Service::Sticky {

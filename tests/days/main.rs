@@ -54,46 +54,46 @@ fn calm_day() {
 }
 
 #[test]
-fn harmless_edits() {
+fn edits_day() {
     play(Day::Edits, scripts::edits::run);
 }
 
 #[test]
-fn secondary_server() {
+fn secondary_day() {
     play(Day::Secondary, scripts::secondary::run);
 }
 
 #[test]
-fn backup_and_restore() {
+fn restore_day() {
     play(Day::Restore, scripts::nodes::restore);
 }
 
 #[test]
-fn rolling_restart() {
+fn restart_day() {
     play(Day::Restart, scripts::nodes::restart);
 }
 
 #[test]
-fn full_disk() {
+fn full_disk_day() {
     play(Day::FullDisk, scripts::nodes::fill_disk);
 }
 
 #[test]
-fn site_dies_and_returns() {
+fn dead_site_day() {
     play(Day::DeadSite, scripts::outages::lose_site);
 }
 
 #[test]
-fn links_fail_and_are_repaired() {
+fn broken_links_day() {
     play(Day::BrokenLinks, scripts::outages::break_links);
 }
 
 #[test]
-fn every_endpoint_fails() {
+fn total_outage_day() {
     play(Day::TotalOutage, scripts::outages::fail_every_endpoint);
 }
 
 #[test]
-fn site_maintenance() {
+fn maintenance_day() {
     play(Day::Maintenance, scripts::maintenance::run);
 }

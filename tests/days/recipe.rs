@@ -3,7 +3,7 @@
 //! The row gets its own zone, IDs and addresses, and short timers. The mock servers have no certificates, so HTTPS
 //! checks become HTTP checks. Everything else stays as the page has it.
 
-use crate::rows::{Row, Variant};
+use crate::rows::{ROWS, Row, Variant};
 use gslb_slowdown::scaled;
 use gslb_tests::page::{self, Step};
 use gslb_tests::tree;
@@ -23,6 +23,9 @@ records = """
 @ 3600 NS  ns2.example.com.
 """
 "#;
+
+/// The regions that the days lose in turn. The loss of `fra` comes last, because it moves the writers for good.
+pub(crate) const REGIONS: [&str; 4] = ["ams", "sin", "iad", "fra"];
 
 /// The sections that only the main file can have.
 const MAIN_SECTIONS: [&str; 2] = ["regions", "zones"];
@@ -56,6 +59,7 @@ pub(crate) struct Recipe {
 /// Returns the TOML blocks of a page, and the TOML files that it links to.
 pub(crate) fn sections(page: &str) -> Vec<String> {
     let path = format!("docs/recipes/{page}.md");
+    assert!(tree::root().join(&path).exists(), "a row names the page {path}, which does not exist");
     let mut found = Vec::new();
     for step in page::steps(&path) {
         if let Step::Traffic(text) = step {
@@ -71,14 +75,53 @@ pub(crate) fn sections(page: &str) -> Vec<String> {
     found
 }
 
+pub(crate) fn read_all() -> Vec<Recipe> {
+    let mut last_host = 0;
+    ROWS.iter().map(|row| Recipe::read(row, &mut last_host)).collect()
+}
+
+/// Returns an error if the days cannot play the servers of a traffic file, or would leave a part of it unchecked.
+fn check_shape(file: &mut Table) -> Result<(), String> {
+    for section in ["monitors", "names"] {
+        let count = tables_in(file, section).count();
+        if count != 1 {
+            return Err(format!("it needs one entry in `{section}`, but has {count}"));
+        }
+    }
+
+    let mut regions = Vec::new();
+    for endpoint in tables_in(file, "pools").flat_map(|pool| tables_in(pool, "endpoints")) {
+        let field = |name: &str| endpoint.get(name).and_then(Value::as_str).unwrap_or_default();
+        if field("id").is_empty() || !REGIONS.contains(&field("region")) {
+            return Err(format!("each endpoint needs an `id`, and a `region` among {REGIONS:?}"));
+        }
+        if field("alias").is_empty() && field("address").parse::<Ipv4Addr>().is_err() {
+            return Err(format!("endpoint {} needs an IPv4 `address` or an `alias`", field("id")));
+        }
+        regions.push(field("region").to_owned());
+    }
+    if !regions.iter().any(|region| region == "fra") {
+        return Err("it needs an endpoint in `fra`, where the failures happen".to_owned());
+    }
+    Ok(())
+}
+
 impl Recipe {
     /// Reads the recipe of a row. `last_host` is the last byte of the address that was assigned last.
-    pub(crate) fn read(row: &'static Row, last_host: &mut u8) -> Self {
-        // A later block replaces the sections of an earlier one.
+    fn read(row: &'static Row, last_host: &mut u8) -> Self {
+        // A later block replaces the sections of an earlier one. Single fields only illustrate the text.
         let mut file: Table = SURROUNDINGS.parse().unwrap();
         for text in sections(row.page) {
-            file.extend(text.parse::<Table>().unwrap());
+            let block: Table =
+                text.parse().unwrap_or_else(|error| panic!("{}.md: {error}", row.page));
+            file.extend(
+                block.into_iter().filter(|(_, value)| value.get(0).is_some_and(Value::is_table)),
+            );
         }
+        if let Err(reason) = check_shape(&mut file) {
+            panic!("row {}: cannot use the traffic file of {}.md: {reason}", row.id, row.page);
+        }
+
         let zone = text_of(&file["zones"][0], "name");
         let file = file.to_string().replace(&zone, &row.zone()).parse().unwrap();
 

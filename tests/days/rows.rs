@@ -1,6 +1,7 @@
 //! The rows: each recipe, and the facts about its servers.
 
 use crate::recipe;
+use crate::world::World;
 use gslb_tests::tree;
 
 pub(crate) struct Row {
@@ -118,9 +119,20 @@ impl Row {
         text.contains(&self.zone()) || text.contains(&self.own_id(""))
     }
 
+    /// Returns whether every node can probe the row's servers.
+    pub(crate) fn is_public(&self) -> bool {
+        self.variant != Variant::PrivateChecks
+    }
+
     pub(crate) fn has_one_writer(&self) -> bool {
         matches!(self.service, Service::OneWriter | Service::ElectedLeader)
     }
+}
+
+#[test]
+fn every_row_fits_its_page() {
+    let world = World::new(&recipe::read_all());
+    assert!(world.audiences.len() >= ROWS.len(), "each row needs a client");
 }
 
 #[test]

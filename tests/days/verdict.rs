@@ -1,8 +1,9 @@
 //! Collects the failed cells of a day, and compares them with the cells that wait for a repair.
 
+use crate::rows::{ROWS, Row, Service};
 use gslb_tests::tree;
 use parking_lot::Mutex;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The row of a failure that concerns no single recipe.
@@ -43,50 +44,48 @@ pub(crate) enum Aspect {
 /// Cells that are known to fail.
 struct Waiting {
     day: Day,
-    rows: &'static [&'static str],
+    rows: Rows,
     aspect: Aspect,
     /// Whether the fault shows only in some runs.
     is_race: bool,
     fault: &'static str,
 }
 
-const LEADER_ROWS: &[&str] = &["elected-leader", "private-leader"];
-const PUBLIC_LEADER: &[&str] = &["elected-leader"];
-const PRIVATE_LEADER: &[&str] = &["private-leader"];
-const ROWS_PROBED_BY_ALL: &[&str] = &[
-    "active-standby",
-    "apex-load-balancer",
-    "blue-green",
-    "canary",
-    "data-residency",
-    "database",
-    "elected-leader",
-    "fixed-split",
-    "geo-default",
-    "internal-clients",
-    "kubernetes-clusters",
-    "latency",
-    "nearest-region",
-    "script-check",
-    "sticky-sessions",
-    "team-website",
-];
+#[derive(Clone, Copy)]
+enum Rows {
+    /// The rows with an elected leader.
+    Leaders,
+    PublicLeaders,
+    PrivateLeaders,
+    /// The rows whose servers every node can probe.
+    Public,
+    WholeCluster,
+}
 
-const fn waiting(
-    day: Day,
-    rows: &'static [&'static str],
-    aspect: Aspect,
-    fault: &'static str,
-) -> Waiting {
+impl Rows {
+    fn ids(self) -> Vec<&'static str> {
+        let is_included = |row: &&Row| {
+            let has_leader = row.service == Service::ElectedLeader;
+            match self {
+                Self::Leaders => has_leader,
+                Self::PublicLeaders => has_leader && row.is_public(),
+                Self::PrivateLeaders => has_leader && !row.is_public(),
+                Self::Public => row.is_public(),
+                Self::WholeCluster => false,
+            }
+        };
+        match self {
+            Self::WholeCluster => vec![WHOLE_CLUSTER],
+            _ => ROWS.iter().filter(is_included).map(|row| row.id).collect(),
+        }
+    }
+}
+
+const fn waiting(day: Day, rows: Rows, aspect: Aspect, fault: &'static str) -> Waiting {
     Waiting { day, rows, aspect, is_race: false, fault }
 }
 
-const fn race(
-    day: Day,
-    rows: &'static [&'static str],
-    aspect: Aspect,
-    fault: &'static str,
-) -> Waiting {
+const fn race(day: Day, rows: Rows, aspect: Aspect, fault: &'static str) -> Waiting {
     Waiting { is_race: true, ..waiting(day, rows, aspect, fault) }
 }
 
@@ -95,26 +94,26 @@ const REPLICA_AFTER_REPAIR: &str = "a node that rejoins the others can return a 
 
 /// The cells that wait for a repair. Each must still fail, unless it is a race. A release has none.
 const WAITING: &[Waiting] = &[
-    waiting(Day::Calm, LEADER_ROWS, Aspect::Warning, "a standby looks like a pending verdict"),
-    waiting(Day::Calm, LEADER_ROWS, Aspect::Forecast, "the forecast expects no election"),
-    waiting(Day::Calm, LEADER_ROWS, Aspect::Alert, "the forecast expects no election"),
-    waiting(Day::Edits, LEADER_ROWS, Aspect::Refusal, "the probes before a change find no leader"),
-    waiting(Day::Secondary, LEADER_ROWS, Aspect::Copy, "the copy lacks the name"),
-    waiting(Day::DeadSite, PRIVATE_LEADER, Aspect::Answers, LOST_LEADER_STAYS),
-    waiting(Day::DeadSite, PRIVATE_LEADER, Aspect::Screen, LOST_LEADER_STAYS),
-    waiting(Day::DeadSite, PRIVATE_LEADER, Aspect::Events, LOST_LEADER_STAYS),
-    race(Day::DeadSite, PUBLIC_LEADER, Aspect::Answers, REPLICA_AFTER_REPAIR),
-    waiting(Day::BrokenLinks, PRIVATE_LEADER, Aspect::Answers, LOST_LEADER_STAYS),
-    race(Day::BrokenLinks, PUBLIC_LEADER, Aspect::Answers, REPLICA_AFTER_REPAIR),
+    waiting(Day::Calm, Rows::Leaders, Aspect::Warning, "a standby looks like a pending verdict"),
+    waiting(Day::Calm, Rows::Leaders, Aspect::Forecast, "the forecast expects no election"),
+    waiting(Day::Calm, Rows::Leaders, Aspect::Alert, "the forecast expects no election"),
     waiting(
-        Day::Maintenance,
-        ROWS_PROBED_BY_ALL,
-        Aspect::Alert,
-        "a drained region pages when it stops",
+        Day::Edits,
+        Rows::Leaders,
+        Aspect::Refusal,
+        "the probes before a change find no leader",
     ),
+    waiting(Day::Secondary, Rows::Leaders, Aspect::Copy, "the copy lacks the name"),
+    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Answers, LOST_LEADER_STAYS),
+    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Screen, LOST_LEADER_STAYS),
+    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Events, LOST_LEADER_STAYS),
+    race(Day::DeadSite, Rows::PublicLeaders, Aspect::Answers, REPLICA_AFTER_REPAIR),
+    waiting(Day::BrokenLinks, Rows::PrivateLeaders, Aspect::Answers, LOST_LEADER_STAYS),
+    race(Day::BrokenLinks, Rows::PublicLeaders, Aspect::Answers, REPLICA_AFTER_REPAIR),
+    waiting(Day::Maintenance, Rows::Public, Aspect::Alert, "a drained region pages when it stops"),
     waiting(
         Day::Maintenance,
-        &[WHOLE_CLUSTER],
+        Rows::WholeCluster,
         Aspect::Alert,
         "a drained node pages when it stops",
     ),
@@ -135,12 +134,12 @@ impl Verdict {
         let mut problems = Vec::new();
         for cells in WAITING.iter().filter(|cells| cells.day == day) {
             let Waiting { aspect, fault, .. } = cells;
-            for row in cells.rows {
-                match failed.remove(&(*row, *aspect)) {
+            for row in cells.rows.ids() {
+                match failed.remove(&(row, *aspect)) {
                     Some(description) => println!("row {row}, day {day:?} waits, because {fault}: {description}"),
                     None if cells.is_race => {}
                     None => problems.push(format!(
-                        "row {row}, day {day:?}, {aspect:?}: it passes now, so remove it from WAITING"
+                        "row {row}, day {day:?}, {aspect:?}: it no longer fails; remove it from WAITING if this fault is repaired: {fault}"
                     )),
                 }
             }
@@ -157,6 +156,9 @@ impl Verdict {
 fn no_cell_waits_in_a_release() {
     let changelog = std::fs::read_to_string(tree::root().join("CHANGELOG.md")).unwrap();
     let newest = changelog.lines().find(|line| line.starts_with("## ")).unwrap();
-    let faults: Vec<&str> = WAITING.iter().map(|cells| cells.fault).collect();
-    assert!(newest.ends_with("(unreleased)") || faults.is_empty(), "{faults:#?}");
+    let faults: BTreeSet<&str> = WAITING.iter().map(|cells| cells.fault).collect();
+    assert!(
+        newest.ends_with("(unreleased)") || faults.is_empty(),
+        "a release cannot have waiting cells; repair these faults: {faults:#?}"
+    );
 }

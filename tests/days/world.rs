@@ -17,6 +17,8 @@ pub(crate) struct Audience {
     choices: Vec<Addresses>,
     /// The server that a sticky client has got, and that it prefers to the others of the same choice.
     pub(crate) favourite: Option<Ipv4Addr>,
+    /// The IDs that the row's endpoints have on the page.
+    labels: BTreeMap<Ipv4Addr, String>,
 }
 
 pub(crate) struct World {
@@ -45,7 +47,24 @@ impl Audience {
             client,
             choices: choices.collect(),
             favourite: None,
+            labels: recipe
+                .servers
+                .iter()
+                .map(|server| (server.address, server.label.clone()))
+                .collect(),
         }
+    }
+
+    /// Describes a wrong answer with the endpoint IDs of the page.
+    pub(crate) fn describe_mistake(&self, answer: &Addresses, expected: &Addresses) -> String {
+        format!("{:?} gets {} instead of {}", self.client, self.list(answer), self.list(expected))
+    }
+
+    fn list(&self, addresses: &Addresses) -> String {
+        let label =
+            |address| self.labels.get(address).cloned().unwrap_or_else(|| address.to_string());
+        let labels: Vec<String> = addresses.iter().map(label).collect();
+        if labels.is_empty() { "no address".to_owned() } else { labels.join(" or ") }
     }
 
     fn servers(&self) -> impl Iterator<Item = Ipv4Addr> {

@@ -2,6 +2,7 @@
 
 use crate::clients;
 use crate::lab::Lab;
+use crate::recipe::REGIONS;
 use crate::screens::Problem;
 use crate::verdict::{Aspect, WHOLE_CLUSTER};
 use gslb_tests::operator::{find, list};
@@ -37,8 +38,7 @@ pub(crate) fn run(lab: &mut Lab) {
         lab.record(lab.rows_of_alert(&alert));
     }
 
-    // The loss of `fra` comes last, because it moves the writers for good.
-    for region in ["ams", "sin", "iad", "fra"] {
+    for region in REGIONS {
         lab.stop_servers(region);
         compare(lab, find(&forecast["regions"], "region", region));
         if region != "fra" {

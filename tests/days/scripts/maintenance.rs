@@ -1,7 +1,6 @@
 //! The planned maintenance of `fra`, with the commands of the runbook.
 
 use crate::lab::{DETECTION_TIME, FRA, Lab};
-use crate::rows::Variant;
 use crate::screens;
 use gslb_tests::operator::find;
 use gslb_tests::tree;
@@ -12,6 +11,14 @@ const RUNBOOKS: [&str; 2] = ["docs/runbooks/site-maintenance.md", "docs/runbooks
 pub(crate) fn run(lab: &mut Lab) {
     let first_scrape = lab.scrape();
     lab.require(|| lab.warnings_and_incidents());
+
+    // An operator who forgets the databases moves no writer.
+    lab.change(|world| world.drained = world.servers_in("fra"));
+    lab.run(from_runbook("drain fra --for 4h --reason CHG-7 --wait"));
+    lab.clients.settle(Duration::ZERO);
+    lab.change(|world| world.drained.clear());
+    lab.run(from_runbook("clear fra --wait"));
+    lab.clients.settle(DETECTION_TIME);
 
     // The servers with an elected leader switch over by their own command.
     lab.change(|world| world.move_writers_from(&world.servers_in("fra")));
@@ -47,9 +54,11 @@ pub(crate) fn run(lab: &mut Lab) {
 
 /// Waits until the stopped servers are down, except those that only the stopped node could probe.
 fn wait_until_noticed(lab: &Lab) {
-    let stopped = lab.world.servers.iter().filter(|(row, server)| {
-        row.variant != Variant::PrivateChecks && lab.world.stopped.contains(&server.address)
-    });
+    let stopped = lab
+        .world
+        .servers
+        .iter()
+        .filter(|(row, server)| row.is_public() && lab.world.stopped.contains(&server.address));
     let ids: Vec<String> = stopped.map(|(row, server)| row.own_id(&server.label)).collect();
     lab.cluster.operator.until("the stopped servers to be down", "health", |health| {
         ids.iter().all(|id| find(&health["endpoints"], "id", id)["agreed_up"] == false)

@@ -5,7 +5,7 @@ use crate::lab::{DETECTION_TIME, FRA, Lab};
 use crate::recipe::Recipe;
 use crate::rows::{ROWS, Row};
 use crate::screens::{self, Problem};
-use crate::verdict::Aspect;
+use crate::verdict::{Aspect, WHOLE_CLUSTER};
 use crate::world::Addresses;
 use gslb_tests::alerts::Scrape;
 use gslb_tests::operator::{find, list};
@@ -23,6 +23,7 @@ const UPDATE_INTERVAL: Duration = Duration::from_secs(60);
 const GROUP_SIZE: usize = 6;
 
 pub(crate) fn lose_site(lab: &mut Lab) {
+    let first_scrape = lab.scrape();
     lab.clients.watch(Duration::ZERO);
     let before = Moment::of(lab);
     lab.clients.set_duty(FRA, Duty::Off);
@@ -35,6 +36,7 @@ pub(crate) fn lose_site(lab: &mut Lab) {
     lab.require(|| {
         [lab.unlisted_answers(), unlisted_moves(lab, &before)].into_iter().flatten().collect()
     });
+    lab.require(|| unpaged_loss(lab, &first_scrape));
 
     // The node boots before its links and its servers.
     let before = Moment::of(lab);
@@ -50,6 +52,25 @@ pub(crate) fn lose_site(lab: &mut Lab) {
     lab.require(|| {
         [lab.unlisted_answers(), unlisted_moves(lab, &before)].into_iter().flatten().collect()
     });
+}
+
+/// Returns a problem for each public row, and for the lost node, that no critical alert names.
+fn unpaged_loss(lab: &Lab, earlier: &Scrape) -> Vec<Problem> {
+    let critical = critical_alerts(lab, earlier).join(", ");
+    let rows = ROWS.iter().filter(|row| row.is_public() && !row.is_named_in(&critical));
+    let mut silent: Vec<&str> = rows.map(|row| row.id).collect();
+    if !critical.contains("GslbNodeDown fra-1") {
+        silent.push(WHOLE_CLUSTER);
+    }
+    silent
+        .into_iter()
+        .map(|row| Problem::new(row, Aspect::Alert, "no critical alert fires"))
+        .collect()
+}
+
+fn critical_alerts(lab: &Lab, earlier: &Scrape) -> Vec<String> {
+    let alerts = lab.alerts(earlier);
+    alerts.iter().filter(|alert| screens::is_critical(alert)).map(screens::describe).collect()
 }
 
 /// The expected answers at one time of a day.
@@ -172,9 +193,7 @@ fn unreported(lab: &Lab, rows: &'static [Row]) -> Vec<Problem> {
 
 /// Returns a problem for each of these rows without a critical alert, and for each working row with one.
 fn unpaged(lab: &Lab, rows: &'static [Row], earlier: &Scrape) -> Vec<Problem> {
-    let alerts = lab.alerts(earlier);
-    let critical: Vec<String> =
-        alerts.iter().filter(|alert| screens::is_critical(alert)).map(screens::describe).collect();
+    let critical = critical_alerts(lab, earlier);
 
     let mut problems = Vec::new();
     for (row, server) in &lab.world.servers {

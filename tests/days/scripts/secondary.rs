@@ -36,7 +36,7 @@ fn wrong_answers(lab: &Lab, secondary: SocketAddr) -> Vec<Problem> {
         // A copy has one answer for all clients, so it need not be the one that a sticky client has got.
         let expected = lab.world.best_servers(audience);
         if !clients::is_among(&answer, &expected) {
-            let description = format!("the secondary gives {answer:?} instead of {expected:?}");
+            let description = audience.describe_mistake(&answer, &expected);
             problems.push(Problem::new(audience.row.id, Aspect::Copy, description));
         }
     }
