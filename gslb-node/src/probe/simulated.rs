@@ -86,7 +86,7 @@ pub(crate) trait Servers {
     fn counters(&self, endpoint: usize) -> Counters;
 }
 
-/// What a load balancer has counted since its last reload.
+/// The counters of a load balancer since its last reload.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Counters {
     pub(crate) requests: u64,

@@ -81,7 +81,7 @@ impl Excerpt {
 }
 
 impl Incidents {
-    /// Returns the history of a period, with what the reachable members have of this node's gaps.
+    /// Returns the history of a period, and fills this node's gaps from the reachable members.
     pub(super) async fn excerpt(&self, period: Span) -> Excerpt {
         let mut excerpt = Excerpt::new(&self.history, period, &self.context.identity.name);
         let borrow_from_all = async {

@@ -108,7 +108,7 @@ impl Incidents {
         Ok(())
     }
 
-    /// Returns the start of what a member has recorded of `wanted`, or `None` if it has recorded nothing of it.
+    /// Returns the first part of a member's records within `wanted`, or `None` if it has no such records.
     pub(super) async fn fetch_page(
         &self,
         member: u64,

@@ -58,7 +58,7 @@ pub(crate) struct History {
     directory: Box<Path>,
     /// The recorded periods, including the part of the current one that is not on disk yet.
     recorded: Mutex<Spans>,
-    /// The periods of which this node has copied whatever any other member has.
+    /// The periods for which this node has already copied the records of all other members.
     requested: Mutex<Vec<Span>>,
     summaries: Mutex<Summaries>,
     /// The start of the oldest day that the size limit leaves room for, in ms since 1970.

@@ -31,7 +31,7 @@ impl Age {
         Self { at_least: Duration::from_secs(seconds), outages: 0 }
     }
 
-    /// Returns what the timers of two backends of one process show together.
+    /// Combines the timers of two backends of one process.
     pub(super) fn combine(self, other: Self) -> Self {
         Self {
             at_least: self.at_least.max(other.at_least),

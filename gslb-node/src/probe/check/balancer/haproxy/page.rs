@@ -62,7 +62,7 @@ pub(super) struct Backend {
     /// `None` in TCP mode.
     pub(super) errors: Option<u64>,
     pub(super) response_ms: u64,
-    /// What the backend's timers show about the age of the process.
+    /// The age of the process, according to this backend's timers.
     pub(super) age: Option<Age>,
 }
 
