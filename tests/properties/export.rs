@@ -2,7 +2,7 @@
 
 use crate::configs::config;
 use crate::tape::tape;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_model::text::sanitize;
 use gslb_model::{Config, check, document};
 use proptest::prelude::*;
@@ -87,7 +87,7 @@ pools = [{ id = "web", weights = { "eu.1" = 5 }, endpoints = [{ id = "e", region
 /// Generates any text, but mostly from the characters that have a meaning in TOML, zone files, editors or terminals.
 fn any_text() -> impl Strategy<Value = String> {
     let special = "\"|'|\'\'\'|\"\"\"|\\|\\u|#|;|@|$|(|```|\n|\r\n|\r|\t| |\0|\x1b[2J|\x7f|\u{85}|\u{9b}|\u{a0}|\
-                   \u{200f}|\u{202e}|\u{2028}|\u{feff}|\u{10ff80}|“|ש|A|a";
+                   \u{200f}|\u{202e}|\u{2028}|\u{feff}|\u{fffd}|“|ש|A|a";
     let special = prop::sample::select(special.split('|').map(String::from).collect::<Vec<_>>());
     let piece = prop_oneof![4 => special, 1 => any::<char>().prop_map(String::from)];
     prop::collection::vec(piece, 1..6).prop_map(|pieces| pieces.concat())
@@ -116,7 +116,7 @@ fn export_applies_unchanged_whatever_characters_it_holds() {
             for export in [document::write(&config), document::write_portable(&config)] {
                 // Pass the export through a terminal, and through an editor that saves it with CRLF.
                 let saved = sanitize(&export, &['\n', '\t']).replace('\n', "\r\n");
-                prop_assert_eq!(&read(&decode_text(saved.into_bytes()))?, &config, "{}", export);
+                prop_assert_eq!(&read(&decode_text(saved.as_bytes()))?, &config, "{}", export);
             }
         }
         Ok(())

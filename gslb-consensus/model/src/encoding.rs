@@ -1,94 +1,124 @@
-//! Detection and conversion of the character encodings of input files.
+//! Turns the bytes of input files into text.
 
+use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use std::borrow::Cow;
 
-/// The encoding of the non-ASCII bytes of a text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
-    /// UTF-8, either originally or after conversion from UTF-16.
-    Utf8,
-    /// Not Unicode. The bytes are interpreted as Windows-1252, a superset of Latin-1.
-    Windows1252,
+pub use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+
+/// Decodes a file in UTF-8, or in the encoding that its byte order mark states. All lines of the result end with LF.
+///
+/// Undecodable bytes become U+FFFD, which a parser ignores in a comment and reports in a value.
+pub fn decode_text(bytes: &[u8]) -> String {
+    with_lf(&UTF_8.decode(bytes).0)
 }
 
-/// The Windows-1252 characters for 0x80 to 0x9f. Unassigned bytes map as in Latin-1.
-const WINDOWS_1252_FROM_0X80: [char; 32] = [
-    '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
-    '\u{90}', '‘', '’', '“', '”', '•', '–', '—', '˜', '™', 'š', '›', 'œ', '\u{9d}', 'ž', 'Ÿ',
-];
+/// Decodes a table like [`decode_text`], but also from the code page in which a spreadsheet has saved it.
+pub fn decode_table(bytes: &[u8]) -> String {
+    with_lf(&guess(bytes).decode(bytes).0)
+}
 
-/// Strips the byte order mark, converts UTF-16 to UTF-8, and converts CR-only line endings to LF. Also returns the
-/// detected encoding.
-pub fn decode(bytes: &[u8]) -> (Cow<'_, [u8]>, Encoding) {
-    let text = match bytes {
-        [0xef, 0xbb, 0xbf, text @ ..] => Cow::Borrowed(text),
-        [0xff, 0xfe, text @ ..] => Cow::Owned(utf_16(text, u16::from_le_bytes)),
-        [0xfe, 0xff, text @ ..] => Cow::Owned(utf_16(text, u16::from_be_bytes)),
-        // Detect UTF-16 without a byte order mark by the zero bytes of its first two characters. This assumes that the
-        // text starts with ASCII, and that text in other encodings has no zero bytes.
-        [1..=0xff, 0, 1..=0xff, 0, ..] => Cow::Owned(utf_16(bytes, u16::from_le_bytes)),
-        [0, 1..=0xff, 0, 1..=0xff, ..] => Cow::Owned(utf_16(bytes, u16::from_be_bytes)),
-        text => Cow::Borrowed(text),
+/// Returns the content of a zone file, whose strings can contain any byte. Only UTF-16 is converted.
+pub fn zone_bytes(bytes: &[u8]) -> Cow<'_, [u8]> {
+    let content = match Encoding::for_bom(bytes) {
+        Some((encoding, _)) if encoding != UTF_8 => return decode_text(bytes).into_bytes().into(),
+        Some((_, mark_length)) => bytes.split_at(mark_length).1,
+        None => bytes,
     };
-    let is_unicode = std::str::from_utf8(&text).is_ok();
-    let encoding = if is_unicode { Encoding::Utf8 } else { Encoding::Windows1252 };
-    (normalize_line_endings(text), encoding)
-}
-
-/// Converts UTF-16 to UTF-8. Invalid sequences become U+FFFD.
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Vec<u8> {
-    let (units, _) = bytes.as_chunks::<2>();
-    let chars = char::decode_utf16(units.iter().map(|bytes| unit(*bytes)));
-    let text: String = chars.map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER)).collect();
-    text.into_bytes()
-}
-
-/// Replaces CR with LF if the text uses only CR as its line ending.
-fn normalize_line_endings(text: Cow<'_, [u8]>) -> Cow<'_, [u8]> {
-    if text.contains(&b'\n') || !text.contains(&b'\r') {
-        return text;
+    if content.contains(&b'\n') {
+        return content.into();
     }
-    Cow::Owned(text.iter().map(|byte| if *byte == b'\r' { b'\n' } else { *byte }).collect())
+    content.iter().map(|&byte| if byte == b'\r' { b'\n' } else { byte }).collect()
 }
 
-impl Encoding {
-    /// Converts a piece of text in this encoding to UTF-8.
-    pub fn convert_to_utf8(self, piece: &[u8]) -> Cow<'_, [u8]> {
-        if self == Self::Utf8 || piece.is_ascii() {
-            return Cow::Borrowed(piece);
-        }
-        let letter = |byte: &u8| match byte {
-            0x80..=0x9f => {
-                WINDOWS_1252_FROM_0X80.get(usize::from(byte - 0x80)).copied().unwrap_or_default()
-            }
-            _ => char::from(*byte),
-        };
-        Cow::Owned(piece.iter().map(letter).collect::<String>().into_bytes())
+/// Returns the most likely encoding of a text without a byte order mark.
+pub fn guess(bytes: &[u8]) -> &'static Encoding {
+    // The detector has the same result for valid UTF-8, but is much slower.
+    if str::from_utf8(bytes).is_ok() {
+        return UTF_8;
     }
+    let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
+    detector.feed(bytes, true);
+    // Most files have too few letters beyond ASCII for a decision. A Western domain makes Windows-1252 win then.
+    detector.guess(Some(b"uk"), Utf8Detection::Deny)
+}
+
+/// Converts CRLF to LF, and also CR if that is the only line ending.
+fn with_lf(text: &str) -> String {
+    text.replace(if text.contains('\n') { "\r\n" } else { "\r" }, "\n")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use encoding_rs::{SHIFT_JIS, WINDOWS_1251};
+
+    const CLEAN: &str = "# Büro\nid = \"fra\"\n";
+
+    fn utf_16(text: &str, unit: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect()
+    }
 
     #[test]
-    fn all_encodings_decode_to_same_text() {
-        let text = "ä €\n";
-        let units = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
-        let (little, big): (Vec<u8>, Vec<u8>) = (units(u16::to_le_bytes), units(u16::to_be_bytes));
-        for bytes in [
-            text.as_bytes().to_vec(),
-            [b"\xef\xbb\xbf", text.as_bytes()].concat(),
-            [&[0xff, 0xfe], &little[..]].concat(),
-            [&[0xfe, 0xff], &big[..]].concat(),
-            text.replace('\n', "\r").into_bytes(),
+    fn every_way_of_saving_gives_the_same_text() {
+        let windows = CLEAN.replace('\n', "\r\n");
+        for (how, bytes) in [
+            ("as it is", CLEAN.as_bytes().to_vec()),
+            ("with a mark", format!("\u{feff}{CLEAN}").into_bytes()),
+            ("CRLF", windows.clone().into_bytes()),
+            ("CR alone", CLEAN.replace('\n', "\r").into_bytes()),
+            ("UTF-16LE, CRLF", utf_16(&windows, u16::to_le_bytes)),
+            ("UTF-16BE", utf_16(CLEAN, u16::to_be_bytes)),
         ] {
-            assert_eq!(decode(&bytes), (Cow::Borrowed(text.as_bytes()), Encoding::Utf8));
+            assert_eq!(decode_text(&bytes), CLEAN, "{how}");
+            assert_eq!(decode_table(&bytes), CLEAN, "{how}");
+            assert_eq!(decode_text(&zone_bytes(&bytes)), CLEAN, "{how}");
         }
-        assert_eq!(decode(b"a\0 \0").0, &b"a "[..]);
-        assert_eq!(decode(b"\0a\0 ").0, &b"a "[..]);
-        let (bytes, encoding) = decode(b"\xe4 \x80\n");
-        assert_eq!((&*bytes, encoding), (&b"\xe4 \x80\n"[..], Encoding::Windows1252));
-        assert_eq!(encoding.convert_to_utf8(&bytes), text.as_bytes());
+    }
+
+    #[test]
+    fn zone_file_keeps_its_raw_bytes() {
+        assert_eq!(*zone_bytes(b"\xef\xbb\xbfa TXT \"\xfc\r\"\n"), *b"a TXT \"\xfc\r\"\n");
+    }
+
+    #[test]
+    fn western_table_with_one_special_cell_is_read_as_windows_1252() {
+        let cells = [
+            "–",
+            "—",
+            "1\u{a0}150",
+            "RTT (µs)",
+            "Zürich",
+            "São Paulo",
+            "København",
+            "Montréal",
+            "Malmö",
+            "A Coruña",
+            "Reykjavík",
+            "Århus",
+            "Île-de-France",
+            "Größe",
+            "Côte d’Ivoire",
+            "±5",
+            "…",
+            "bücher",
+            "øl",
+            "à",
+        ];
+        for cell in cells {
+            for delimiter in [',', ';', '\t'] {
+                let table = format!("clients{delimiter}fra\nDE{delimiter}{cell}\n");
+                assert_eq!(decode_table(&WINDOWS_1252.encode(&table).0), table);
+            }
+        }
+    }
+
+    #[test]
+    fn table_in_another_script_is_recognised() {
+        for (encoding, table) in [
+            (WINDOWS_1251, "Страна;Регион;Задержка\nDE;Франкфурт;18\n"),
+            (SHIFT_JIS, "国,リージョン,レイテンシー\nJP,東京のデータセンター,8\n"),
+        ] {
+            assert_eq!(decode_table(&encoding.encode(table).0), table);
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{CtlError, Result};
 use gslb_identity::{Validity, create_new, create_private_dir};
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
@@ -142,7 +142,7 @@ impl Context {
     /// Reads a context file.
     pub fn load(path: &Path) -> Result<Self> {
         let shown = path.display();
-        let text = fs::read(path).map(decode_text).map_err(|error| {
+        let text = fs::read(path).map(|bytes| decode_text(&bytes)).map_err(|error| {
             let hint =
                 "`gslbctl cluster init` creates one; select it with --context FILE or GSLBCTL_CONTEXT";
             CtlError::Context(format!("cannot read the context file {shown}: {error}. {hint}"))
@@ -192,7 +192,7 @@ impl Context {
         let advise =
             |error| format!("{error}. Run gslbctl login, or set GSLBCTL_TOKEN, which is empty");
         let text = fs::read(&path)
-            .map(decode_text)
+            .map(|bytes| decode_text(&bytes))
             .map_err(|e| self.field_error("token", &path, advise(e)))?;
         Ok(Some(text.trim().to_owned()))
     }

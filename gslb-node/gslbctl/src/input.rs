@@ -1,7 +1,7 @@
 //! Reads input files that have a size limit.
 
 use crate::CtlError;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
@@ -39,7 +39,7 @@ pub(crate) fn read_text(path: &Path) -> crate::Result<String> {
     };
     let bytes = bytes
         .map_err(|error| CtlError::File(format!("cannot read {}: {error}", path.display())))?;
-    Ok(decode_text(bytes).trim().to_owned())
+    Ok(decode_text(&bytes).trim().to_owned())
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use crate::config;
 use gslb_identity::{Identity, create_private_dir, with_causes, write_atomic};
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use std::fs;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -43,7 +43,7 @@ pub(super) fn copy(
         if source.is_file() {
             let mut content = fs::read(&source).map_err(|error| failed("read", &source, error))?;
             if entry.file_name() == "node.toml" && (continent.is_some() || !settings.is_empty()) {
-                let text = decode_text(content);
+                let text = decode_text(&content);
                 let is_declared =
                     text.parse::<toml::Table>().is_ok_and(|it| it.contains_key("continent"));
                 let head =

@@ -1,7 +1,8 @@
 //! The section `[outbound]` of `node.toml`: the way to webhooks and identity providers. Probes never use it.
 
 use geo::Prefix;
-use gslb_model::document::input::{Fields, decode_text};
+use gslb_model::document::input::Fields;
+use gslb_model::encoding::decode_text;
 use reqwest::Url;
 use rustls::RootCertStore;
 use rustls_pki_types::CertificateDer;
@@ -43,7 +44,9 @@ pub(super) fn read(fields: &Fields<'_, '_>, dir: &Path) -> OutboundConfig {
         }
     }
     let from_file = |path| {
-        std::fs::read(dir.join(path)).map(decode_text).map_err(|error| format!("{path}: {error}"))
+        std::fs::read(dir.join(path))
+            .map(|bytes| decode_text(&bytes))
+            .map_err(|error| format!("{path}: {error}"))
     };
     let sources = [
         ("ca", fields.text("ca").map(|it| Ok(it.to_owned()))),

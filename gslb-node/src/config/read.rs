@@ -1,7 +1,8 @@
 //! Reads `node.toml`.
 
 use gslb_consensus::raft::{SpaceLimits, Timers};
-use gslb_model::document::input::{Address, DocumentParser, Fields, decode_text};
+use gslb_model::document::input::{Address, DocumentParser, Fields};
+use gslb_model::encoding::decode_text;
 use gslb_model::limits::SITE_LEN_MAX;
 use gslb_model::{Fault, Faults};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -43,7 +44,7 @@ pub fn load(path: &Path) -> Result<NodeConfig, Faults> {
         diagnostic.file = Some(name.clone());
         Faults(vec![diagnostic])
     })?;
-    read(&decode_text(bytes), path)
+    read(&decode_text(&bytes), path)
 }
 
 /// Parses the text of `node.toml`. `path` names the file in errors, and relative paths are resolved against its

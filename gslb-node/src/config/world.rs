@@ -3,7 +3,8 @@
 use geo::PlaceTable;
 use gslb_consensus::raft::is_in_use;
 use gslb_identity::Identity;
-use gslb_model::document::input::{DocumentParser, decode_text};
+use gslb_model::document::input::DocumentParser;
+use gslb_model::encoding::decode_text;
 use gslb_model::{Fault, Faults};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::fs;
@@ -217,7 +218,7 @@ fn check_writable(dir: &Path) -> io::Result<()> {
 /// Adds the file name, and the line of the affected field, to a diagnostic.
 fn locate(diagnostic: &mut Fault, config: &NodeConfig) {
     diagnostic.file = Some(config.file.display().to_string());
-    let text = decode_text(fs::read(&config.file).unwrap_or_default());
+    let text = decode_text(&fs::read(&config.file).unwrap_or_default());
     diagnostic.line = line_of(&text, &diagnostic.path);
 }
 

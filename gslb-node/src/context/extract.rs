@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
 use gslb_api::{ErrorCode, ReadLabel, ReadParams};
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_state::State;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -42,14 +42,14 @@ pub(crate) fn parse_json_value<T: DeserializeOwned>(value: Value) -> Result<T, s
     T::deserialize(&value).or_else(|_| lenient_json::from_value(value))
 }
 
-/// Extractor for a text body. Accepts UTF-8 or UTF-16, with or without a byte order mark, and any line endings.
+/// Extractor for a text body. Accepts UTF-8, UTF-16 with a byte order mark, and any line endings.
 pub(crate) struct Text(pub(crate) String);
 
 impl<S: Send + Sync> FromRequest<S> for Text {
     type Rejection = ApiError;
 
     async fn from_request(request: Request, state: &S) -> Result<Self, ApiError> {
-        Ok(Self(decode_text(body_bytes(request, state).await?.into())))
+        Ok(Self(decode_text(&body_bytes(request, state).await?)))
     }
 }
 

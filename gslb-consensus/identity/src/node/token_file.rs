@@ -1,7 +1,7 @@
 //! The token file with which a new node joins the cluster.
 
 use crate::permissions::create_new;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::fs;
@@ -30,7 +30,9 @@ pub struct TokenFile {
 impl TokenFile {
     pub fn load(path: &Path) -> Result<Self, String> {
         let shown = path.display();
-        let text = fs::read(path).map(decode_text).map_err(|error| format!("{shown}: {error}"))?;
+        let text = fs::read(path)
+            .map(|bytes| decode_text(&bytes))
+            .map_err(|error| format!("{shown}: {error}"))?;
         // Report a parse error without the source line, which may contain the secret.
         let read: Self = toml::from_str(&text).map_err(|error: toml::de::Error| {
             let origin = "from gslbctl node invite";

@@ -1,9 +1,9 @@
 //! Tests of spelling and encoding variations. Each variation must parse like the clean file or produce a clear error.
 
-use super::input::decode_text;
 use super::tests::parse;
 use super::{Document, ToleratedErrors, read_new, write};
 use crate::Config;
+use crate::encoding::decode_text;
 
 const CLEAN: &str = r#"# Büro Lissabon
 [[zones]]
@@ -155,6 +155,7 @@ fn other_formats_give_a_single_error() {
             "# ours\n---\nregions:\n  - id: fra\n",
             "traffic.toml:2: this is YAML; expected TOML or JSON",
         ),
+        ("a\0 \0=\0 \0b\0\n\0", "traffic.toml:1: this is not UTF-8 text: save the file as UTF-8"),
         ("regions:\n  - id: fra\n", "traffic.toml:1: this is YAML"),
         ("$TTL 60\n@ IN SOA a b 1 2 3 4 5\n", "traffic.toml:1: this is a zone file: declare it in"),
         ("# ours\nregion,weight\nfra,100\n", "traffic.toml:2: this is a CSV table; expected TOML"),
@@ -198,12 +199,14 @@ fn invalid_values_report_line_and_cause() {
 #[test]
 fn invalid_utf8_is_allowed_only_in_comments() {
     let latin = |text: &str| text.chars().map(|c| u32::from(c) as u8).collect::<Vec<u8>>();
-    assert_eq!(parse(&decode_text(latin(CLEAN))).unwrap(), clean());
+    assert_eq!(parse(&decode_text(&latin(CLEAN))).unwrap(), clean());
     let named = CLEAN.replace("Lisbon", "São Paulo");
     assert!(parse(&named).is_ok());
-    let errors = parse(&decode_text(latin(&named))).unwrap_err();
+    let errors = parse(&decode_text(&latin(&named))).unwrap_err();
     let line = 1 + named.lines().position(|line| line.contains("São")).unwrap();
-    let expected = format!("traffic.toml:{line}: byte 0xe3 is not UTF-8: save the file as UTF-8");
+    let expected = format!(
+        "traffic.toml:{line}: this line has bytes that are not UTF-8: save the file as UTF-8"
+    );
     assert!(errors.0.len() == 1 && errors.to_string().starts_with(&expected), "{errors}");
     // Invalid bytes are also reported in JSON and in field names.
     for text in [
@@ -211,8 +214,11 @@ fn invalid_utf8_is_allowed_only_in_comments() {
         "{ \"r\u{e4}gions\": [] }",
         "\"\u{e4}\" = 1",
     ] {
-        let errors = parse(&decode_text(latin(text))).unwrap_err().to_string();
-        assert!(errors.starts_with("traffic.toml:1: byte 0xe4 is not UTF-8"), "{errors}");
+        let errors = parse(&decode_text(&latin(text))).unwrap_err().to_string();
+        assert!(
+            errors.starts_with("traffic.toml:1: this line has bytes that are not UTF-8"),
+            "{errors}"
+        );
     }
 }
 

@@ -1,6 +1,5 @@
 //! Writes a configuration in its one canonical TOML form.
 
-use super::input::invalid_byte;
 use super::units::format_ms;
 use super::write_monitor::monitor;
 use crate::config::Config;
@@ -96,7 +95,8 @@ pub fn quoted(value: &impl Display) -> String {
     if text.bytes().all(is_plain) {
         return format!("\"{text}\"");
     }
-    let needs_escape = |c: char| is_interpreted(c) || invalid_byte(c).is_some();
+    // A literal U+FFFD would be read as an undecodable byte.
+    let needs_escape = |c: char| is_interpreted(c) || c == char::REPLACEMENT_CHARACTER;
     // The `toml` crate chooses the most readable form of a string, but escapes only ASCII characters.
     if text.chars().all(|c| matches!(c, '\n' | '\r' | '\t') || !needs_escape(c)) {
         return toml::Value::String(text).to_string();

@@ -2,7 +2,8 @@
 
 use super::fields::{host, number, optional};
 use crate::document::Sources;
-use crate::document::input::{Fields, decode_text};
+use crate::document::input::Fields;
+use crate::encoding::decode_text;
 use crate::limits;
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +43,7 @@ impl TlsOptions {
             }
             (Some(pem), None) => Some(pem.to_owned()),
             (None, Some(file)) => match sources(file) {
-                Ok(bytes) => Some(decode_text(bytes)),
+                Ok(bytes) => Some(decode_text(&bytes)),
                 Err(error) => {
                     fields.error("ca_file", format!("{file}: {error}"));
                     None

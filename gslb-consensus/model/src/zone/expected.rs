@@ -3,7 +3,7 @@
 use super::read::{Lexer, Word};
 use super::{is_same_rdata, rdata};
 use crate::dns::record::rtype;
-use crate::encoding::Encoding;
+use crate::encoding::UTF_8;
 
 /// Returns whether a record's RDATA matches `expected`, which is in zone file format with optional final dots.
 ///
@@ -28,7 +28,7 @@ fn read(text: &str, rtype: u16) -> Option<Vec<u8>> {
     // Indent the text, because a word at the start of a line would be an owner name.
     let text = format!(" {}", text.trim());
     Lexer::new(text.as_bytes()).next(&mut words).ok()?;
-    let input = rdata::Input { words: &words, origin: &[0], encoding: Encoding::Utf8 };
+    let input = rdata::Input { words: &words, origin: &[0], encoding: UTF_8 };
     let mut data = Vec::new();
     rdata::read(rtype, input, &mut data).ok()?;
     Some(data)

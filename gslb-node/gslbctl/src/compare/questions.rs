@@ -4,7 +4,7 @@ use crate::{CtlError, Result};
 use gslb_api::RecordLine;
 use gslb_data_path::wire::code::rtype::{A, AAAA, CNAME, HTTPS, MX, SOA, SRV, TXT};
 use gslb_data_path::wire::records::is_meta_type;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_model::zone::type_number;
 use gslb_model::{Config, DnsName, Filter};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -70,7 +70,7 @@ impl Names {
 
     pub(super) fn add_file(&mut self, file: &Path, config: &Config) -> Result<()> {
         let shown = file.display();
-        let text = std::fs::read(file).map(decode_text);
+        let text = std::fs::read(file).map(|bytes| decode_text(&bytes));
         let text =
             text.map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
         self.add_lines(&text, config).map_err(|reason| CtlError::Usage(format!("{shown}:{reason}")))

@@ -6,9 +6,9 @@ use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
 use gslb_api::{ConfigApplied, ConfigParams, EXPORT_HEADER_PREFIX, ErrorCode};
 use gslb_model::apps::Owners;
-use gslb_model::document::input::decode_text;
 use gslb_model::document::{self, Document, write_portable};
 use gslb_model::document::{Base, Extent};
+use gslb_model::encoding::decode_text;
 use gslb_model::error::{is_summary_line, lines};
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use gslb_model::{Config, DnsName, Fault, Faults};
@@ -165,7 +165,7 @@ pub(crate) fn read_text(file: &Path) -> Result<String, String> {
         true => read_stream(std::io::stdin(), ENCODED_BYTES_MAX),
         false => read_file(file, ENCODED_BYTES_MAX),
     };
-    let text = bytes.map(decode_text).map_err(|error| match error.kind() {
+    let text = bytes.map(|bytes| decode_text(&bytes)).map_err(|error| match error.kind() {
         ErrorKind::FileTooLarge => {
             format!("it is larger than the limit of {} MiB", DOCUMENT_BYTES_MAX >> 20)
         }

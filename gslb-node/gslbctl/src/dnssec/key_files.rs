@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use gslb_api::ImportedKey;
 use gslb_identity::ZoneKey;
 use gslb_model::digest::hex;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_model::{DnsName, SigningAlgorithm};
 use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
@@ -17,7 +17,7 @@ use std::path::Path;
 /// their common name without the extension.
 pub(super) fn read(path: &Path, zone: &str) -> Result<(String, ImportedKey)> {
     let in_file = |reason| CtlError::File(format!("{}: {reason}", path.display()));
-    match fs::read(path).map(decode_text) {
+    match fs::read(path).map(|bytes| decode_text(&bytes)) {
         Ok(text) if text.contains("-----BEGIN ") => return parse_pem(&text).map_err(in_file),
         Ok(_) if is_pem(path) => return Err(in_file(NO_PEM.to_owned())),
         Err(error) if is_pem(path) => return Err(in_file(format!("cannot be read: {error}"))),
@@ -29,7 +29,7 @@ pub(super) fn read(path: &Path, zone: &str) -> Result<(String, ImportedKey)> {
             name.truncate(name.strip_suffix(known).map_or(name.len(), str::len));
         }
         let file = format!("{name}{extension}");
-        let read = fs::read(&file).map(decode_text);
+        let read = fs::read(&file).map(|bytes| decode_text(&bytes));
         read.map_err(|error| CtlError::File(format!("cannot read {file}: {error}")))
     };
     let (record, private) = (text(".key")?, text(".private")?);

@@ -4,7 +4,7 @@ use crate::{CtlError, Result};
 use data_encoding::BASE64;
 use gslb_identity::crypto::random;
 use gslb_model::DnsName;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_state::tsig::TsigAlgorithm;
 use std::fmt::Write as _;
 use std::fs;
@@ -38,8 +38,9 @@ impl KeyFile {
     /// Reads a key from a file: the file's only key, or else the key called `name`.
     pub(super) fn read(path: &Path, name: &str) -> Result<Self> {
         let file_error = |reason: String| CtlError::File(format!("{}: {reason}", path.display()));
-        let text =
-            fs::read(path).map(decode_text).map_err(|error| file_error(error.to_string()))?;
+        let text = fs::read(path)
+            .map(|bytes| decode_text(&bytes))
+            .map_err(|error| file_error(error.to_string()))?;
         Ok(Self { name: name.to_owned(), ..choose(parse(&text), name).map_err(file_error)? })
     }
 

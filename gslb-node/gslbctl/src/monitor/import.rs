@@ -4,7 +4,7 @@ use super::blackbox::{self, Module};
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_model::limits::DOCUMENT_BYTES_MAX;
 use std::io::stdin;
 use std::path::PathBuf;
@@ -31,7 +31,7 @@ impl Import {
             None => ("standard input".to_owned(), read_stream(stdin(), max_bytes)),
         };
         let bytes = read.map_err(|error| CtlError::File(format!("{name}: {error}")))?;
-        let modules = blackbox::read(&decode_text(bytes))
+        let modules = blackbox::read(&decode_text(&bytes))
             .map_err(|reason| CtlError::File(format!("{name}: {reason}")))?;
         session.output.show(&modules, |o| {
             for Module { monitor, .. } in &modules {

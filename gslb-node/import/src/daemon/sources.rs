@@ -4,7 +4,7 @@ use crate::input::{error_in, sibling_path};
 use crate::lookup::{candidates, directory_of};
 use crate::{Draft, Input, Origin};
 use gslb_model::Fault;
-use gslb_model::document::input::decode_text;
+use gslb_model::encoding::decode_text;
 use gslb_model::limits::INCLUDES_MAX;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -75,6 +75,16 @@ impl<'s> Sources<'s> {
         from: Option<&Position>,
         read: impl FnOnce(&str) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
+        self.with_bytes(path, from, |bytes| read(&decode_text(bytes)))
+    }
+
+    /// Reads a file like [`Self::with_file`], but passes its bytes.
+    pub(crate) fn with_bytes<T>(
+        &self,
+        path: &str,
+        from: Option<&Position>,
+        read: impl FnOnce(&[u8]) -> Result<T, Fault>,
+    ) -> Result<T, Fault> {
         let to_error = |reason: String| match from {
             Some(at) => at.error(format!("{path}: {reason}")),
             None => error_in(path, None, reason),
@@ -94,7 +104,7 @@ impl<'s> Sources<'s> {
             )));
         }
         self.open.borrow_mut().push(path.to_owned());
-        let result = read(&decode_text(bytes));
+        let result = read(&bytes);
         self.open.borrow_mut().pop();
         result
     }

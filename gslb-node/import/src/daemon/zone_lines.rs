@@ -5,7 +5,7 @@
 
 use super::dialect::bind_template;
 use super::zone_records::StaticRecords;
-use super::zone_tokens::{absolute, take_tokens, unescaped, unquoted};
+use super::zone_tokens::{absolute, take_tokens, unescaped, unquoted, zone_text};
 use super::{Dialect, Position, Sources};
 use crate::Draft;
 use crate::input::error_in;
@@ -96,7 +96,9 @@ impl Reader<'_> {
         from: Option<&Position>,
         context: &mut Context,
     ) -> Result<(), Fault> {
-        self.sources.with_file(path, from, |mut rest| {
+        self.sources.with_bytes(path, from, |bytes| {
+            let text = zone_text(bytes);
+            let mut rest = text.as_str();
             let mut at = Position::start_of(path);
             while !rest.is_empty() {
                 let before = rest;

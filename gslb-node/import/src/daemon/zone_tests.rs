@@ -132,8 +132,8 @@ fn knot_zone_files_follow_its_parser() {
 
 #[test]
 fn text_that_is_not_utf8_keeps_its_bytes() {
-    let text = gslb_model::document::input::decode_text(b"\"M\xfcller\"".to_vec());
-    assert_eq!(super::txt_strings(&text), "\"M\\252ller\"");
+    let text = super::zone_tokens::zone_text(b"\"M\xfcller \\\xfc \\\\\xfc\"");
+    assert_eq!(super::txt_strings(&text), r#""M\252ller \252 \092\252""#);
 }
 
 proptest! {

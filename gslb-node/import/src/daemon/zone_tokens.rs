@@ -1,7 +1,7 @@
 //! A zone file tokenizer (RFC 1035 5.1) that covers only what the server-specific extensions need.
 
 use gslb_model::DnsName;
-use gslb_model::document::input::invalid_byte;
+use gslb_model::encoding::zone_bytes;
 use gslb_model::zone::read::take_entry;
 
 /// Maximum length of one string in a TXT record, in bytes.
@@ -21,22 +21,26 @@ pub(crate) fn unquoted(word: &str) -> &str {
     word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word)
 }
 
-/// Returns the bytes that `text` had in its file, which need not be valid UTF-8.
-fn original_bytes(text: &str) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(text.len());
-    for c in text.chars() {
-        match invalid_byte(c) {
-            Some(byte) => bytes.push(byte),
-            None => bytes.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
+/// Returns the text of a zone file, with a `\DDD` escape for each byte that is not UTF-8.
+pub(crate) fn zone_text(file: &[u8]) -> String {
+    let mut text = String::with_capacity(file.len());
+    for chunk in zone_bytes(file).utf8_chunks() {
+        text += &chunk.valid().replace("\r\n", "\n");
+        for byte in chunk.invalid() {
+            let backslashes = text.bytes().rev().take_while(|byte| *byte == b'\\').count();
+            if backslashes % 2 == 0 {
+                text.push('\\');
+            }
+            text += &byte.to_string();
         }
     }
-    bytes
+    text
 }
 
 /// Returns the bytes of `text` with the `\X` and `\DDD` escapes decoded.
 fn unescape_bytes(text: &str) -> Vec<u8> {
-    let original = original_bytes(text);
-    let (mut bytes, mut rest) = (Vec::with_capacity(text.len()), original.as_slice());
+    let mut bytes = Vec::with_capacity(text.len());
+    let mut rest = text.as_bytes();
     loop {
         let number = |digits: &[u8]| str::from_utf8(digits).ok()?.parse::<u8>().ok();
         let (byte, length) = match rest {

@@ -24,7 +24,7 @@ use std::rc::Rc;
 pub(crate) fn read(input: &Input<'_>, draft: &mut Draft) -> Result<(), Fault> {
     // If a name has rows in several files, the headings of the first file decide which columns steer it.
     let mut names: BTreeMap<DnsName, (Rc<Columns>, Vec<Row>)> = BTreeMap::new();
-    for text in input.texts(&[".csv", ".tsv", ".txt"])? {
+    for text in input.tables(&[".csv", ".tsv", ".txt"])? {
         let (columns, rows) = rows(&text, draft)?;
         let columns = Rc::new(columns);
         for row in rows {

@@ -1,13 +1,12 @@
-//! Reads user input, from the bytes of a file to the value of a field.
+//! Reads user input, from the text of a file to the value of a field.
 //!
 //! ```text
-//!  bytes --encoding--> text --reading: TOML, or JSON--> tables with positions --fields--> values
+//!  text --reading: TOML, or JSON--> tables with positions --fields--> values
 //! ```
 //!
 //! Unambiguous variations are accepted: a keyword in another letter case, spaces around an address, a number in quotes.
 //! Ambiguous input is an error whose message names both meanings.
 
-mod encoding;
 mod fields;
 mod json;
 mod lines;
@@ -16,7 +15,6 @@ mod reading;
 mod suggest;
 mod values;
 
-pub use encoding::{decode_text, invalid_byte};
 pub use fields::Fields;
 pub use lines::Lines;
 pub use reading::DocumentParser;

@@ -1,6 +1,5 @@
 //! The state of parsing one text, including the errors found so far.
 
-use super::encoding::first_invalid_byte;
 use super::fields::Fields;
 use super::json;
 use super::lines::Lines;
@@ -67,13 +66,11 @@ impl<'t> DocumentParser<'t> {
             return table;
         }
         for at in invalid_offsets {
-            let byte =
-                first_invalid_byte(self.text.get(at..).unwrap_or_default()).map_or(0, |(_, b)| b);
-            let message = format!(
-                "byte 0x{byte:02x} is not UTF-8: save the file as UTF-8 (it seems to be Latin-1 or a \
-                 Windows code page)"
+            self.error(
+                Some(at),
+                "",
+                "this line has bytes that are not UTF-8: save the file as UTF-8",
             );
-            self.error(Some(at), "", message);
         }
         empty_table()
     }
@@ -159,7 +156,8 @@ impl<'t> DocumentParser<'t> {
     }
 }
 
-/// Detects YAML, a zone file or CSV from the first line with content. Returns the line's offset and an error message.
+/// Detects YAML, a zone file, CSV or binary data from the first line with content. Returns the line's offset and an
+/// error message.
 fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
     let mut lines = text.split_inclusive('\n').scan(0, |next, line| {
         let at = *next;
@@ -176,7 +174,9 @@ fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
         || pair
             .is_some_and(|(key, rest)| is_key(key) && (rest.is_empty() || rest.starts_with(' ')));
     let is_zone = line.starts_with("$ORIGIN") || line.starts_with("$TTL") || line.contains(" SOA ");
-    if is_yaml {
+    if line.contains('\0') {
+        Some((at, "this is not UTF-8 text: save the file as UTF-8"))
+    } else if is_yaml {
         Some((
             at,
             "this is YAML; expected TOML or JSON: convert it, for example with `yq -o json FILE`",
@@ -196,13 +196,13 @@ fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
 
 /// Returns the offsets of invalid UTF-8 bytes in keys and values. Invalid bytes in comments are harmless.
 fn invalid_byte_offsets(text: &str, table: &DeTable<'_>) -> Vec<usize> {
-    if first_invalid_byte(text).is_none() {
+    if !text.contains(char::REPLACEMENT_CHARACTER) {
         return Vec::new();
     }
     let mut found = Vec::new();
     let mut scan = |span: std::ops::Range<usize>| {
-        let stray = text.get(span.clone()).and_then(first_invalid_byte);
-        found.extend(stray.map(|(at, _)| span.start + at));
+        let stray = text.get(span.clone()).and_then(|part| part.find(char::REPLACEMENT_CHARACTER));
+        found.extend(stray.map(|at| span.start + at));
     };
     for (key, value) in table {
         scan(key.span());

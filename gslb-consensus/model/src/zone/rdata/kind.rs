@@ -18,7 +18,8 @@ pub(in crate::zone) struct Input<'a, 't> {
     pub(in crate::zone) words: &'a [Word<'t>],
     /// The origin for relative names, in wire format.
     pub(in crate::zone) origin: &'a [u8],
-    pub(in crate::zone) encoding: Encoding,
+    /// The encoding of the letters in names.
+    pub(in crate::zone) encoding: &'static Encoding,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -59,14 +60,15 @@ impl<'a, 't> Input<'a, 't> {
 pub(in crate::zone) fn name(
     word: &Word<'_>,
     origin: &[u8],
-    encoding: Encoding,
+    encoding: &'static Encoding,
     out: &mut Vec<u8>,
 ) -> Result<(), NameError> {
     if word.raw == b"@" {
         out.extend_from_slice(origin);
         return Ok(());
     }
-    wire_name::read_relative(&encoding.convert_to_utf8(word.raw), origin, out)
+    let (text, _) = encoding.decode_without_bom_handling(word.raw);
+    wire_name::read_relative(text.as_bytes(), origin, out)
 }
 
 pub(super) fn invalid(word: &Word<'_>, message: &str) -> FieldError {

@@ -2,7 +2,7 @@
 
 use super::kind::{FieldError, FormatError, Input};
 use super::types::{Type, by_number, mnemonic_of};
-use crate::encoding::Encoding;
+use crate::encoding::UTF_8;
 use crate::zone::read::{Lexer, Word};
 use data_encoding::{HEXLOWER, HEXUPPER_PERMISSIVE};
 use std::fmt::Write as _;
@@ -80,7 +80,7 @@ pub fn parse_rdata(rtype: u16, text: &str) -> Result<Vec<u8>, String> {
         Ok(None) => return Err("expected the data of a record".to_owned()),
         Err(open) => return Err(format!("a '{}' is not closed", open.mark)),
     }
-    read(rtype, Input { words: &words, origin: &[0], encoding: Encoding::Utf8 }, &mut data)?;
+    read(rtype, Input { words: &words, origin: &[0], encoding: UTF_8 }, &mut data)?;
     match lexer.next(&mut Vec::new()) {
         Ok(None) => Ok(data),
         _ => Err("expected one record on one line".to_owned()),
@@ -92,7 +92,7 @@ fn read_text(rtype: u16, text: &str, out: &mut Vec<u8>) -> Result<(), String> {
     let mut words: Vec<Word<'_>> = Vec::new();
     // The text is a single line without an owner, so lexing cannot fail.
     let _ = Lexer::new(text.as_bytes()).next(&mut words);
-    read(rtype, Input { words: &words, origin: &[0], encoding: Encoding::Utf8 }, out)
+    read(rtype, Input { words: &words, origin: &[0], encoding: UTF_8 }, out)
 }
 
 /// Appends the RDATA fields in their type's presentation format.

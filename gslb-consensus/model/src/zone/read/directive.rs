@@ -3,7 +3,7 @@
 use super::head::seconds;
 use super::lexer::Word;
 use super::reader::Reader;
-use crate::encoding::Encoding;
+use crate::encoding::UTF_8;
 use crate::limits::INCLUDES_MAX;
 use crate::zone::rdata::name;
 
@@ -37,8 +37,7 @@ impl Reader<'_> {
     /// Parses a word as a name relative to the current origin, and returns it in wire format.
     fn parse_name(&self, word: &Word<'_>) -> Result<Vec<u8>, String> {
         let mut wire = Vec::new();
-        name(word, &self.origin, Encoding::Utf8, &mut wire)
-            .map_err(|error| format!("{word}: {error}"))?;
+        name(word, &self.origin, UTF_8, &mut wire).map_err(|error| format!("{word}: {error}"))?;
         Ok(wire)
     }
 

@@ -6,7 +6,7 @@ use super::lexer::{Entry, Lexer, Word};
 use crate::dns::name::DnsName;
 use crate::dns::record::{RecordRef, rtype};
 use crate::dns::wire_name;
-use crate::encoding::{Encoding, decode};
+use crate::encoding::{self, Encoding, UTF_8};
 use crate::error::{Fault, Faults};
 use crate::limits::DIAGNOSTICS_MAX;
 use crate::zone::rdata::{self, Input, mnemonic_of, name};
@@ -76,9 +76,9 @@ fn other_format(bytes: &[u8], text: &[u8]) -> Option<&'static str> {
         [b'{' | b'[', ..] if serde_json::from_slice::<serde::de::IgnoredAny>(text).is_ok() => {
             Some("this is JSON, but a zone file is needed: export the zone in BIND format")
         }
-        _ if text.contains(&0) => {
-            Some("this is a binary file, but a zone file in text format is needed")
-        }
+        _ if text.contains(&0) => Some(
+            "this is a binary file, but a zone file in text format is needed: save it as UTF-8",
+        ),
         _ => None,
     }
 }
@@ -127,7 +127,7 @@ pub(super) struct Reader<'a> {
     pub(super) owner: Vec<u8>,
     /// Whether the previous owner name was invalid. Entries that inherit it are skipped without further errors.
     pub(super) owner_is_broken: bool,
-    encoding: Encoding,
+    encoding: &'static Encoding,
     rdata: Vec<u8>,
     records: RecordsBuilder,
     aliases: Vec<AliasLine>,
@@ -152,7 +152,7 @@ impl<'a> Reader<'a> {
             last_ttl: None,
             owner: Vec::new(),
             owner_is_broken: false,
-            encoding: Encoding::Utf8,
+            encoding: UTF_8,
             rdata: Vec::new(),
             records: RecordsBuilder::default(),
             aliases: Vec::new(),
@@ -164,11 +164,11 @@ impl<'a> Reader<'a> {
 
     /// Parses a whole text. Returns `false` once the maximum number of errors is reached.
     pub(super) fn text(&mut self, bytes: &[u8]) -> bool {
-        let (text, encoding) = decode(bytes);
+        let text = encoding::zone_bytes(bytes);
         if let Some(message) = other_format(bytes, &text) {
             return self.add_error(1, Fault::new("", message));
         }
-        let outer = std::mem::replace(&mut self.encoding, encoding);
+        let outer = std::mem::replace(&mut self.encoding, encoding::guess(&text));
         let (mut lexer, mut words) = (Lexer::new(&text), Vec::new());
         let goes_on = loop {
             let entry = match lexer.next(&mut words) {
@@ -264,10 +264,12 @@ impl<'a> Reader<'a> {
         let to_error = |message: String| Fault::new("", message);
         rdata::read(head.rtype, input, &mut self.rdata).map_err(to_error)?;
         let ttl = self.ttl(&head).ok_or_else(|| to_error(NO_TTL.to_owned()))?;
-        if self.encoding == Encoding::Windows1252 && words.iter().any(|w| !w.raw.is_ascii()) {
-            let message = "the file is not UTF-8: strings are kept byte for byte, and letters in names \
-                        are read as Windows-1252";
-            self.warn(line, String::new(), message.to_owned());
+        if self.encoding != UTF_8 && words.iter().any(|w| !w.raw.is_ascii()) {
+            let message = format!(
+                "the file is not UTF-8: strings are kept byte for byte, and letters in names are read as {}",
+                self.encoding.name()
+            );
+            self.warn(line, String::new(), message);
         }
         let (owner, rdata) = (self.owner.as_slice(), self.rdata.as_slice());
         let record = RecordRef { owner, rtype: head.rtype, ttl, rdata };

@@ -1,6 +1,6 @@
 //! Reads the body of an HTTP response, and searches it for the monitor's pattern.
 
-use gslb_model::encoding::Encoding;
+use gslb_model::encoding::WINDOWS_1252;
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::header::{CONTENT_LENGTH, TRANSFER_ENCODING};
@@ -93,7 +93,8 @@ pub(super) async fn search(mut incoming: Incoming, wanted: &Regex) -> Result<boo
 
 /// Returns whether a body passes `test`, either as it is or decoded from Windows-1252.
 fn in_any_encoding(body: &[u8], test: impl Fn(&[u8]) -> bool) -> bool {
-    test(body) || (!body.is_ascii() && test(&Encoding::Windows1252.convert_to_utf8(body)))
+    test(body)
+        || (!body.is_ascii() && test(WINDOWS_1252.decode_without_bom_handling(body).0.as_bytes()))
 }
 
 /// Returns whether every body that begins with `start` matches. `$` and `\b` depend on the byte after the match, so the
