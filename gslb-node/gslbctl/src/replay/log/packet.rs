@@ -1,10 +1,9 @@
 //! Extracts DNS messages from a captured frame. Ports are ignored, because servers are often tested on ports other than
 //! 53.
 
+use etherparse::{IpNumber, LaxIpSlice, LaxNetSlice, LaxSlicedPacket, TcpSlice, UdpSlice};
+use pcap_file::DataLink;
 use std::net::IpAddr;
-
-const TCP: u8 = 6;
-const UDP: u8 = 17;
 
 pub(super) struct Datagram<'f> {
     pub(super) source: IpAddr,
@@ -13,46 +12,42 @@ pub(super) struct Datagram<'f> {
     payload: &'f [u8],
 }
 
-fn number(bytes: &[u8], at: usize) -> Option<usize> {
-    Some(u16::from_be_bytes(*bytes.get(at..)?.first_chunk()?).into())
+/// Parses a frame down to its UDP or TCP payload, which the capture may have truncated.
+pub(super) fn datagram(link: DataLink, frame: &[u8]) -> Option<Datagram<'_>> {
+    let ip = ip_packet(link, frame)?;
+    // The first fragment of a large response still has the question.
+    let is_start = ip.ipv4().is_some_and(|ip| ip.header().fragments_offset().value() == 0);
+    if ip.is_fragmenting_payload() && !is_start {
+        return None;
+    }
+
+    let segment = ip.payload().payload;
+    let (is_tcp, payload) = match ip.payload_ip_number() {
+        IpNumber::UDP => (false, UdpSlice::from_slice_lax(segment).ok()?.payload()),
+        IpNumber::TCP => (true, TcpSlice::from_slice(segment).ok()?.payload()),
+        _ => return None,
+    };
+    Some(Datagram { source: ip.source_addr(), destination: ip.destination_addr(), is_tcp, payload })
 }
 
-/// Parses a frame down to its UDP or TCP payload. `link` is the LINKTYPE number of the capture.
-pub(super) fn datagram(link: u32, frame: &[u8]) -> Option<Datagram<'_>> {
-    let start = match link {
-        // Ethernet: skip any VLAN tags.
-        1 => (12..).step_by(4).find(|at| !matches!(number(frame, *at), Some(0x8100 | 0x88a8)))? + 2,
-        // BSD loopback.
-        0 | 108 => 4,
-        // Raw IP.
-        12 | 14 | 101 | 228 | 229 => 0,
-        // Linux cooked capture (`tcpdump -i any`), versions 1 and 2.
-        113 => 16,
-        276 => 20,
-        _ => return None,
-    };
-    let ip = frame.get(start..)?;
-    let first = *ip.first()?;
-    // Use the length in the IP header, which excludes the padding of short frames.
-    let (source, destination, protocol, segment) = match first >> 4 {
-        4 if number(ip, 6)? & 0x1fff == 0 => {
-            let address = |at| Some(IpAddr::from(*ip.get(at..)?.first_chunk::<4>()?));
-            let end = number(ip, 2).filter(|length| *length > 0).unwrap_or(ip.len()).min(ip.len());
-            (address(12)?, address(16)?, *ip.get(9)?, ip.get(usize::from(first & 0x0f) * 4..end)?)
+fn ip_packet(link: DataLink, frame: &[u8]) -> Option<LaxIpSlice<'_>> {
+    let after_header = |length: usize| LaxSlicedPacket::from_ip(frame.get(length..)?).ok();
+    let packet = match link {
+        DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(frame).ok(),
+        DataLink::NULL | DataLink::LOOP => after_header(4),
+        // Older systems write 12 or 14 for raw IP.
+        DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => {
+            after_header(0)
         }
-        6 => {
-            let address = |at| Some(IpAddr::from(*ip.get(at..)?.first_chunk::<16>()?));
-            let end = (40 + number(ip, 4)?).min(ip.len());
-            (address(8)?, address(24)?, *ip.get(6)?, ip.get(40..end)?)
-        }
-        _ => return None,
+        DataLink::LINUX_SLL => after_header(16),
+        DataLink::LINUX_SLL2 => after_header(20),
+        _ => None,
     };
-    let payload = match protocol {
-        UDP => segment.get(8..)?,
-        TCP => segment.get(usize::from(segment.get(12)? >> 4) * 4..)?,
-        _ => return None,
-    };
-    Some(Datagram { source, destination, is_tcp: protocol == TCP, payload })
+    match packet?.net? {
+        LaxNetSlice::Ipv4(ip) => Some(LaxIpSlice::Ipv4(ip)),
+        LaxNetSlice::Ipv6(ip) => Some(LaxIpSlice::Ipv6(ip)),
+        LaxNetSlice::Arp(_) => None,
+    }
 }
 
 impl Datagram<'_> {
@@ -61,7 +56,10 @@ impl Datagram<'_> {
     pub(super) fn messages(&self) -> impl Iterator<Item = &[u8]> {
         let mut rest = self.payload;
         std::iter::from_fn(move || {
-            let framed = || rest.get(2..)?.split_at_checked(number(rest, 0)?);
+            let framed = || {
+                let (length, after) = rest.split_first_chunk()?;
+                after.split_at_checked(u16::from_be_bytes(*length).into())
+            };
             let (message, remainder) = self.is_tcp.then(framed).flatten().unwrap_or((rest, &[]));
             rest = remainder;
             (message.len() > 2).then_some(message)

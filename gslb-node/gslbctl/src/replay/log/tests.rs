@@ -190,6 +190,13 @@ fn binary_logs() -> Vec<Vec<u8>> {
         pcap(101, &[udp.clone(), response(3)]),
         pcap(101, &[ip(6, &[]), ip(6, &framed)]),
         pcap(101, &[ip(6, &framed[..2]), ip(6, &message)]),
+        pcap(276, &[[&[0; 20][..], &udp].concat()]),
+        pcap(0, &[[&[0, 0, 0, 2][..], &udp].concat()]),
+        pcap(12, std::slice::from_ref(&udp)),
+        // The first of several fragments.
+        pcap(101, &[[&udp[..6], &[0x20], &udp[7..]].concat()]),
+        // A total length of 0, as with segmentation offload.
+        pcap(101, &[[&udp[..2], &[0, 0], &udp[4..]].concat()]),
         pcapng(&udp),
         zipped.finish().unwrap(),
         dnstap(),
@@ -220,7 +227,7 @@ proptest! {
     })]
 
     #[test]
-    fn damaged_log_does_not_panic(which in 0..20_usize, damage: [(usize, u8); 3], cut: u16) {
+    fn damaged_log_does_not_panic(which in 0..25_usize, damage: [(usize, u8); 3], cut: u16) {
         let lines = LINES.iter().map(|(line, ..)| line.as_bytes().to_vec());
         let mut log = lines.chain(binary_logs()).nth(which).unwrap();
         let length = log.len();
