@@ -4,7 +4,7 @@ use crate::plan::FaultKind;
 use crate::revision::Revision;
 use crate::stage::NODES;
 use gslb_tests::tally::Tally;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
