@@ -167,7 +167,6 @@ pub(super) async fn start_tasks(
         Err(StartError::Halted(_)) => None,
         Err(error) => return Err(error),
     };
-    format_upgrade::record_origin(core);
     let mut tasks = JoinSet::new();
     tasks.spawn(supervise(Arc::clone(core), data_dir, running));
     tasks.spawn(restart_on_panic(Arc::clone(core), leader::tasks::run));

@@ -197,16 +197,4 @@ mod tests {
         let format = |generation| State { generation, ..State::default() }.encode()[0];
         assert_eq!([Generation::FOURTEENTH, Generation::FIFTEENTH].map(format), [12, 13]);
     }
-
-    #[test]
-    fn format_downgrade_requires_unset_retention() {
-        let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
-        let previous = state.clone().in_previous_format_if_lossless();
-        assert_eq!(previous.generation, Generation::FOURTEENTH);
-        state.audit_retention.reached.through = 1;
-        assert_eq!(state.clone().in_previous_format_if_lossless(), state);
-        state.audit_retention =
-            AuditRetention { limits: Limits::NEW_CLUSTER, reached: Cutoff::default() };
-        assert_eq!(state.clone().in_previous_format_if_lossless(), state);
-    }
 }

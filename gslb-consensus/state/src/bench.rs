@@ -258,13 +258,6 @@ impl State {
         }
         self.apply(self.index + 1, envelope)
     }
-
-    /// Returns the state at format generation 14 if a backup of that generation loses nothing, and otherwise at 15.
-    pub(crate) fn in_previous_format_if_lossless(self) -> Self {
-        self.lowered_to(Generation::FOURTEENTH)
-            .or_else(|_| self.lowered_to(Generation::FIFTEENTH))
-            .unwrap()
-    }
 }
 
 impl crate::feed::Versions {

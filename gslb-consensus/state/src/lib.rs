@@ -89,9 +89,7 @@ pub use config::{
     Staged,
 };
 pub use drill::{Drill, Drills};
-pub use formats::{
-    Encoding, NewerContent, UnknownFormat, decode_message, encode_message, optional,
-};
+pub use formats::{Encoding, UnknownFormat, decode_message, encode_message, optional};
 pub use geo::Continent;
 pub use gslb_model::{Feature, Generation};
 pub use health::{

@@ -40,8 +40,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 // Each line is `tag field: Type, restore;`. The tag identifies the section in snapshots, and is never reused. A restore
-// from a backup either keeps or resets the field. A `derived` field is reset too, and backups in older formats omit it.
-// If answers depend on only part of a field, a closure compares that part.
+// from a backup either keeps or resets the field. If answers depend on only part of a field, a closure compares that
+// part.
 //
 // A new control field needs only its line here. For a field that affects answers, the compiler then reports the two
 // other places: `feed/changed_fields.rs`, and `compile/pool/changed_pools.rs` in the data path.
@@ -88,25 +88,25 @@ state! {
         20 disputed: Arc<BTreeSet<EndpointId>>, reset;
         /// The addresses that answers omit. They follow from `address_health`, which observers do not receive.
         21 excluded_addresses: Arc<BTreeMap<EndpointId, Exclusions>>, keep;
-        94 degraded_addresses: Arc<BTreeMap<EndpointId, DegradedAddresses>>, derived;
+        94 degraded_addresses: Arc<BTreeMap<EndpointId, DegradedAddresses>>, reset;
         /// Percentage of backend servers that are up behind each load balancer endpoint. Endpoints that are not listed
         /// have 100 %.
         22 server_shares: Arc<BTreeMap<EndpointId, u8>>, keep;
         /// The regions whose `uplink` has failed.
-        61 offline_regions: Arc<BTreeSet<RegionId>>, derived;
+        61 offline_regions: Arc<BTreeSet<RegionId>>, reset;
         /// The endpoints that a node without a quorum has returned to its answers, each with the time until which its
         /// drains count as expired. Always empty in the committed state.
-        62 rescued: Arc<BTreeMap<EndpointId, u64>>, derived;
+        62 rescued: Arc<BTreeMap<EndpointId, u64>>, reset;
         /// The endpoints with a recent failure, each with the time until which answers have the short TTL.
-        65 settling: Arc<BTreeMap<EndpointId, u64>>, derived;
+        65 settling: Arc<BTreeMap<EndpointId, u64>>, reset;
         /// The failures that a mass-failure brake keeps from the committed health. They follow from the votes, and are
         /// stored only from format generation 17 on.
-        87 held: Arc<HeldFailures>, derived;
+        87 held: Arc<HeldFailures>, reset;
         // Tag 92 was used by version 0.7, and must not be reused.
         /// The active site of each pool with manual failback, from format generation 17 on.
         89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
-        95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, derived;
-        96 error_shares: Arc<BTreeMap<(PoolId, RegionId), ErrorShare>>, derived;
+        95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, reset;
+        96 error_shares: Arc<BTreeMap<(PoolId, RegionId), ErrorShare>>, reset;
     }
     control {
         23 history: u32, keep;
@@ -115,7 +115,7 @@ state! {
         /// Cluster time, in ms since 1970. It never decreases.
         25 time_ms: u64, keep;
         /// How far cluster time is ahead of the voters' clocks, in ms. See [`Self::calendar_ms`].
-        102 clock_lead_ms: u64, derived;
+        102 clock_lead_ms: u64, reset;
         /// Log index at which the configuration last changed.
         26 config_index: u64, keep;
         27 nodes: Arc<BTreeMap<u64, NodeRecord>>, keep;
@@ -124,7 +124,7 @@ state! {
         30 audit: Arc<Audit>, keep;
         31 access: Arc<Access>, keep;
         /// The certificates and long-lived tokens that have been used.
-        101 credentials: Arc<Credentials>, derived;
+        101 credentials: Arc<Credentials>, reset;
         32 desired_roles: Arc<DesiredRoles>, reset;
         /// Invitations and the issuing key that let new nodes join on their own.
         33 joining: Arc<Joining>, keep;
@@ -136,11 +136,11 @@ state! {
         36 rules: Arc<BTreeMap<String, SafetyRule>>, keep;
         /// Site names by node ID, for nodes that report a site.
         37 sites: Arc<BTreeMap<u64, String>>, reset;
-        98 continents: Arc<BTreeMap<u64, Continent>>, derived;
+        98 continents: Arc<BTreeMap<u64, Continent>>, reset;
         /// The times at which new broken paths are confirmed.
-        100 path_confirmations: BTreeSet<u64>, derived;
+        100 path_confirmations: BTreeSet<u64>, reset;
         /// The monitors that have no live node at their `sites`.
-        99 unprobed: Arc<BTreeMap<MonitorId, Unprobed>>, derived;
+        99 unprobed: Arc<BTreeMap<MonitorId, Unprobed>>, reset;
         38 health_transitions: Arc<HealthTransitions>, keep;
         /// Endpoints that failed while an operator or a drill had taken them out of service, for example during a
         /// restart. These failures do not make a region await a manual failback.
@@ -170,7 +170,7 @@ state! {
         91 failover_answers: FailoverAnswers, keep;
         53 former_nodes: Arc<FormerNodes>, keep;
         /// The UUIDs of the data directories that each member has lost. They never take part in Raft again.
-        103 retired_directories: Arc<BTreeMap<u64, BTreeSet<String>>>, derived;
+        103 retired_directories: Arc<BTreeMap<u64, BTreeSet<String>>>, reset;
         /// The IDs of the members that only vote. See [`Self::is_serving_member`].
         54 witnesses: Arc<BTreeSet<u64>>, reset;
         55 takeovers: Arc<Takeovers>, reset;
@@ -184,23 +184,23 @@ state! {
         59 awaiting_verdict: Arc<BTreeSet<EndpointId>>, keep;
         60 emergencies: Arc<Emergencies>, keep;
         /// Whether each node reaches its references. Nodes without usable references are not listed.
-        63 uplinks: Arc<BTreeMap<u64, bool>>, derived;
+        63 uplinks: Arc<BTreeMap<u64, bool>>, reset;
         /// The node whose vote is enough by itself. Always `None` in the committed state.
-        93 lone_voter: Option<u64>, derived;
+        93 lone_voter: Option<u64>, reset;
         /// The time at which each slow or recently slow region lost its clients.
-        97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, derived;
-        104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, derived;
+        97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, reset;
+        104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, reset;
         /// The sites of names with `single_site`, while the file lacks the name or the site.
         105 absent_sites: Arc<BTreeMap<DnsName, crate::traffic::KnownSites>>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
-        71 log_hash: Option<LogHash>, derived;
+        71 log_hash: Option<LogHash>, reset;
         /// The budget that each member last reported.
-        72 budgets: Arc<BTreeMap<u64, Budget>>, derived;
+        72 budgets: Arc<BTreeMap<u64, Budget>>, reset;
         82 apps: Arc<Apps>, keep;
         83 webhooks: Arc<Webhooks>, keep;
         /// The open incidents and the undelivered messages of each webhook.
-        84 outboxes: Arc<Outboxes>, derived;
+        84 outboxes: Arc<Outboxes>, reset;
         /// The OpenID Connect providers by name.
         85 providers: Arc<BTreeMap<String, Arc<Provider>>>, keep;
         /// The people who have signed in with a provider, by identity.

@@ -85,12 +85,6 @@ macro_rules! state {
                 names.into_iter().flatten().collect()
             }
 
-            pub(crate) fn drop_derived_sections(&mut self) {
-                $(if stringify!($restore) == "derived" {
-                    self.$field = Default::default();
-                })+
-            }
-
             pub(crate) fn reset_for_restore(&mut self) {
                 $(state!(@$restore self.$field);)+
             }
@@ -101,7 +95,6 @@ macro_rules! state {
         Arc::ptr_eq(&$one, &$other) || same(&$one, &$other)
     })};
     (@keep $field:expr) => {};
-    (@derived $field:expr) => { state!(@reset $field) };
     (@reset $field:expr) => {
         $field = Default::default()
     };

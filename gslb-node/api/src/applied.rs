@@ -15,7 +15,6 @@ pub struct Effect {
     pub moved: f64,
     /// The fraction of all answers that will contain failing endpoints, a fallback or no address after the change, from
     /// 0 to 1.
-    #[serde(default)]
     pub failing: f64,
     /// True if no queries have been observed yet, so the estimate gives every country the same weight.
     pub assumed: bool,

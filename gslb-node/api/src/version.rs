@@ -2,15 +2,10 @@
 //!
 //! Only the `main` function of each binary is compiled with the commit, so that a new commit rebuilds no library.
 
-use crate::NodeReport;
-use gslb_state::Generation;
 use std::sync::OnceLock;
 
 /// The version of the running binary, such as `0.4.0`.
 pub const NUMBER: &str = env!("CARGO_PKG_VERSION");
-
-/// The version that releases 0.1, 0.2 and 0.3 all report.
-const UNVERSIONED: &str = "0.1.0";
 
 static COMMIT: OnceLock<&str> = OnceLock::new();
 
@@ -43,42 +38,9 @@ pub fn sort_key(version: &str) -> [u64; 3] {
     [(); 3].map(|()| numbers.next().unwrap_or(0))
 }
 
-impl NodeReport {
-    /// Returns the version of the node as the changelog names it. Releases 0.1, 0.2 and 0.3 all report `0.1.0`, so
-    /// they are identified by their format generation.
-    pub fn release(&self) -> &str {
-        if self.version.split('+').next() != Some(UNVERSIONED) {
-            return &self.version;
-        }
-        match self.reads_generation < Generation::LAST_AUTOMATIC {
-            true => self.reads_generation.formats().release,
-            false => &self.version,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn old_releases_are_identified_by_their_generation() {
-        for (version, reads_generation, expected) in [
-            ("0.1.0", Generation::FIRST, "0.1"),
-            ("0.1.0", Generation::SECOND, "0.1"),
-            ("0.1.0", Generation::THIRTEENTH, "0.2"),
-            ("0.1.0", Generation::FOURTEENTH, "0.3"),
-            ("0.1.0+b4a7068", Generation::FOURTEENTH, "0.3"),
-            ("0.1.0", Generation::FIFTEENTH, "0.1.0"),
-            ("0.4.0", Generation::FIFTEENTH, "0.4.0"),
-            // An old node that relays a report may drop the generation.
-            ("0.4.0", Generation::FIRST, "0.4.0"),
-        ] {
-            let report =
-                NodeReport { version: version.into(), reads_generation, ..NodeReport::default() };
-            assert_eq!(report.release(), expected);
-        }
-    }
 
     #[test]
     fn versions_sort_by_number() {

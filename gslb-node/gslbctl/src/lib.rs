@@ -60,7 +60,6 @@ pub mod snapshot;
 mod sso;
 mod top;
 mod traffic;
-mod unsupported;
 mod values;
 mod zone;
 

@@ -4,7 +4,6 @@ use crate::change::SettingArgs;
 use crate::input::read_text;
 use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
-use crate::unsupported::send_change;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use data_encoding::BASE64;
@@ -72,7 +71,7 @@ impl Add {
         if preview.plan {
             return session.plan(&change).await;
         }
-        let applied: Applied = send_change(&session.client()?, &change).await?;
+        let applied: Applied = session.client()?.change(&change).await?;
         session.output.show(&serde_json::json!({ "applied": applied, "secret": shown }), |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             shown

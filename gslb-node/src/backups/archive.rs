@@ -6,12 +6,12 @@ use crate::context::{ApiError, Params, Result};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use gslb_api::{BackupFormat, SnapshotParams};
+use gslb_api::SnapshotParams;
 use gslb_backup::{About, Archive, Backup, BackupError};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_identity::Identity;
-use gslb_state::{Feature, Generation, State};
+use gslb_state::{Feature, State};
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -27,38 +27,14 @@ const CHUNKS_QUEUED: usize = 4;
 /// role.
 pub(crate) async fn save(
     backups: Arc<Backups>,
-
     Params(params): Params<SnapshotParams>,
 ) -> Result<impl IntoResponse> {
     let (state, _) = backups.context.read(params.consistency).await?;
     let (identity, store) = (Arc::clone(&backups.context.identity), backups.geoip_files.clone());
-    let work = move || {
-        let state = match params.format {
-            BackupFormat::Current => State::clone(&state),
-            BackupFormat::Compatible => {
-                for_old_client(&state, backups.context.cluster.upgraded_from())
-            }
-        };
-        build_archive(&identity, &state, &store).map_err(ApiError::internal)
-    };
+    let work = move || build_archive(&identity, &state, &store).map_err(ApiError::internal);
     let archive = run_low_priority("cannot make the backup: see the node's log", work).await?;
     let body = stream(archive?);
     Ok(([(CONTENT_TYPE, "application/octet-stream")], body))
-}
-
-/// Describes [`for_old_client`] to an operator who finishes an upgrade.
-pub(crate) const OLD_CLIENTS: &str = "`snapshot save` with an older gslbctl gets the format of 0.4. With 0.3 or \
-    older, it fails from now on; with 0.4, once that format would lose a setting. Upgrade gslbctl wherever it saves \
-    backups.";
-
-/// Returns the state for a client that may be older than 0.5. Such a client discards a backup that it cannot read.
-/// Settings that need a newer format get the current one, which a job that only stores the response can keep.
-fn for_old_client(state: &State, upgraded_from: Option<Generation>) -> State {
-    let older = upgraded_from.filter(|from| *from < state.generation);
-    older
-        .and_then(|from| state.clone().without_derived_data().lowered_to(from).ok())
-        .or_else(|| state.lowered_to(Generation::LAST_AUTOMATIC).ok())
-        .unwrap_or_else(|| state.clone())
 }
 
 /// Streams a backup as fast as the client reads it. An error aborts the response.
@@ -119,40 +95,9 @@ fn build_backup(identity: &Identity, state: &State) -> Result<Backup, BackupErro
         index: state.index,
         key_id: None,
     };
-    // Version 0.4 writes the state in the format of 0.3 where possible, and jobs with that gslbctl rely on it.
-    let previous =
-        (!state.has(Feature::ExtensibleFormats)).then(|| state.lowered_to(Generation::FOURTEENTH));
-    let backup =
-        Backup::new(about, previous.and_then(|it| it.ok()).unwrap_or_else(|| state.clone()));
+    let backup = Backup::new(about, state.clone());
     match identity.cluster_key().map_err(|error| BackupError::Sealed(error.to_string()))? {
         Some(key) => backup.seal(&key),
         None => Ok(backup),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use gslb_state::{AuditEntry, Health};
-
-    #[test]
-    fn old_client_gets_the_oldest_format_that_keeps_the_settings() {
-        let generation = |state: &State, from| for_old_client(state, from).generation.number();
-        let mut state = State { generation: Generation::FIFTEENTH, ..State::default() };
-        let endpoint = || "web-1".parse().unwrap();
-        Arc::make_mut(&mut state.audit).add(AuditEntry::default());
-        Arc::make_mut(&mut state.health).agreed.insert(endpoint(), Health::new(false, 1));
-        state.awaiting_verdict = Arc::new([endpoint()].into());
-        for from in [Generation::THIRTEENTH, Generation::FOURTEENTH, Generation::FIFTEENTH] {
-            assert_eq!(generation(&state, Some(from)), from.number());
-        }
-        state.witnesses = Arc::new([3].into());
-        assert_eq!(generation(&state, Some(Generation::FOURTEENTH)), 15);
-        state.generation = Generation::NEWEST;
-        assert_eq!(generation(&state, None), 15);
-        let file = "regions = [{ id = 'fra', uplink = 'fra' }]";
-        state.config =
-            Arc::new(gslb_model::document::read(file, None, &|_| Err(String::new())).unwrap());
-        assert_eq!(for_old_client(&state, None), state);
     }
 }

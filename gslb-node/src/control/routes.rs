@@ -25,7 +25,6 @@ use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, delete, get, post, put};
 use axum::{Extension, Json, Router};
-use gslb_api::released_text::NO_SUCH_PATH;
 use gslb_api::{ErrorCode, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::{APP_BYTES_MAX, DOCUMENT_BYTES_MAX};
@@ -94,7 +93,7 @@ pub(crate) fn operator_routes(control: Control) -> Router {
         .with_state(control.clone())
         .merge(anonymous_routes(control.clone()))
         .merge(liveness_routes(control))
-        .fallback(async || ApiError::not_found(format!("{NO_SUCH_PATH}; the API is under /v1")))
+        .fallback(async || ApiError::not_found("there is no such path; the API is under /v1"))
         .method_not_allowed_fallback(async || {
             let message = "this path does not support that method";
             ApiError::new(StatusCode::METHOD_NOT_ALLOWED, ErrorCode::MethodNotAllowed, message)

@@ -70,7 +70,7 @@ pub async fn join(address: &str, token: &Path, destination: &Place) -> Result<Pa
             // Listen on all addresses if the advertised address is not local, as in most clouds, where it is translated
             // by NAT.
             listen: config::is_elsewhere(&reply.api).then_some(Ipv4Addr::UNSPECIFIED.into()),
-            timers: reply.timers.as_ref().map(TimerProfile::as_str),
+            timers: Some(reply.timers.as_str()),
             upstreams: &[],
             site: None,
             continent: continent.map(Continent::as_str),

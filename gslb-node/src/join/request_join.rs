@@ -1,7 +1,7 @@
 //! Sends the join request of a node that has only a token and no certificate yet.
 
 use super::error::JoinError;
-use gslb_api::{ErrorBody, JoinReply, JoinRequest, released_text};
+use gslb_api::{ErrorBody, JoinReply, JoinRequest};
 use gslb_consensus::dial::with_causes;
 use gslb_identity::{TlsTrouble, TokenFile, classify_tls_error};
 use reqwest::{Client, StatusCode};
@@ -97,11 +97,9 @@ async fn try_node(client: &Client, address: &str, request: &JoinRequest) -> Join
         };
     }
     let error = serde_json::from_slice::<ErrorBody>(&body).ok();
-    let lacks_route = error.as_ref().is_some_and(released_text::is_unknown_path);
     let message = error.map_or_else(|| format!("it answered {status}"), |error| error.message);
     match status {
-        // Try another node if this one lags behind, cannot sign certificates, or runs a version without the join route.
-        StatusCode::NOT_FOUND if lacks_route => JoinOutcome::TryNext(message),
+        // Try another node if this one lags behind, or cannot sign certificates.
         StatusCode::SERVICE_UNAVAILABLE
         | StatusCode::GATEWAY_TIMEOUT
         | StatusCode::TOO_MANY_REQUESTS => JoinOutcome::TryNext(message),

@@ -47,7 +47,7 @@ impl Members<'_> {
     fn versions(&self) -> Option<String> {
         let mut by_version: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for report in self.reports() {
-            by_version.entry(report.release()).or_default().push(&report.name);
+            by_version.entry(&report.version).or_default().push(&report.name);
         }
         let all = by_version.iter().map(|(v, names)| format!("{v} on {}", names.join(", ")));
         let all = all.collect::<Vec<_>>().join("; ");

@@ -44,6 +44,6 @@ fn generated_and_imported_files_are_served() {
     assert_eq!(std::fs::read_to_string(path("new/traffic.toml")).unwrap(), text);
     let strict = ctl.attempt("import table --strict --json", &[&sheet, "--out", &path("table")]);
     assert_eq!((strict.code, &strict.json()["notes"][0]["kind"]), (1, &"left_out".into()));
-    ctl.run("apply --wait --confirm-removal 1 --confirm-losses -f", &[&path("table/traffic.toml")]);
+    ctl.run("apply --wait --accept removal=1,lost-answers -f", &[&path("table/traffic.toml")]);
     assert_eq!(www.ask(dns).data(), ["192.0.2.1"]);
 }

@@ -83,7 +83,7 @@ fn smallest_budget_limits_applies_but_not_rollbacks() {
     operator.run(&format!("apply --wait {FORCE} -f"), &[&large]);
     cluster.wait_for_answer(&[0, 1, 2], &added, |answer| answer.rcode == "NOERROR");
     let smaller = cluster.write("smaller.toml", traffic::file(&[]));
-    let smaller = operator.run("apply --json --confirm-removal 1000 -f", &[&smaller]).json();
+    let smaller = operator.run("apply --json --accept removal=1000 -f", &[&smaller]).json();
     operator.run("undo --wait", &[smaller["revision"].as_str().unwrap()]);
     cluster.wait_for_answer(&[0, 1, 2], &added, |answer| answer.rcode == "NOERROR");
     operator.run("record set one.shop.example TXT more", &[]);

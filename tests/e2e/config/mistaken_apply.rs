@@ -167,7 +167,7 @@ fn lost_answers_are_refused_confirmed_or_reported() {
     });
     let (file, loss) =
         (cluster.write("lost.toml", other_file()), "MX of mail.example becomes empty");
-    for line in ["apply --yes -f", "apply --confirm-removal 1 -f", "apply --zone mail.example -f"] {
+    for line in ["apply --yes -f", "apply --accept removal=1 -f", "apply --zone mail.example -f"] {
         let refused = operator.attempt(line, &[&file]);
         assert!(refused.code == 1 && refused.err.contains(loss), "{line}: {refused:?}");
     }

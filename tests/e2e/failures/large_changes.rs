@@ -162,7 +162,7 @@ fn small_observer_skips_large_zone_and_recovers() {
     operator.run("drain fra --for 1h --reason test", &[]);
     www().until(observer.dns(), steers_to(1));
 
-    operator.run("undo --confirm-removal 70000", &[]);
+    operator.run("undo --accept removal=70000", &[]);
     operator.run("record set later.shop.example TXT recovered", &[]);
     let later = Query::new("later.shop.example.", "TXT");
     later.until(observer.dns(), |answer| !answer.answers.is_empty());

@@ -27,8 +27,6 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     geoip_files_are_loaded(cluster.operator);
     old_meanings_are_listed(cluster.operator);
     only_a_new_backup_has_the_geoip_files(cluster);
-    let origin = std::fs::read_to_string(cluster.directory.join("n3/data/upgraded-from"));
-    assert_eq!(origin.unwrap(), "14");
     // Check the probe pauses and the shares of healthy servers behind load balancers. Read both from the stored
     // snapshot, because on running nodes the pauses expire and new probes change the shares.
     let paused = cluster.snapshot.probe_pauses.keys().map(ToString::to_string);

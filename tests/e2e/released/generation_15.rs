@@ -16,11 +16,8 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     // Read these from the stored snapshot, because the weight expires and new probes change the health.
     assert_eq!(cluster.snapshot.weights.expiries().count(), 1);
     assert!(!cluster.snapshot.address_health.is_empty());
-    assert!(cluster.snapshot.lowered_to(Generation::FOURTEENTH).is_err());
     let backup = BackupFile::open(&cluster.directory.join("saved.gslb")).unwrap();
     assert_eq!((backup.format, backup.missing_geoip_files().count()), (3, 0));
-    // This node replays the whole log, which starts at generation 1.
-    assert!(!cluster.directory.join("n3/data/upgraded-from").exists());
     finishing_protects_an_answer_in_use(cluster);
 }
 

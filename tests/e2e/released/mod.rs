@@ -261,13 +261,6 @@ fn assert_state_round_trips(dir: &Path, snapshot: &str) -> State {
         tagged.len(),
         body.len()
     );
-    if state.generation <= Generation::LAST_AUTOMATIC {
-        let backup = finished.lowered_to(Generation::LAST_AUTOMATIC).unwrap();
-        assert!(
-            backup == State { generation: Generation::LAST_AUTOMATIC, ..finished },
-            "{snapshot}"
-        );
-    }
     state
 }
 

@@ -20,19 +20,14 @@ use openraft::ServerState;
 use reqwest::StatusCode;
 use tokio::time::timeout;
 
-use crate::raft::Cluster;
 use crate::raft::changes::propose::Origin;
 use crate::raft::core::{Core, Metrics};
 use crate::raft::types::LogData;
-use gslb_identity::write_atomic;
 use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
 /// Interval at which the leader queries the members again while one of them runs an older version.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-
-/// The file in the data directory that holds the generation from before the upgrade, as a decimal number.
-const ORIGIN_FILE: &str = "upgraded-from";
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -73,29 +68,6 @@ pub(in crate::raft) fn needs_upgrade(proposal: &Proposal) -> Reply {
         "{change} needs version {release} on every node. Finish the upgrade (gslbctl {command}), then try again"
     );
     Reply::refused(RefusalCode::UpgradeUnfinished, message)
-}
-
-/// Records the generation with which this node starts, if the leader will raise it without an operator. The replicated
-/// state cannot hold this fact while it has the format of 0.4.
-pub(in crate::raft) fn record_origin(core: &Core) {
-    let (state, path) = (core.view.state(), core.data_dir.join(ORIGIN_FILE));
-    if state.generation < Generation::LAST_AUTOMATIC
-        && !state.is_new()
-        && !path.exists()
-        && let Err(error) = write_atomic(&path, state.generation.to_string().as_bytes(), 0o600)
-    {
-        tracing::warn!(%error, path = %path.display(), "cannot record the previous format generation");
-    }
-}
-
-impl Cluster {
-    /// Returns the generation that the cluster had before its upgrade, or `None` once an operator has finished one.
-    pub fn upgraded_from(&self) -> Option<Generation> {
-        let current = self.state().generation;
-        let recorded =
-            || std::fs::read_to_string(self.core.data_dir.join(ORIGIN_FILE)).ok()?.parse().ok();
-        (current <= Generation::LAST_AUTOMATIC).then(|| recorded().unwrap_or(current))
-    }
 }
 
 impl Core {

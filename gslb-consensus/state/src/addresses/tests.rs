@@ -184,8 +184,7 @@ fn pause_freezes_addresses_and_lets_new_ones_in() {
 fn dead_address_stays_out_after_a_restore() {
     let mut bench = cluster();
     vote(&mut bench, &[1, 2, 3], false, &[A]);
-    let saved = bench.state.in_previous_format_if_lossless();
-    let restored = saved.restored(2, 9, record("n9"), RestoreDetails::default());
+    let restored = bench.state.restored(2, 9, record("n9"), RestoreDetails::default());
     assert_eq!(excluded(&restored), [A]);
     assert!(restored.address_health["f1"].addresses.values().all(|it| it.votes.is_empty()));
 }

@@ -141,7 +141,6 @@ fn owners_change_their_objects_without_conflicts() {
         RefusalCode::Conflict
     );
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
-    assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());
 }
 
 /// Only the leader prepares an app's change, so any effect of the preparation would make the members diverge.

@@ -14,13 +14,11 @@ pub(crate) mod extensible;
 pub mod optional;
 pub(crate) mod released;
 
-mod lower;
 mod snapshot;
 
 #[cfg(test)]
 mod tests;
 
-pub use lower::NewerContent;
 pub(crate) use snapshot::check_generation;
 
 use serde::{Deserialize, Serialize};

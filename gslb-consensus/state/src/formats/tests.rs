@@ -2,7 +2,7 @@
 
 use super::released::codec::write;
 use super::{Encoding, extensible, oldest, optional};
-use crate::bench::{Bench, read, weigh};
+use crate::bench::{Bench, weigh};
 use crate::command::{FinishUpgrade, SetGeneration};
 use crate::dnssec::SignedZone;
 use crate::feed::{Frame, FrameDecoder, Object, Serving, Versions};
@@ -118,20 +118,6 @@ fn finishing_switches_the_snapshot_and_the_feed() {
         Serving::from_state(observer.state()),
         observer,
         "a relay passes on the same objects"
-    );
-    let backup = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
-    assert_eq!(backup, State { generation: Generation::FIFTEENTH, ..bench.state });
-}
-
-#[test]
-fn lowering_names_the_content_that_would_be_lost() {
-    let mut state = weighted(Generation::NEWEST).state;
-    assert!(state.lowered_to(Generation::FOURTEENTH).is_ok());
-    state.config = read("[[monitors]]\nid = 'm'\nkind = 'haproxy'\nfrontend = 'www'\n");
-    state.witnesses = Arc::new([2].into());
-    assert_eq!(
-        state.lowered_to(Generation::FOURTEENTH).unwrap_err().to_string(),
-        "configuration, witnesses"
     );
 }
 

@@ -265,17 +265,6 @@ impl State {
         (!(is_healthy || (was_healthy && cause == Degradation::Cooldown))).then_some(cause)
     }
 
-    /// Drops all degradations and doubts, which the nodes of a restored cluster detect again.
-    pub(crate) fn forget_degradations(&mut self) {
-        let table = Arc::make_mut(&mut self.health);
-        table.agreed.values_mut().for_each(|it| *it = Health::new(it.up, it.since_ms));
-        let hosts = Arc::make_mut(&mut self.address_health).values_mut();
-        let addresses = hosts.flat_map(|host| host.addresses.values_mut()).map(|it| &mut it.votes);
-        let votes = table.votes.values_mut().map(|it| &mut **it).chain(addresses).flatten();
-        votes.for_each(|(_, vote)| _ = vote.degraded.take_if(|it| *it != Degradation::Standby));
-        Arc::make_mut(&mut self.health_transitions).forget_degradations();
-    }
-
     /// Recomputes the degradation of the endpoints of a pool that are up.
     pub(crate) fn update_degradations(&mut self, pool: &Pool) {
         let config = Arc::clone(&self.config);

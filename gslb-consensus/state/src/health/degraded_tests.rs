@@ -134,12 +134,10 @@ fn region_stays_up_only_through_endpoints_that_never_left() {
 }
 
 #[test]
-fn degradation_survives_a_snapshot_but_not_an_older_backup() {
+fn degradation_survives_a_snapshot() {
     let mut bench = healthy(1, "", "");
     bench.vote_degraded(1, FailedProbes, &["fra-1"]);
     assert!(State::decode(&bench.state.encode()).unwrap() == bench.state);
-    bench.state = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
-    assert_eq!(bench.avoided(), "");
 }
 
 #[test]
@@ -150,7 +148,6 @@ fn abstentions_count_in_no_quorum_and_degrade_only_without_a_pass() {
     bench.vote_degraded(3, Degradation::NoVerdict, &["fra-1"]);
     bench.vote(3, false, &["iad-1"]);
     assert_eq!((bench.avoided().as_str(), bench.down().len()), ("fra-1", 1));
-    bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
     bench.vote(1, true, &["fra-1"]);
     assert_eq!(bench.avoided(), "");
 }

@@ -64,6 +64,6 @@ pub use report_failures::ReportFailures;
 pub use report_health::Report;
 pub use report_probes::{ProbedTarget, ReportProbes};
 pub use rough_time::RoughTime;
-pub use transitions::{HealthTransition, HealthTransitions, is_brake_reason};
+pub use transitions::{HealthTransition, HealthTransitions};
 pub use undone_moves::{UndoMoves, UndoneMove};
 pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

@@ -17,7 +17,7 @@ pub(super) const BRAKE_REASON: &str = "health is frozen: too many endpoints fail
 pub(super) const OLD_BRAKE_REASON: &str = "the brake: too much of every region fell at once";
 
 /// Returns whether the reason of a transition is the marker of the mass-failure brake.
-pub fn is_brake_reason(reason: &str) -> bool {
+fn is_brake_reason(reason: &str) -> bool {
     reason == BRAKE_REASON || reason == OLD_BRAKE_REASON
 }
 
@@ -52,12 +52,6 @@ pub struct HealthTransitions(VecDeque<Arc<HealthTransition>>);
 impl HealthTransitions {
     pub(crate) fn add(&mut self, transition: HealthTransition) {
         push_newest(&mut self.0, Arc::new(transition), HEALTH_TRANSITIONS_MAX);
-    }
-
-    /// Records degraded endpoints as up, for a format that lacks this state.
-    pub(crate) fn forget_degradations(&mut self) {
-        let degraded = self.0.iter_mut().filter(|transition| transition.degraded.is_some());
-        degraded.for_each(|transition| Arc::make_mut(transition).degraded = None);
     }
 
     /// Iterates over the transitions, newest first.

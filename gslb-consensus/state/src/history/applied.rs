@@ -71,15 +71,6 @@ impl AppliedConfigs {
         self.iter().rfind(|applied| applied.revision == revision)
     }
 
-    /// Removes the data that needs format generation 17.
-    pub(crate) fn lower(&mut self) {
-        for entry in &mut self.entries {
-            if let Some(back) = ReverseDelta::lowered(&entry.back) {
-                Arc::make_mut(entry).back = back;
-            }
-        }
-    }
-
     /// Returns the history of one owner.
     pub fn of(&self, owner: Option<&AppId>) -> Self {
         let own = self.entries.iter().filter(|applied| applied.app.as_ref() == owner);

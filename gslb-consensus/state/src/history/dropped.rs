@@ -111,13 +111,6 @@ impl DroppedSettings {
         Self { overrides, weights, weight_expiries, others }
     }
 
-    /// Removes the data that needs format generation 17.
-    pub(super) fn lowered(mut self) -> Self {
-        self.weights.values_mut().for_each(|(weight, _)| weight.origin = Default::default());
-        self.weight_expiries.values_mut().for_each(WeightExpiry::forget_origin);
-        Self { others: OtherSettings::default(), ..self }
-    }
-
     pub(super) fn describe(&self) -> Vec<String> {
         let overrides =
             self.overrides.iter().flat_map(|(target, top)| repeat(target).zip(top.all()));

@@ -4,9 +4,7 @@ use super::revert::{Revert, RevertTarget};
 use crate::command::RestoreOverrides;
 use crate::formats::{Encoding, extensible, oldest};
 use crate::tsig::KEY_ACTOR;
-use crate::{
-    ChunkBytes, Command, Feature, Generation, Proposal, Reply, Revision, State, UnknownFormat,
-};
+use crate::{ChunkBytes, Command, Feature, Proposal, Reply, Revision, State, UnknownFormat};
 use gslb_model::AppId;
 use gslb_model::limits::{
     INVERSES_MAX, REASON_LEN_MAX, UPDATE_INVERSE_BYTES_MAX, UPDATE_INVERSES_MAX,
@@ -39,11 +37,6 @@ impl Inverses {
 
     pub fn at(&self, revision: Revision) -> Option<&Inverse> {
         self.iter().find(|entry| entry.revision == revision)
-    }
-
-    /// Removes the inverses whose commands do not exist in `generation`.
-    pub(crate) fn retain_known_in(&mut self, generation: Generation) {
-        self.0.retain(|entry| entry.command().is_ok_and(|undo| undo.generation() <= generation));
     }
 
     /// Adds an inverse. Inverses of DNS updates have a separate limit, because these updates can be very frequent. They

@@ -45,14 +45,6 @@ impl ReverseDelta {
         self.pack_with(DroppedSettings::new(before, after), after.has(Feature::ChangeSummaries))
     }
 
-    /// Returns a record without the data that needs format generation 17, or `None` if it has no such data.
-    pub(super) fn lowered(bytes: &ChunkBytes) -> Option<ChunkBytes> {
-        let UndoRecord { changes, ended, delta } = UndoRecord::unpack(bytes).ok()?;
-        let lowered = Some(ended.clone().lowered()).filter(|it| *it != ended)?;
-        let (packed_changes, summary) = (append(&changes, Vec::new()), unpack_summary(bytes)?);
-        Some(Self { changes, packed_changes, delta, summary }.pack_with(lowered, true))
-    }
-
     fn pack_with(&self, ended: DroppedSettings, has_summary: bool) -> ChunkBytes {
         let record = ((&self.changes, &ended, &self.delta), &self.summary);
         let bytes = oldest(&record, |_, bytes| {

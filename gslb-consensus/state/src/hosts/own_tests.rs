@@ -411,14 +411,3 @@ fn healthy_ipv6_address_does_not_release_a_replaced_ipv4_address() {
     replace(&mut bench, FRA, Some("2001:db8::2"));
     assert_eq!(fra(&bench), [FRA, "2001:db8::2"]);
 }
-
-#[test]
-fn older_backup_format_holds_the_aliases_that_it_can_serve() {
-    for (targets, fits) in [(&["ns1", IAD][..], true), (&["eu"], true), (&["eu", IAD], false)] {
-        let mut file = base("");
-        steered(&mut file, "eu", "", &[FRA]);
-        steered(&mut file, "web", "", targets);
-        let state = Bench::new(Generation::NEWEST, 1, &file.finish()).state;
-        assert_eq!(state.lowered_to(Generation::FIFTEENTH).is_ok(), fits, "{targets:?}");
-    }
-}

@@ -84,8 +84,6 @@ fn old_name_is_followed_until_the_new_one_resolves() {
     resolve(&mut bench, "blue", 7);
     assert_eq!(served(&bench), "192.0.2.7");
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
-    let backup = bench.state.clone().in_previous_format_if_lossless();
-    assert_eq!(backup.generation, Generation::FIFTEENTH);
     resolve(&mut bench, "gren", 2);
     assert_eq!(served(&bench), "192.0.2.2");
     assert_eq!(bench.state.hosts_in_use(), [host("gren")].into());

@@ -159,11 +159,6 @@ impl State {
         self.legacy = Arc::new(Legacy::new(OldSettings::affected_in(&self.config)));
     }
 
-    /// Returns whether `keep_old_meanings` would leave the meaning of every object unchanged.
-    pub(crate) fn has_only_old_meanings(&self) -> bool {
-        self.old_settings() == OldSettings::affected_in(&self.config)
-    }
-
     /// Updates the meaning of the objects that differ from the configuration `before`. `past` is the undo or rollback
     /// that produced the current configuration.
     pub(crate) fn switch_meanings(&mut self, before: &Config, past: Option<RevertTarget>) {

@@ -116,13 +116,8 @@ fn switches_are_dropped_with_the_history() {
 #[test]
 fn backup_keeps_the_meanings() {
     let mut bench = upgraded();
-    bench.state = bench.state.clone().in_previous_format_if_lossless();
-    assert_eq!(bench.state.generation, Generation::FOURTEENTH);
-    assert_eq!(State::decode(&bench.state.encode()).as_ref(), Ok(&bench.state));
-    raise(&mut bench);
+    bench.state = State::decode(&bench.state.encode()).unwrap();
     assert_eq!(is_old(&bench.state), (true, true));
-    bench.put(&traffic_file().replace("500", "600"));
-    assert_eq!(bench.state.clone().in_previous_format_if_lossless(), bench.state);
 }
 
 #[test]

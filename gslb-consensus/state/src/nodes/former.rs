@@ -81,7 +81,6 @@ mod tests {
         assert_eq!(State::decode(&state.encode()).unwrap().former_nodes, state.former_nodes);
         assert_eq!(names(&state, state.time_ms + FORMER_NODE_MS), ["n1"]);
         assert!(names(&state, state.time_ms + FORMER_NODE_MS + 1).is_empty());
-        assert_eq!(state.in_previous_format_if_lossless().generation, Generation::FIFTEENTH);
     }
 
     #[test]

@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn backup_keeps_witnesses_and_restore_drops_them() {
-        let saved = cluster().state.in_previous_format_if_lossless();
+        let saved = cluster().state;
         assert!(State::decode(&saved.encode()).unwrap().is_witness(WITNESS));
         let restored = saved.restored(1, WITNESS, record("new"), RestoreDetails::default());
         assert_eq!(serving(&restored), [WITNESS]);

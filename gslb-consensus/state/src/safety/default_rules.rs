@@ -129,19 +129,4 @@ mod tests {
             assert!(bench.state.rules.is_empty());
         }
     }
-
-    #[test]
-    fn format_downgrade_requires_that_the_new_rules_are_removed() {
-        let mut bench = Bench::empty(Generation::FIFTEENTH);
-        bench.done(defaults(&bench));
-        for name in ["protect-answers", "probe-first"] {
-            assert_eq!(bench.state.clone().in_previous_format_if_lossless(), bench.state);
-            bench.done(rule(name, None));
-        }
-        bench.done(rule("slowly", Some("max-weight-step 5")));
-        let previous = bench.state.clone().in_previous_format_if_lossless();
-        assert_eq!(previous.generation, Generation::FOURTEENTH);
-        let undoable: Vec<&str> = previous.inverses.iter().map(|entry| &*entry.change).collect();
-        assert_eq!(undoable, ["rule add slowly: max-weight-step 5"]);
-    }
 }

@@ -119,7 +119,7 @@ fn expired_zone_keeps_its_last_copy_until_the_next_transfer() {
         fail(&mut bench, "a.example.");
         fail(&mut bench, "a.example.");
         bench.put(&traffic_file().replace("192.0.2.53", "192.0.2.55"));
-        let backup = bench.state.clone().in_previous_format_if_lossless().encode();
+        let backup = bench.state.encode();
         assert_eq!(known(&State::decode(&backup).unwrap()).last_copy(), copy.as_ref());
         assert!(known(&bench.state).accepts_older_serial());
         put(&mut bench, "a.example.", 1, "");

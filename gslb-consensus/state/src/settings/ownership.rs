@@ -115,20 +115,4 @@ impl State {
         Arc::make_mut(&mut self.drills).running.insert(id, drill);
         continues
     }
-
-    /// Removes the origins of all settings, which older formats cannot store.
-    pub(crate) fn forget_origins(&mut self) {
-        for (key, _) in Arc::clone(&self.weights).iter() {
-            Arc::make_mut(&mut self.weights).update(key, |weight| {
-                weight.origin = Origin::default();
-                weight.expiry.iter_mut().for_each(|it| it.forget_origin());
-            });
-        }
-        let drills = Arc::make_mut(&mut self.drills);
-        drills.running.values_mut().for_each(|it| it.is_protected = false);
-        drills.schedules.values_mut().for_each(|it| it.is_protected = false);
-        for pause in Arc::make_mut(&mut self.probe_pauses).values_mut() {
-            (pause.is_protected, pause.changed) = Default::default();
-        }
-    }
 }

@@ -100,7 +100,6 @@ fn region_fails_with_its_uplink_unless_it_is_the_last() {
         );
     }
     assert_eq!(bench.state_of("f"), (EndpointState::Sick, StateSource::Uplink));
-    assert!(bench.state.lowered_to(Generation::LAST_AUTOMATIC).is_err());
     (1..=3).for_each(|node| bench.vote(node, false, &["i"]));
     assert!(is_up(&bench, "f"));
 }

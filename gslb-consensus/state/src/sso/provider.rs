@@ -174,11 +174,6 @@ impl State {
         Ok(())
     }
 
-    pub(crate) fn has_shared_issuer(&self) -> bool {
-        BTreeSet::from_iter(self.providers.values().map(|it| &it.issuer)).len()
-            < self.providers.len()
-    }
-
     pub fn provider(&self, name: &str) -> Result<&Arc<Provider>, Reply> {
         match self.providers.get(name) {
             Some(provider) => Ok(provider),

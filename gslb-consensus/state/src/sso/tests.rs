@@ -131,7 +131,6 @@ fn a_removal_ends_sign_ins_and_tokens_and_a_restore_revives_neither() {
     }
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     assert_eq!(bench.state.audit.verify(), Ok(()));
-    assert!(bench.state.lowered_to(Generation::FIFTEENTH).is_err());
 
     bench.refused_because(
         remove("corp:ann@corp.example"),
@@ -213,7 +212,6 @@ fn providers_share_an_issuer_only_with_distinct_keys_and_inherit_its_blocks() {
     );
     bench.done(with_key("iad", "BAUG"));
     assert!(bench.state.access.users.contains_key("iad:deployer"));
-    assert!(bench.state.lowered_to(Generation::SIXTEENTH).is_err());
 
     let mut old = Bench::empty(Generation::SIXTEENTH);
     old.done(with_key("corp", "AQID"));

@@ -97,8 +97,7 @@ fn salts_begin_with_generation_15_and_reach_snapshots_and_observers() {
     let mut bench = bench(Generation::FOURTEENTH, &[inner(), link("b", "keep", WEST, "a.g")]);
     assert!(bench.state.sticky.is_empty());
     bench.done(Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH }));
-    let backup = bench.state.clone().in_previous_format_if_lossless();
-    assert_eq!(salts(&State::decode(&backup.encode()).unwrap()), "a=1");
+    assert_eq!(salts(&State::decode(&bench.state.encode()).unwrap()), "a=1");
     assert_eq!(salts(Serving::from_state(&bench.state).state()), "a=1");
 }
 
@@ -119,8 +118,7 @@ fn chain_has_distinct_salts_up_to_the_limit() {
 fn every_restore_keeps_the_hash_key_of_the_backup() {
     let mut state = State { history: 3, ..bench(Generation::FOURTEENTH, &[inner()]).state };
     for history in [4, 9] {
-        let backup = state.in_previous_format_if_lossless();
-        let restored = backup.restored(history, 1, record("n1"), RestoreDetails::default());
+        let restored = state.restored(history, 1, record("n1"), RestoreDetails::default());
         state = State::decode(&restored.encode()).unwrap();
         assert_eq!((state.history, state.draw_history()), (history, 3));
         assert_eq!(Serving::from_state(&state).state().draw_history(), 3);

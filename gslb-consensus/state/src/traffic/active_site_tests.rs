@@ -190,11 +190,3 @@ fn failback_of_an_app_needs_the_finished_upgrade() {
     bench.set("f1", true);
     bench.refused_because(of_app, RefusalCode::NotFound, "fra of app shop is not waiting");
 }
-
-#[test]
-fn backup_for_an_older_version_keeps_a_failover() {
-    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
-    bench.set("f1", false);
-    bench.state = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
-    assert_eq!(bench.waiting(), ["fra"]);
-}

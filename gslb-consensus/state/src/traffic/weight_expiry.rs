@@ -32,10 +32,6 @@ impl WeightExpiry {
     pub(crate) fn into_previous(self) -> Option<RuntimeWeight> {
         self.previous.map(|it| RuntimeWeight { is_dial: it.is_dial, ..it.runtime })
     }
-
-    pub(crate) fn forget_origin(&mut self) {
-        self.previous.iter_mut().for_each(|it| it.runtime.origin = Default::default());
-    }
 }
 
 pub type WeightExpiries = BTreeMap<WeightKey, WeightExpiry>;

@@ -200,7 +200,7 @@ fn expiry_survives_a_snapshot_and_a_backup() {
     let mut bench = bench();
     bench.done(weigh("fra", 50));
     bench.done(weigh_for(20, 60_000));
-    let saved = bench.state.clone().in_previous_format_if_lossless().encode();
+    let saved = bench.state.encode();
     bench.state = State::decode(&saved).unwrap();
     assert_expires(&mut bench, 20, 60_000, 50);
 }

@@ -262,7 +262,7 @@ changes! {
         /// Stops signing a zone once its DS record has expired from caches, or immediately with `force`.
         #[at(DELETE, "/v1/dnssec/{zone}")]
         DisableZone(DisableZoneRequest),
-        /// Stops signing a zone immediately. Older clients use this change instead of `force`.
+        /// Stops signing a zone immediately. This is the same as `disable_zone` with `force`.
         #[own(POST, "/v1/changes")]
         UnsignZone(UnsignZoneRequest),
     }

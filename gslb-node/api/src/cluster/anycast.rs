@@ -69,7 +69,7 @@ pub struct AnycastReport {
     /// The route state: `announced`, `draining` or `withdrawn`. If IPv4 and IPv6 differ, this is the state that comes
     /// first in this list.
     pub route: RouteState,
-    /// The route state of each address family that has prefixes. Absent in the reports of older releases.
+    /// The route state of each address family that has prefixes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub families: Vec<FamilyLine>,
     /// The time at which the node entered this route state, in ms since 1970.

@@ -103,12 +103,10 @@ pub struct JoinReply {
     pub certificate: String,
     /// The key that encrypts the cluster's secrets, in hexadecimal.
     pub cluster_key: String,
-    /// The members of the cluster, including the new node. Empty if the responding node runs an older release.
-    #[serde(default)]
+    /// The members of the cluster, including the new node.
     pub members: Vec<KnownNode>,
-    /// The Raft timers of the responding node. Absent if that node runs an older release.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub timers: Option<TimerProfile>,
+    /// The Raft timers of the responding node.
+    pub timers: TimerProfile,
     /// Whether the new node is a witness, a member that only votes. Absent if it is not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub witness: bool,

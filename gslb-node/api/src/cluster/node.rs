@@ -17,9 +17,9 @@ pub struct NodeReport {
     pub id: u64,
     /// The name of the node.
     pub name: String,
-    /// The software version of the node. Releases 0.1, 0.2 and 0.3 all report `0.1.0`.
+    /// The software version of the node.
     pub version: String,
-    /// The Git commit from which the node was built. Absent before version 0.4, and after a build without Git.
+    /// The Git commit from which the node was built. Absent after a build without Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
     /// The node's role: `leader`, `candidate`, `follower`, `learner`, `observer` or `stopped`.
@@ -33,7 +33,6 @@ pub struct NodeReport {
     /// The reason why the node stopped applying log entries; null if it has not stopped.
     pub halted: Option<String>,
     /// True if the node's data directory is not the one that joined the cluster with this node ID.
-    #[serde(default)]
     pub is_stranger: bool,
     /// The ID of a former member that recently contacted this node; null if there is none.
     pub stray: Option<u64>,
@@ -44,13 +43,10 @@ pub struct NodeReport {
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub clones: BTreeSet<u64>,
     /// The disk space of the node's data directory.
-    #[serde(default)]
     pub space: Space,
     /// The latency of syncing the Raft log to disk.
-    #[serde(default)]
     pub disk: DiskPace,
     /// The state of the node's connection to each other node, by node ID.
-    #[serde(default)]
     pub ways: BTreeMap<u64, Way>,
     /// The endpoints that the node omits from answers because they fail its own probes. This happens only while the
     /// node is cut off from the cluster.
@@ -65,7 +61,6 @@ pub struct NodeReport {
     /// The error of the last scheduled backup; null if that backup did not fail.
     pub backup_failed: Option<String>,
     /// Whether the node keeps the intervals of its probes.
-    #[serde(default)]
     pub probe_timing: ProbeTiming,
     /// The resource that the node lacks for some of its probes. Absent if it lacks none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -76,14 +71,11 @@ pub struct NodeReport {
     /// The reason why the node cannot decrypt the secrets in the replicated state; null if it can.
     pub sealed: Option<String>,
     /// The status of the node's certificates.
-    #[serde(default)]
     pub certificate: CertificateReport,
     /// On the leader: the nodes whose clocks differ by more than 2 s from the median of the voters. Each value is the
     /// number of seconds by which that node's clock is ahead.
-    #[serde(default)]
     pub clocks_apart_s: BTreeMap<u64, i64>,
     /// The newest format generation that the node's version can read.
-    #[serde(default)]
     pub reads_generation: Generation,
     /// The revision of the node's replicated state.
     #[serde(with = "revision")]
@@ -331,13 +323,11 @@ pub struct NodeLine {
     /// Whether this node is the leader, according to the queried node.
     pub leads: bool,
     /// The role settings that an operator has requested for the node.
-    #[serde(default)]
     pub seat: SeatLine,
     /// The expiry time of the node's certificate as last reported to the queried node, in seconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate_ends_s: Option<i64>,
-    /// The version that the node last reported, such as `0.4.0`. Older releases are named `0.1`, `0.2` and `0.3`.
-    /// Absent if the node has not reported.
+    /// The version that the node last reported, such as `0.4.0`. Absent if the node has not reported.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
     /// The Git commit from which the node was built. Absent if it is unknown.
@@ -357,7 +347,7 @@ impl NodeLine {
     /// Returns this entry with the version and commit from the node's report, if there is a report.
     pub fn with_version(self, report: Option<&NodeReport>) -> Self {
         let Some(report) = report else { return self };
-        Self { version: Some(report.release().to_owned()), commit: report.commit.clone(), ..self }
+        Self { version: Some(report.version.clone()), commit: report.commit.clone(), ..self }
     }
 
     /// Copies the version and commit to each entry of `lines` from the report of the same node in `statuses`.
@@ -383,7 +373,6 @@ pub struct SigningReport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub valid_until_s: Option<u64>,
     /// How long the node has served the current keys of all zones that are not listed in `changed`, in seconds.
-    #[serde(default)]
     pub for_s: u64,
     /// The zones whose keys changed most recently, newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

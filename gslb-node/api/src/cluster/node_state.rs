@@ -44,7 +44,6 @@ pub struct CertificateReport {
     /// were accepted.
     pub refused: Option<String>,
     /// The certificate for DNS over TLS; null if the node has none.
-    #[serde(default)]
     pub dns: Option<DnsCertificateReport>,
     /// Whether the node renews its certificate itself, with the issuer key.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -78,7 +77,7 @@ pub struct FeedLine {
     pub failed: Option<String>,
     /// The number of resyncs. The observer requests the full state again whenever an update does not match its state.
     pub resyncs: u64,
-    /// The time since the last resync, in ms; null if there was none or the observer runs an older release.
+    /// The time since the last resync, in ms; null if there was none.
     pub resynced_ms_ago: Option<u64>,
     /// The identifier of the GeoIP data that the upstream node uses.
     pub places: Option<String>,

@@ -1,6 +1,5 @@
 //! The status overview of the whole cluster.
 
-use crate::released_text::{named_nodes, split_command};
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
@@ -26,7 +25,6 @@ pub struct StatusParams {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct StatusReply {
     /// A one-sentence summary, which states either that all is well or how clients are affected.
-    #[serde(default)]
     pub summary: String,
     /// The app to which the status is limited. Absent for the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -60,7 +58,6 @@ pub struct StatusReply {
     #[serde(with = "revision")]
     pub config: Revision,
     /// The format generation that the cluster writes. Features of later generations are refused.
-    #[serde(default)]
     pub generation: Generation,
     /// The status of every node.
     pub nodes: Vec<NodeStatus>,
@@ -70,7 +67,6 @@ pub struct StatusReply {
     /// The status of every region.
     pub regions: Vec<RegionStatus>,
     /// All endpoints that fail their health checks, regardless of overrides and the mass-failure brake.
-    #[serde(default)]
     pub down: Vec<DownEndpoint>,
     /// All active overrides.
     pub overrides: Vec<OverrideLine>,
@@ -85,7 +81,6 @@ pub struct StatusReply {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub app_rollbacks: Vec<RollbackLine>,
     /// All running drills.
-    #[serde(default)]
     pub drills: Vec<DrillReport>,
     /// A summary of the RTTs that load balancers measured. Absent if no load balancer reports RTTs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -104,11 +99,8 @@ pub struct StatusReply {
     /// well.
     pub warnings: Vec<String>,
     /// A stable, machine-readable code for each entry of `warnings`, in the same order.
-    #[serde(default)]
     pub codes: Vec<WarningCode>,
-    /// The entries of `warnings` with their severity, followed by notes that need no urgent action. Nodes before
-    /// version 0.5 send none.
-    #[serde(default)]
+    /// The entries of `warnings` with their severity, followed by notes that need no urgent action.
     pub findings: Vec<StatusFinding>,
 }
 
@@ -121,9 +113,8 @@ pub struct StatusFinding {
     pub severity: FindingSeverity,
     /// The description, for people.
     pub text: String,
-    /// The names of the nodes that have the problem. Nodes before version 0.8 omit this key and `command`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub nodes: Option<Vec<String>>,
+    /// The names of the nodes that have the problem.
+    pub nodes: Vec<String>,
     /// The suggested command line, with which `text` ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -169,42 +160,21 @@ impl WarningCode {
 }
 
 impl StatusReply {
-    /// Returns the texts of the findings that have a severity. For an older node, the severity follows from the code.
+    /// Returns the texts of the findings that have a severity.
     pub fn texts(&self, severity: &FindingSeverity) -> Vec<&String> {
-        if self.findings.is_empty() {
-            let coded = self.codes.iter().zip(&self.warnings);
-            return coded
-                .filter(|(code, _)| code.severity() == *severity)
-                .map(|(_, text)| text)
-                .collect();
-        }
         self.findings.iter().filter(|it| it.severity == *severity).map(|it| &it.text).collect()
     }
 
     /// Returns the warnings that are consequences of an incident, or for `None` those of no incident. Omits the states
-    /// of regions, which `regions` has. The fields that an older node lacks are read from the text.
+    /// of regions, which `regions` has.
     pub fn warnings_under(&self, incident: Option<&str>) -> Vec<StatusFinding> {
-        // The findings begin with the warnings.
-        let is_selected = |(at, _): &(usize, &String)| {
-            self.findings.get(*at).and_then(|it| it.incident.as_deref()) == incident
-                && self.codes.get(*at) != Some(&WarningCode::RegionOut)
-        };
-        let finding = |(at, text): (usize, &String)| match self.findings.get(at) {
-            Some(finding) if finding.nodes.is_some() => finding.clone(),
-            older => {
-                let code = self.codes.get(at).cloned().unwrap_or(WarningCode::Probe);
-                let names = self.nodes.iter().map(|it| it.node.name.as_str());
-                StatusFinding {
-                    severity: older.map_or_else(|| code.severity(), |it| it.severity.clone()),
-                    code,
-                    text: text.clone(),
-                    nodes: Some(named_nodes(text, names)),
-                    command: split_command(text).1,
-                    incident: incident.map(str::to_owned),
-                }
-            }
-        };
-        self.warnings.iter().enumerate().filter(is_selected).map(finding).collect()
+        self.findings
+            .iter()
+            .filter(|finding| finding.severity != FindingSeverity::Note)
+            .filter(|finding| finding.incident.as_deref() == incident)
+            .filter(|finding| finding.code != WarningCode::RegionOut)
+            .cloned()
+            .collect()
     }
 
     /// Returns the notes, which name at most `listed_max` objects with an old meaning.
@@ -270,7 +240,6 @@ pub struct RegionStatus {
     /// The number of steered answers that pointed to the region in the last minute, summed over all reachable nodes.
     pub answers_last_minute: u64,
     /// The region's steered answers per second, averaged over the last 5 s.
-    #[serde(default)]
     pub answers_per_second: f64,
     /// The region's percentage of all steered answers in the last 5 s; null if there were no answers.
     pub share_percent: Option<f64>,
@@ -317,16 +286,12 @@ pub struct RegionPool {
     /// The number of endpoints that are included in answers.
     pub up: usize,
     /// The number of endpoints that pass their health checks, regardless of overrides and drills.
-    #[serde(default)]
     pub sound: usize,
     /// The number of endpoints that fail their health checks but are still included in answers.
-    #[serde(default)]
     pub failing: usize,
     /// The number of endpoints that are up but degraded.
-    #[serde(default)]
     pub degraded: usize,
     /// The number of endpoints that have no health check result yet.
-    #[serde(default)]
     pub unknown: usize,
     /// The total number of endpoints.
     pub of: usize,

@@ -1,4 +1,4 @@
-//! The end of an upgrade, and the backup formats of older clients.
+//! The end of an upgrade, and the parameters of a backup.
 
 use crate::{AnswerChanges, Consistency, MemberKind, SafetyFinding, revision};
 use gslb_state::{Generation, Revision};
@@ -42,13 +42,10 @@ pub struct FinishUpgradeReply {
     /// The reason for which a previewed change would be refused; null if it would be accepted.
     pub refused: Option<String>,
     /// The findings of the safety checks for which a previewed change would be refused.
-    #[serde(default)]
     pub findings: Vec<SafetyFinding>,
     /// The findings that do not refuse the change.
-    #[serde(default)]
     pub notes: Vec<String>,
     /// The endpoints that are likely to become degraded, judging by their recent probes.
-    #[serde(default)]
     pub degraded: Vec<String>,
 }
 
@@ -85,14 +82,11 @@ pub struct SnapshotParams {
     pub format: BackupFormat,
 }
 
-/// The format in which a client requests a backup.
+/// The format in which a client requests a backup. Both values return the format that the cluster writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupFormat {
-    /// The format from before an unfinished upgrade, and otherwise that of version 0.4. If that format cannot hold a
-    /// setting, the backup has the current format.
-    #[default]
     Compatible,
-    /// The format that the cluster writes.
+    #[default]
     Current,
 }

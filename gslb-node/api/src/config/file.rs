@@ -19,11 +19,10 @@ pub struct ConfigParams {
     /// Validate the file and compare it with the current configuration, but change nothing.
     #[serde(default)]
     pub dry_run: bool,
-    /// Like `dry_run`, but also forecast how traffic would move. Omit this parameter unless it is true, because older
-    /// nodes reject it.
+    /// Like `dry_run`, but also forecast how traffic would move.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plan: bool,
-    /// The reason for the change, recorded in the audit trail. Omit this parameter if it is empty.
+    /// The reason for the change, recorded in the audit trail.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
     /// Admins only: apply the change even if it violates a safety rule or exceeds a region's capacity. Requires a
@@ -37,8 +36,7 @@ pub struct ConfigParams {
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
-    /// Confirms that the caller accepts the losses of answers in use at names that are not removed. Omit this parameter
-    /// unless it is true, because older nodes reject it.
+    /// Confirms that the caller accepts the losses of answers in use at names that are not removed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirm_losses: bool,
     /// Rolls the change back unless it is confirmed within this time, such as `10m`. Not available for an undo.

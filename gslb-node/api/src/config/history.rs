@@ -36,7 +36,6 @@ pub struct HistoryReply {
     /// The retained configuration changes, newest first.
     pub applied: Vec<AppliedLine>,
     /// The other changes that can be undone, newest first.
-    #[serde(default)]
     pub changes: Vec<ChangeLine>,
 }
 
@@ -81,7 +80,7 @@ pub struct AppliedLine {
     pub reason: String,
     /// The command that made the change: `apply`, `undo REVISION` or `apply --from-revision REVISION`.
     pub command: String,
-    /// What changed, in one line. Older nodes omit this field.
+    /// What changed, in one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub summary: String,
     /// The number of added objects.

@@ -29,17 +29,14 @@ pub struct PlanReply {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings: Option<Settings>,
     /// The capacity of each region that declares one, in answers per second.
-    #[serde(default)]
     pub capacities: BTreeMap<RegionId, f64>,
     /// The names of the members whose queries are included in the forecast.
     pub nodes: Vec<String>,
     /// The members that did not respond. Their queries are missing from the forecast.
     pub missing: Vec<String>,
     /// The number of observers whose queries are included in the forecast.
-    #[serde(default)]
     pub observers: usize,
     /// Human-readable notes, for example that the change would end another user's override.
-    #[serde(default)]
     pub notes: Vec<String>,
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -58,7 +55,6 @@ pub struct PlanReply {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SafetyFinding>,
     /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.
-    #[serde(default)]
     pub missing_observers: usize,
     /// The answers that would change although no client moves to another region, for example after the drain of one
     /// endpoint. The preview of a configuration has its own field `answers` instead.

@@ -16,7 +16,7 @@ pub struct ProbeSummary {
     pub failed: usize,
     /// The names of the nodes that sent results.
     pub nodes: Vec<String>,
-    /// The names of the nodes that sent no results, because they are unreachable, abstain or run an older release.
+    /// The names of the nodes that sent no results, because they are unreachable or abstain.
     pub missing_nodes: Vec<String>,
     /// Up to 20 endpoints that failed or have no result, worst first.
     pub results: Vec<ProbeResult>,

@@ -24,10 +24,8 @@ pub struct HealthReply {
     /// All active overrides.
     pub overrides: Vec<OverrideLine>,
     /// The probe measurements of each node. Empty unless the `probes` parameter was set.
-    #[serde(default)]
     pub probes: Vec<ProbeLine>,
     /// The pools whose verdicts are frozen by the mass-failure brake.
-    #[serde(default)]
     pub frozen: Vec<FrozenPool>,
     /// The endpoints with `enabled = false`, which are not in `endpoints`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -86,7 +84,6 @@ pub struct EndpointHealth {
     pub since_ms: Option<u64>,
     /// The errors reported by the nodes that consider the endpoint down, most common first. If no node considers it
     /// down: the warnings of its probes and a reduction by `partial_weight`, or an empty string.
-    #[serde(default)]
     pub reason: String,
     /// The vote of each probing node.
     pub votes: Vec<VoteLine>,
@@ -196,7 +193,7 @@ pub struct DownEndpoint {
     pub since_ms: Option<u64>,
     /// The errors reported by the probing nodes, most common first.
     pub reason: String,
-    /// Whether the probes of the queried node succeed again. Older releases omit this field.
+    /// Whether the probes of the queried node succeed again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recovering: bool,
 }

@@ -1,6 +1,6 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
-use crate::{Consistency, DegradedCause, HealthState, ReadLabel, released_text, revision};
+use crate::{Consistency, DegradedCause, HealthState, ReadLabel, revision};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -78,7 +78,6 @@ pub struct ProbeLine {
     pub errors_permille: u16,
     /// The share of failures among the last 32 results, per mille, without the failures that made the endpoint count as
     /// down.
-    #[serde(default)]
     pub lapses_permille: u16,
     /// The result of the last probe.
     pub reason: String,
@@ -106,10 +105,8 @@ pub struct ProbeLine {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BalancerLoad {
     /// The number of backend servers that are up.
-    #[serde(default)]
     pub servers_up: Option<u64>,
     /// The total number of backend servers.
-    #[serde(default)]
     pub servers: Option<u64>,
     /// The number of open client connections, including idle ones. In a region whose `limits.connections` has the old
     /// meaning, the number of connections that backend servers are working on.
@@ -147,10 +144,8 @@ pub struct LatestErrors {
     /// counters were read.
     pub changed_ms_ago: Option<u64>,
     /// The requests that `permille` is based on. Empty for a region.
-    #[serde(default)]
     pub window: RequestTotals,
     /// All requests that the node has counted since it began to read this load balancer. Empty for a region.
-    #[serde(default)]
     pub total: RequestTotals,
 }
 
@@ -203,7 +198,7 @@ pub struct TurnLine {
     /// Whether the endpoint is up after the transition.
     pub up: bool,
     /// Whether the endpoint fails its health checks, but the mass-failure brake keeps it in the answers. `up` is then
-    /// false. Older releases omit this field.
+    /// false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub failing: bool,
     /// The cause, if the endpoint is up but degraded after the transition.
@@ -221,7 +216,7 @@ impl TurnLine {
     /// Returns the state of the endpoint after the transition: up, degraded, failing or down.
     pub fn state(&self) -> HealthState {
         match self.up {
-            _ if self.failing || released_text::is_held_by_brake(self) => HealthState::Failing,
+            _ if self.failing => HealthState::Failing,
             true => HealthState::Up.or_degraded(self.degraded.is_some()),
             false => HealthState::Down,
         }

@@ -123,7 +123,6 @@ pub struct Availability {
     /// The longest such time, in ms; null without a measurement.
     pub failover_max_ms: Option<u64>,
     /// The sum of these times, in ms. It is part of `healthy_ms`, although clients got a failed endpoint.
-    #[serde(default)]
     pub failover_total_ms: u64,
     /// The number of drills.
     pub drills: u64,

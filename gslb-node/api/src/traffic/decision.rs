@@ -24,8 +24,7 @@ pub struct Explanation {
     pub ttl: u32,
     /// The reason why the TTL is shorter than usual; null if it is not.
     pub ttl_why: Option<String>,
-    /// The maximum number of endpoints in one answer; 0 if the node runs an older release that does not report it.
-    #[serde(default)]
+    /// The maximum number of endpoints in one answer.
     pub max_answers: u8,
     /// The client's address.
     pub client: IpAddr,
@@ -52,9 +51,8 @@ pub struct Explanation {
     pub regions: Vec<ExplainedRegion>,
     /// The fallback that is returned instead of the pool; null if no fallback is in use.
     pub fallback: Option<ExplainedFallback>,
-    /// Whether each query draws one of several answers. Absent if the node runs an older release.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub varies: Option<bool>,
+    /// Whether each query draws one of several answers.
+    pub varies: bool,
     /// The region and endpoint that a `sticky` filter assigns to this client. Absent if the answer is not sticky.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sticky: Option<StickyAssignment>,
@@ -159,30 +157,22 @@ pub struct ExplainedRegion {
     /// Whether enough of the region's endpoints are up.
     pub up: bool,
     /// Whether an operator or a drill has drained all endpoints of the region.
-    #[serde(default)]
     pub drained: bool,
     /// The region's share of the answers to this client, from 0 to 1. Under `sticky`, the region's share of the clients
     /// that rank the regions as this client does.
     pub share: f64,
     /// Whether traffic has failed over from the region. If the policy requires manual failback, the region waits for an
     /// operator.
-    #[serde(default)]
     pub left: bool,
     /// The ID of the drill that affects the region; null if there is none.
     pub drill: Option<u64>,
     /// The share of its answers that the region keeps, per mille.
-    #[serde(default = "whole")]
     pub kept_per_mille: u16,
     /// The reason why the region is out of service or keeps only part of its traffic, for all clients; null if it keeps
     /// all.
     pub against: Option<String>,
     /// The endpoints of the region.
     pub endpoints: Vec<ExplainedEndpoint>,
-}
-
-/// Returns the default of `kept_per_mille` for older nodes, which do not report the field.
-fn whole() -> u16 {
-    1_000
 }
 
 /// The state of an endpoint in a steering decision.

@@ -39,7 +39,6 @@ pub struct ExplainReply {
     /// The client's resolver; null if the request named none.
     pub resolver: Option<String>,
     /// The address that determined the answer.
-    #[serde(default)]
     pub decided_by: DecidedBy,
     /// One sentence on the answer that the client would get if its resolver sent ECS; null if the answer would be the
     /// same or the resolver already sends ECS.
@@ -60,7 +59,7 @@ pub struct ExplainReply {
     /// A one-sentence summary of the explanation.
     pub summary: String,
     /// The response code that the client gets, such as `NOERROR` or `SERVFAIL`. Absent if the type is not an ordinary
-    /// query type, or if the node runs an older release.
+    /// query type.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rcode: Option<String>,
     /// The recent queries per second for the name on all nodes, by response code.

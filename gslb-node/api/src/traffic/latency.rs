@@ -60,7 +60,7 @@ pub struct LatencyReply {
     /// The rollback that restored the previous table and suspended updates; null if the table is not rolled back.
     pub rolled_back: Option<RolledBack>,
     /// The regions that have reported RTTs in this hour or the previous hour, whether or not the table contains these
-    /// RTTs yet. Absent on observers, in older releases, and if a member did not respond in time.
+    /// RTTs yet. Absent on observers, and if a member did not respond in time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reports: Option<Vec<RegionReports>>,
 }
@@ -92,7 +92,6 @@ pub struct MeasuredLatency {
     pub reporting: Vec<String>,
     /// The regions whose reports are ignored because their RTTs are lower than the speed of light allows. Their load
     /// balancers may be measuring the RTT to a proxy.
-    #[serde(default)]
     pub doubted: Vec<String>,
     /// The number of measured client networks.
     pub networks: u32,

@@ -66,7 +66,6 @@ pub struct RegionHistory {
     /// The answers per second in each step, oldest first. An entry is null if there is no data for its step.
     pub answers: Vec<Option<f64>>,
     /// The median response time of the region's endpoints to the queried node's probes in each step, in ms.
-    #[serde(default)]
     pub rtt_ms: Vec<Option<f64>>,
     /// The load that the region's load balancers reported at the end of each step. Absent if they reported nothing in
     /// the whole period.

@@ -92,10 +92,8 @@ pub struct NameLine {
     pub zone: Option<DnsName>,
     /// Each region's share of the name's queries under the current health and weights, from 0 to 1. The sum is below 1
     /// if some clients get fallback addresses or no address.
-    #[serde(default)]
     pub shares: BTreeMap<RegionId, f64>,
     /// True if `shares` is based on the name's recent clients. If false, every country counts equally.
-    #[serde(default)]
     pub shares_measured: bool,
     /// The regions of the pool that no client gets, for example because they are down.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -190,7 +188,7 @@ pub struct AnswerStatus {
     pub more_answers: usize,
     /// The queries per second of all nodes, averaged over about a minute.
     pub queries: f64,
-    /// The queries per second by response code, such as `NOERROR`. Nodes of older releases report no response codes.
+    /// The queries per second by response code, such as `NOERROR`.
     pub rcodes: BTreeMap<String, f64>,
 }
 

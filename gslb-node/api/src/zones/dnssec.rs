@@ -75,7 +75,6 @@ pub struct ZoneKeyLine {
     /// The DNSKEY record, in zone file syntax. It can also be used as a trust anchor.
     pub dnskey: String,
     /// Whether the zone uses NSEC3, which hides its names behind hashes.
-    #[serde(default)]
     pub names_hidden: bool,
     /// The ZSKs that sign the records instead of the KSK. Absent if the zone has a single key.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -35,7 +35,6 @@ pub struct SecondaryLine {
     pub place: Option<String>,
     pub without_steered: bool,
     pub tls_only: bool,
-    #[serde(default)]
     pub follow_health: bool,
 }
 

@@ -169,10 +169,6 @@ fn explanation_reports_whether_queries_get_different_answers() {
         ("any", Kind::V4, true),
         ("plain", Kind::V4, false),
     ] {
-        assert_eq!(
-            world.explain(name, "10.0.0.0/24", kind).varies,
-            Some(varies),
-            "{name} {kind:?}"
-        );
+        assert_eq!(world.explain(name, "10.0.0.0/24", kind).varies, varies, "{name} {kind:?}");
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //! arguments --> ChangeRequest --+-- --plan: preview the effect (plan)
-//!                               +-- sent to a route that all releases accept (routes)
+//!                               +-- sent to the cluster
 //!                                     +-- --wait: until the nodes serve it (wait)
 //!                                     +-- no quorum, with --emergency: the nodes that serve it (emergency)
 //! ```
@@ -13,18 +13,15 @@
 mod emergency;
 mod form;
 pub(crate) mod plan;
-mod routes;
 mod wait;
 
 pub(crate) use form::{ACTIONS, ChangeForm, RAMPS, TIMES};
 pub(crate) use gslb_api::shell::quoted;
 pub(crate) use plan::{print as print_plan, print_answers};
-pub(crate) use routes::route;
 pub(crate) use wait::{Wait, check_served, print as print_wait, retry_until};
 
 use crate::print::Tone;
 use crate::print::{Output, format_timestamps};
-use crate::unsupported::{explained, new_change, send_change};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::StayingNames;
@@ -109,7 +106,7 @@ impl Session {
     /// Applies a change. With `--wait`, also waits until the nodes serve it.
     pub(crate) async fn apply_change(&self, change: &ChangeRequest, wait: &Wait) -> Result<()> {
         let client = self.client()?;
-        let applied: Applied = send_change(&client, change).await?;
+        let applied: Applied = client.change(change).await?;
         if let Some(delivery) = applied.emergency.clone() {
             return self.finish_emergency(&client, applied, delivery, wait).await;
         }
@@ -132,9 +129,7 @@ impl Session {
     }
 
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<()> {
-        let client = self.client()?;
-        let reply = client.plan(change).await;
-        let mut reply: PlanReply = explained(&client, new_change(change), reply).await?;
+        let mut reply: PlanReply = self.client()?.plan(change).await?;
         if !self.output.json {
             reply.change = describe(change, &reply.change);
         }

@@ -3,25 +3,21 @@
 use crate::Session;
 use crate::change::quoted;
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use gslb_api::{Accepted, ErrorBody, ErrorCode, SafetyFinding};
+use gslb_api::{Accepted, ErrorBody, SafetyFinding};
 use std::ffi::OsString;
 
-/// The flags of earlier releases that `--accept` replaces. They keep working.
-const RELEASED_FLAGS: [&str; 3] = ["override_safety", "confirm_removal", "confirm_losses"];
+/// The ID of `--override-safety`, which accepts every finding. Each command with safety checks has this flag.
+const OVERRIDE_SAFETY: &str = "override_safety";
 
-/// Adds the option to every command that has one of the released flags, and hides those flags.
+/// Adds the option to every command with safety checks, and hides `--override-safety` in its help.
 pub(super) fn add_to(command: Command) -> Command {
-    let is_released = |arg: &Arg| RELEASED_FLAGS.contains(&arg.get_id().as_str());
-    let has_checks = command.get_arguments().any(is_released);
-    match has_checks {
-        true => command
-            .mut_args(|arg| if is_released(&arg) { arg.hide(true) } else { arg })
-            .arg(option()),
-        false if command.get_name() == "record" => {
-            command.mut_subcommands(|it| if it.get_name() == "set" { it.arg(option()) } else { it })
-        }
-        false if command.get_name() == "finish-upgrade" => command.arg(option()),
-        false => command.mut_subcommands(add_to),
+    if command.get_arguments().any(|arg| arg.get_id() == OVERRIDE_SAFETY) {
+        return command.mut_arg(OVERRIDE_SAFETY, |arg| arg.hide(true)).arg(option());
+    }
+    match command.get_name() {
+        "record" => command.mut_subcommand("set", |set| set.arg(option())),
+        "finish-upgrade" => command.arg(option()),
+        _ => command.mut_subcommands(add_to),
     }
 }
 
@@ -46,12 +42,8 @@ pub(super) fn read(matches: &ArgMatches) -> Option<Accepted> {
 
 /// Completes a refusal with the command that accepts its findings.
 pub(super) fn advise(session: &Session, refusal: &mut ErrorBody) {
-    let is_for_safety = matches!(refusal.code, ErrorCode::SafetyRule | ErrorCode::Overload);
-    let has_accepted = session.accepted.as_ref().is_some_and(|accepted| !accepted.risks.is_empty());
     if let Some(command) = command_line(&session.args, &refusal.findings) {
         refusal.message += &format!(":\n  {command}");
-    } else if is_for_safety && has_accepted && refusal.findings.is_empty() {
-        refusal.message += "\nA node older than 0.5 ignores --accept.";
     }
 }
 

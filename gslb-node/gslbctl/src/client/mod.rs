@@ -7,7 +7,6 @@ mod race;
 pub(crate) use own_clock::judge_signatures;
 
 use crate::busy::{RetryBudget, retry_after};
-use crate::change::route;
 use crate::context::Context;
 use crate::print::Output;
 use crate::{ConnectError, CtlError, Result};
@@ -207,14 +206,9 @@ impl Client {
     }
 
     pub async fn change<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
-        let (method, path, fields) = route(change)?;
         self.prefer_quorum(change).await;
-        let response = if method == Method::DELETE {
-            self.send(method, &path, &fields, &None, REQUEST_TIMEOUT).await?
-        } else {
-            self.send(method, &path, &(), &json_payload(&fields)?, change_timeout(change)).await?
-        };
-        json(response).await
+        let (body, timeout) = (json_payload(change)?, change_timeout(change));
+        json(self.send(Method::POST, "/v1/changes", &(), &body, timeout).await?).await
     }
 
     pub(crate) async fn plan<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
@@ -383,8 +377,8 @@ impl Client {
     }
 }
 
-/// Generates a random ID for one change. Concurrent changes must not share an ID: nodes of earlier releases treat a
-/// request as a retry unless its sequence number is higher than the last one for that ID.
+/// Generates a random ID for one change. Concurrent changes must not share an ID: before format generation 14, a
+/// cluster treats a request as a retry unless its sequence number is higher than the last one for that ID.
 fn change_id() -> Result<u128> {
     let mut id = [0; 16];
     random(&mut id).map_err(|error| CtlError::File(error.to_string()))?;

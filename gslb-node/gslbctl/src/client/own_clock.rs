@@ -31,14 +31,7 @@ pub(crate) fn judge_signatures(mut status: StatusReply) -> StatusReply {
     status.warnings.insert(0, text.clone());
     status.findings.insert(
         0,
-        StatusFinding {
-            code,
-            severity,
-            text,
-            nodes: Some(Vec::new()),
-            command: None,
-            incident: None,
-        },
+        StatusFinding { code, severity, text, nodes: Vec::new(), command: None, incident: None },
     );
     status
 }

@@ -2,7 +2,6 @@
 
 use crate::change::{PlanOrWait, print_answers};
 use crate::print::{Output, Tone};
-use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{FinishUpgradeReply, FinishUpgradeRequest};
@@ -34,13 +33,7 @@ impl FinishUpgrade {
         let Self { leave_behind, reason, how: PlanOrWait { plan, wait } } = self;
         let (client, request) =
             (session.client()?, FinishUpgradeRequest { plan, leave_behind, reason });
-        let reply: FinishUpgradeReply = match client.post("/v1/upgrade/finish", &request).await {
-            Err(error) if error.is_not_found() => {
-                let message = "the node that answered runs 0.4 or older: upgrade every node first (gslbctl status)";
-                return Err(needs_upgrade(message.to_owned()));
-            }
-            reply => reply?,
-        };
+        let reply: FinishUpgradeReply = client.post("/v1/upgrade/finish", &request).await?;
         if !session.output.json {
             print(&reply, session.output);
         }

@@ -6,7 +6,6 @@
 use super::apply::fetch_main_file;
 use super::traffic_file::{exported_revision, parse, read_text, shown_name};
 use crate::client::Client;
-use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result};
 use gslb_api::{ConfigApplied, ConfigParams};
 use gslb_model::document::{self, Extent, write_portable};
@@ -54,9 +53,6 @@ impl AppFile {
         match client.put_toml(&path, &params, self.text.clone()).await {
             Err(CtlError::Refused { body, .. }) if !body.faults.is_empty() => {
                 Err(CtlError::InvalidConfig(self.locate(body.faults.clone())))
-            }
-            Err(error) if error.is_not_found() => {
-                Err(needs_upgrade("--app needs a newer version on every node".to_owned()))
             }
             reply => reply,
         }

@@ -8,7 +8,7 @@ use crate::client::Client;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ErrorCode, ExportParams};
+use gslb_api::ExportParams;
 use gslb_model::AppId;
 use gslb_model::document::Extent;
 use gslb_model::{Config, document};
@@ -84,10 +84,10 @@ impl Apply {
                 None => Source::File(TrafficFile::read(file, None)?),
             },
             (Some(file), Some(zone), None) => {
-                let (current, revision) = fetch_main_file(&session.client()?).await?;
+                let (current, _) = fetch_main_file(&session.client()?).await?;
                 let apex = parse_apex(zone)?;
                 let mut file = TrafficFile::read(file, Some((&current, Extent::OneZone(&apex))))?;
-                file.zone = Some((apex, revision));
+                file.zone = Some(apex);
                 Source::File(file)
             }
             (None, _, None) => {
@@ -100,16 +100,8 @@ impl Apply {
 
 /// Fetches the whole configuration with all apps, and the revision at which it last changed.
 pub(crate) async fn fetch_config(client: &Client) -> Result<(Config, Option<String>)> {
-    match client
-        .get_text("/v1/config", &ExportParams { all: true, ..ExportParams::default() })
-        .await
-    {
-        // An older node rejects the parameter, and has no apps.
-        Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::BadRequest => {
-            fetch_main_file(client).await
-        }
-        text => parse_export(&text?),
-    }
+    let params = ExportParams { all: true, ..ExportParams::default() };
+    parse_export(&client.get_text("/v1/config", &params).await?)
 }
 
 /// Fetches the main file, and the revision at which the configuration last changed.

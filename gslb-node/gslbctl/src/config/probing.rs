@@ -34,7 +34,7 @@ pub(super) async fn with_progress<T>(
     }
 }
 
-/// Prints each new state of the probes. Returns if the node does not report progress, as older releases do.
+/// Prints each new state of the probes. Returns once a request for the progress fails.
 async fn print_progress(client: &Client, output: Output) {
     let mut printed = None;
     loop {

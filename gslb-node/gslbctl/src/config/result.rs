@@ -54,7 +54,7 @@ pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
     if let Some(headline) = applied.probes.as_ref().and_then(|probes| probes.headline()) {
         output.line(&headline);
     }
-    // The node repeats the listed losses in a note, for older clients.
+    // The node repeats the listed losses in a note.
     let repeated =
         applied.answers.as_ref().map(|answers| answers.losses_in_use().summarize_losses());
     for note in notes.iter().filter(|note| repeated.as_ref() != Some(*note)) {

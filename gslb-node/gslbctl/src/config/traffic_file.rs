@@ -35,8 +35,8 @@ pub(crate) struct TrafficFile {
     tolerated: Vec<Fault>,
     /// Warnings about zone data that was skipped.
     warnings: Vec<Fault>,
-    /// The only zone of the file, and the revision of the rest of `config`.
-    pub(super) zone: Option<(DnsName, Option<String>)>,
+    /// The zone that the file replaces, if it replaces only one.
+    pub(super) zone: Option<DnsName>,
 }
 
 impl TrafficFile {
@@ -100,42 +100,32 @@ impl TrafficFile {
         Ok(applied)
     }
 
-    /// Sends the smallest form of the configuration that the node supports. Older nodes reject unknown parameters.
-    async fn put(&self, client: &Client, mut params: ConfigParams) -> Result<ConfigApplied> {
-        let has = |reply: &Result<_>, code| matches!(reply, Err(CtlError::Refused { body, .. }) if body.code == code);
-        if let Some((apex, base)) = &self.zone {
+    /// Sends the smallest form of the configuration: one zone, the parts that differ, or the whole file.
+    async fn put(&self, client: &Client, params: ConfigParams) -> Result<ConfigApplied> {
+        if let Some(apex) = &self.zone {
             let mut own = Config::default();
             own.zones
                 .extend(self.config.zones.get(apex).map(|zone| (apex.clone(), Arc::clone(zone))));
             for name in self.config.steered_names_in(apex) {
                 own.names.insert(name.name.clone(), Arc::clone(name));
             }
-            let one = ConfigParams { zone: Some(apex.to_string()), ..params.clone() };
-            let reply = client.put_toml("/v1/config", &one, write_portable(&own)).await;
-            if !has(&reply, ErrorCode::BadRequest) {
-                return reply;
-            }
-            (params.one_zone, params.expect) = (true, base.clone());
+            let params = ConfigParams { zone: Some(apex.to_string()), ..params };
+            return client.put_toml("/v1/config", &params, write_portable(&own)).await;
         }
+
         if let Some(SentParts { text, parts, parts_of }) = self.parts_for(client).await {
             let params = ConfigParams { parts, parts_of: Some(parts_of), ..params.clone() };
-            let reply = client.put_toml("/v1/config", &params, text).await;
-            // A conflict means that the other parts have changed meanwhile.
-            if !(has(&reply, ErrorCode::Conflict) || has(&reply, ErrorCode::BadRequest)) {
-                return reply;
+            match client.put_toml("/v1/config", &params, text).await {
+                // The other parts have changed meanwhile, so send them too.
+                Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::Conflict => {}
+                reply => return reply,
             }
         }
-        let reply = client.put_toml("/v1/config", &params, write_portable(&self.config)).await;
-        if !(has(&reply, ErrorCode::BadRequest) && (params.exported.is_some() || params.no_probe)) {
-            return reply;
-        }
-        // A node that rejects `no_probe` never probes first.
-        let params = ConfigParams { exported: None, no_probe: false, ..params };
         client.put_toml("/v1/config", &params, write_portable(&self.config)).await
     }
 
     /// Returns the parts of a large configuration that differ from the node's configuration. Returns `None` if the
-    /// whole configuration must be sent, for example to an older node.
+    /// whole configuration must be sent.
     async fn parts_for(&self, client: &Client) -> Option<SentParts> {
         if !is_large(&self.config) {
             return None;

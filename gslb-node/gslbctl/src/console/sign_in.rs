@@ -61,7 +61,7 @@ pub(super) async fn page(State(team): State<Arc<Team>>, Query(next): Query<Next>
 }
 
 async fn render_page(team: &Team, next: &Next, wrong: Option<String>) -> Page {
-    // An older or unreachable node lists no providers, and a token still works.
+    // An unreachable node lists no providers, and a token still works.
     let listed = team.anonymous.get_with_timeout("/sign-in", &(), STATUS_TIMEOUT).await;
     let SignInProviders { providers } = listed.unwrap_or_default();
     render(&SignInPage { next: next.path(), providers, wrong })

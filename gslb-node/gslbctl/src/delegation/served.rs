@@ -25,7 +25,6 @@ pub(crate) struct Served {
 impl Served {
     pub(crate) async fn read(client: &Client) -> Result<Self> {
         let (config, _) = fetch_config(client).await?;
-        // Older nodes have neither secondary zones nor the `/v1/zones` route.
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
             true => Some(client.get::<ZonesReply>("/v1/zones", &()).await?.zones),
             false => None,

@@ -7,7 +7,7 @@ use crate::delegation::server_address;
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine, UnsignZoneRequest};
+use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine};
 use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
@@ -60,7 +60,8 @@ impl Disable {
                      expire from their caches."
                 ))?;
             }
-            let change = ChangeRequest::UnsignZone(UnsignZoneRequest { zone, reason });
+            let request = DisableZoneRequest { zone, force, ds_removed: false, reason };
+            let change = ChangeRequest::DisableZone(request);
             return session.apply_change(&change, &wait).await;
         }
         let is_first_step = key.as_ref().is_some_and(|key| key.disabling.is_none());

@@ -214,7 +214,6 @@ fn sites(cluster: &Cluster<'_>) -> Outcome {
     Ok(format!("the quorum survives the loss of any of the {}", plural(sites, "site")))
 }
 
-/// Versions before 0.7 reject `continent`, but a cluster with `"auto"` has finished its upgrade.
 fn continents(cluster: &Cluster<'_>) -> Outcome {
     if !cluster.config.monitors.values().any(|it| it.degrade.is_auto) {
         return Ok("not needed: no monitor has degrade = \"auto\"".to_owned());

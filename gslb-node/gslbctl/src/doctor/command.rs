@@ -62,7 +62,7 @@ impl Doctor {
         let (mut secondaries, mut rules) = (Vec::new(), Vec::new());
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => {
-                // Versions before 0.3 lack this route.
+                // An observer refuses these requests, and the other checks do not need them.
                 let reply = client.get::<SecondariesReply>("/v1/secondaries", &()).await;
                 secondaries.extend(reply.into_iter().flat_map(|it| it.secondaries));
                 let reply = client.get::<RulesReply>("/v1/rules", &()).await;

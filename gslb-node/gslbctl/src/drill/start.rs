@@ -6,7 +6,7 @@ use crate::change::{PlanOrWait, check_served, print_wait};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, DrillRequest, DrillStarted, StayingNames};
+use gslb_api::{ChangeRequest, DrillRequest, DrillStarted};
 use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::Condition;
@@ -105,12 +105,6 @@ impl Start {
                     shares(&started.projected)
                 ));
             }
-            // Nodes before 0.7 send no notes.
-            let notes = if started.notes.is_empty() {
-                &StayingNames::describe(&started.stays)[..]
-            } else {
-                notes
-            };
             print_notes(notes, &started.stays, output);
         }
         let waited = how.wait.until_served(&client, started.revision).await?;

@@ -2,7 +2,6 @@
 
 use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps, span};
 use crate::read::{ReadSettings, print_staleness};
-use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{EmergencyLine, EmergencyReply, EmergencyState};
@@ -23,9 +22,8 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let client = session.client()?;
-        let reply = client.get("/v1/emergency-changes", &self.read.params()).await;
-        let reply: EmergencyReply = explained(&client, Some("`emergency list`"), reply).await?;
+        let reply: EmergencyReply =
+            session.client()?.get("/v1/emergency-changes", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             print(&reply.changes, reply.now_ms, o);
             print_staleness(o, reply.revision, &reply.read);

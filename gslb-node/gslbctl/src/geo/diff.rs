@@ -108,21 +108,21 @@ async fn compare_at(
     params: &PlaceDiffParams,
     files: Vec<u8>,
 ) -> Result<PlaceDiff> {
-    let explain = |error: CtlError, need: &str| match error {
-        CtlError::Refused { status, mut body } if body.code == ErrorCode::Observer => {
-            body.message = format!("observer {} needs {need} to compare GeoIP files", node.name);
-            CtlError::Refused { status, body }
-        }
-        other => other,
-    };
     if node.member == MemberKind::Observer {
         // Check the credentials first, because a refusal during a large upload arrives as a closed connection.
-        let own: Result<serde_json::Value> = client.get("/v1/node", &()).await;
-        let need = "an admin certificate (from cluster init or cluster add-admin)";
-        own.map_err(|error| explain(error, need))?;
+        match client.get::<serde_json::Value>("/v1/node", &()).await {
+            Err(CtlError::Refused { status, mut body }) if body.code == ErrorCode::Observer => {
+                body.message = format!(
+                    "observer {} needs an admin certificate (from cluster init or cluster add-admin) to compare \
+                     GeoIP files",
+                    node.name
+                );
+                return Err(CtlError::Refused { status, body });
+            }
+            reply => drop(reply?),
+        }
     }
-    let diff = client.post_files("/v1/place-data/diff", params, files).await;
-    diff.map_err(|error| explain(error, "version 0.4"))
+    client.post_files("/v1/place-data/diff", params, files).await
 }
 
 /// Returns an error if the files exceed the size limit of the nodes, alone or together. Does not read the files.

@@ -4,7 +4,6 @@ use super::new_node::refuse_taken_name;
 use crate::change::SettingArgs;
 use crate::cluster::install_issuer;
 use crate::print::utc;
-use crate::unsupported::send_change;
 use crate::values::{duration, host_port};
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -77,7 +76,7 @@ impl Invite {
         let sha256 = hex(&token::sha256(&secret));
         let request =
             InviteRequest { name: name.clone(), raft, api, witness, sha256, lasts, reason };
-        let invited: Invited = send_change(&client, &ChangeRequest::Invite(request)).await?;
+        let invited: Invited = client.change(&ChangeRequest::Invite(request)).await?;
         let file = TokenFile {
             cluster: invited.cluster.clone(),
             cluster_uuid: invited.cluster_uuid.clone(),

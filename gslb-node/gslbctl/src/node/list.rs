@@ -5,7 +5,7 @@ use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{MemberKind, NodeLine, NodesReply, SeatLine, StatusReply};
+use gslb_api::{MemberKind, NodeLine, NodesReply, SeatLine};
 
 /// List the nodes, with their roles and versions.
 #[derive(Debug, Args)]
@@ -20,13 +20,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, client) = session.connect()?;
-        let mut reply: NodesReply = client.get("/v1/nodes", &self.read.params()).await?;
-        // Before version 0.4, a node returns the versions only in its status. Without them, the list is still useful.
-        if reply.nodes.iter().all(|node| node.version.is_none())
-            && let Ok(status) = client.get::<StatusReply>("/v1/status", &self.read.params()).await
-        {
-            NodeLine::add_versions(&mut reply.nodes, &status.nodes);
-        }
+        let reply: NodesReply = client.get("/v1/nodes", &self.read.params()).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.nodes));
             let voters = reply.nodes.iter().filter(|node| node.member == MemberKind::Voter);

@@ -3,7 +3,6 @@
 use crate::client::Client;
 use crate::cluster::load_authority;
 use crate::context::{Context, FILE_NAME};
-use crate::unsupported::send_change;
 use crate::{CtlError, Result};
 use geo::Continent;
 use gslb_api::{
@@ -102,7 +101,7 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
     let members =
         members.map(|NodeLine { id, name, raft, api, .. }| KnownNode { id, name, raft, api });
     let mut members: Vec<KnownNode> = members.collect();
-    let added: NodeAdded = send_change(&client, &new.to_request()).await?;
+    let added: NodeAdded = client.change(&new.to_request()).await?;
     if new.kind == NodeKind::Observer {
         return issue_observer(&authority, new, added.id, &members, timers.as_ref());
     }

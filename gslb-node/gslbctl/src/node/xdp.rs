@@ -2,7 +2,6 @@
 
 use crate::client::Client;
 use crate::print::{Table, Tone, count};
-use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
@@ -52,17 +51,8 @@ impl Xdp {
         let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
         let request =
             XdpRequest { on: self.state == Switch::On, reason: self.reason.unwrap_or_default() };
-        let reply = match client.put("/v1/node/xdp", &request).await {
-            Err(error) if error.is_not_found() && request.on => {
-                let name = &node.name;
-                let message = format!("{name} uses sockets: AF_XDP needs version 0.4 or later");
-                return Err(needs_upgrade(message));
-            }
-            Err(error) if error.is_not_found() => {
-                XdpReply { node: node.name.clone(), interfaces: Vec::new() }
-            }
-            reply => reply.map_err(|error| error.for_node(&node.name, &node.api))?,
-        };
+        let reply = client.put("/v1/node/xdp", &request).await;
+        let reply = reply.map_err(|error| error.for_node(&node.name, &node.api))?;
         let XdpReply { node, interfaces } = &reply;
         session.output.show(&reply, |o| {
             let Some(table) = table(interfaces.iter().map(|line| (node.as_str(), line))) else {

@@ -106,7 +106,7 @@ impl Output {
     }
 
     /// Prints the content of a file. A pipe or file gets the text unchanged. A terminal gets it with the characters
-    /// escaped that it would interpret, which older nodes leave in their exports.
+    /// escaped that it would interpret.
     pub fn file(self, text: &str) {
         if std::io::stdout().is_terminal() {
             self.write(&sanitize(text, &['\n', '\t']));

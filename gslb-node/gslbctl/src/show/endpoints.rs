@@ -182,8 +182,7 @@ impl<'r> HealthView<'r> {
                 probes.iter().find(|probe| probe.phase == ProbePhase::Down).or(probes.first());
             first.map(|probe| &probe.phase)
         };
-        // If the response has no reason for the endpoint, use the reason of the first node that votes it down. Older
-        // nodes report reasons only in their votes.
+        // If the response has no reason for the endpoint, use the reason of the first node that votes it down.
         let reason = match (endpoint.reason.as_str(), downs().next()) {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,

@@ -151,13 +151,10 @@ fn describe_deciding_address(reply: &ExplainReply) -> String {
 fn describe_locating_address(reply: &ExplainReply) -> String {
     match reply.decided_by {
         DecidedBy::Nobody => match reply.decision.as_ref().map(|decision| decision.varies) {
-            None | Some(Some(false)) => {
-                "every client gets the same answer; its location does not matter"
-            }
-            Some(Some(true)) => {
+            None | Some(false) => "every client gets the same answer; its location does not matter",
+            Some(true) => {
                 "each query draws one of several answers; the client's location does not matter"
             }
-            Some(None) => "the client's location does not matter",
         }
         .to_owned(),
         DecidedBy::Client => {

@@ -1,10 +1,8 @@
 //! The `gslbctl names` and `gslbctl pools` commands.
 
 use super::watch::Watch;
-use crate::client::Client;
 use crate::print::{Cell, Output, Table, Tone, count};
 use crate::read::{Read, print_staleness};
-use crate::unsupported::explained;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
@@ -86,7 +84,7 @@ impl Names {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply = fetch_names(&client, &params).await?;
+            let reply = client.get::<NamesReply>("/v1/names", &params).await?;
             output.show(&reply, |o| {
                 let has_active = reply.names.iter().any(|line| line.active.is_some());
                 let mut table =
@@ -113,8 +111,7 @@ impl Pools {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply = client.get("/v1/pools", &params).await;
-            let reply: PoolsReply = explained(&client, Some("`pools`"), reply).await?;
+            let reply: PoolsReply = client.get("/v1/pools", &params).await?;
             output.show(&reply, |o| {
                 let mut table = table(&["POOL", "NAMES", "UP"]).if_empty("no matching pools");
                 for line in &reply.pools {
@@ -141,11 +138,6 @@ fn print_table(o: Output, table: &Table, is_complete: bool) {
     if !is_complete {
         o.paragraph(Tone::Warn, "! some nodes did not report their queries: the rates are too low");
     }
-}
-
-/// Fetches the steered names, and explains the error of a node that is too old to list them.
-pub(crate) async fn fetch_names(client: &Client, params: &NamesParams) -> Result<NamesReply> {
-    explained(client, Some("`names`"), client.get("/v1/names", params).await).await
 }
 
 fn status_cells(status: &AnswerStatus) -> [Cell; 6] {

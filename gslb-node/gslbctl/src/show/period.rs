@@ -2,9 +2,8 @@
 
 use crate::Result;
 use crate::client::Client;
-use crate::unsupported::needs_upgrade;
 use clap::Args;
-use gslb_api::{PeriodParams, released_text};
+use gslb_api::PeriodParams;
 use gslb_model::moment::parse_moment;
 use gslb_model::{AppId, DnsName};
 use serde::de::DeserializeOwned;
@@ -47,14 +46,8 @@ impl Period {
         limit: Option<usize>,
     ) -> Result<T> {
         let Self { since, until, name, app } = self;
-        let reply = client
+        client
             .get_with_timeout(path, &PeriodParams { since, until, name, app, limit }, TIMEOUT)
-            .await;
-        reply.map_err(|error| match error.body().message.starts_with(released_text::NO_SUCH_PATH) {
-            true => needs_upgrade(
-                "the stored history needs version 0.5: upgrade the nodes first".to_owned(),
-            ),
-            false => error,
-        })
+            .await
     }
 }

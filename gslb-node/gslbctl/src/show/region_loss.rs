@@ -2,7 +2,6 @@
 
 use crate::change::plan::rate;
 use crate::print::{Cell, Output, Table, Tone, minute, plural};
-use crate::unsupported::needs_upgrade;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ErrorBody, ErrorCode, LossSummary, LossVerdict, RegionLoss, RegionLossReply};
@@ -25,13 +24,7 @@ pub struct ShowRegionLoss {
 
 impl ShowRegionLoss {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let mut reply: RegionLossReply = match session.client()?.get("/v1/region-loss", &()).await {
-            Err(error) if error.is_not_found() => {
-                let message = "`region-loss` needs a newer version: upgrade the nodes first";
-                return Err(needs_upgrade(message.to_owned()));
-            }
-            reply => reply?,
-        };
+        let mut reply: RegionLossReply = session.client()?.get("/v1/region-loss", &()).await?;
         if let Some(region) = &self.region {
             keep_only(&mut reply, region.as_str())?;
         }

@@ -75,11 +75,7 @@ fn print_status(reply: &StatusReply, o: Output) {
         true => Tone::Good,
         false => Tone::Strong,
     };
-    match reply.summary.as_str() {
-        // Older nodes send no summary, so show the number of warnings instead.
-        "" => o.paragraph(tone, &plural(reply.warnings.len(), "warning")),
-        summary => o.paragraph(tone, summary),
-    }
+    o.paragraph(tone, &reply.summary);
     let clients = reply.clients.as_ref().filter(|clients| clients.state != ClientsState::Unknown);
     if let Some(clients) = clients.filter(|clients| o.wide() || clients.state != ClientsState::Well)
     {

@@ -104,8 +104,6 @@ fn severity(reply: &StatusReply) -> Severity {
     let has_region = |state| reply.regions.iter().any(|region| region.state == state);
     let is_critical = !has_quorum(reply)
         || clients == Some(ClientsState::Failing)
-        // Newer nodes judge that themselves.
-|| (has_region(HealthState::Down) && reply.findings.iter().all(|it| it.nodes.is_none()))
         || reply.nodes.iter().any(|node| !node.heard && node.node.member == MemberKind::Voter)
         || !reply.texts(&FindingSeverity::Critical).is_empty()
         || reports.any(is_in_trouble);

@@ -57,11 +57,7 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         .wide(&["REVISION", "SERVES", "PLACE DATA"])
         .worst_first()
         .at_most(LIST_ROWS_MAX);
-    // Take the versions from the reports, because nodes before version 0.4 do not add them to the list of nodes.
-    let lines: Vec<NodeLine> = nodes
-        .iter()
-        .map(|status| status.node.clone().with_version(status.report.as_ref()))
-        .collect();
+    let lines: Vec<NodeLine> = nodes.iter().map(|status| status.node.clone()).collect();
     for (status, line) in nodes.iter().zip(&lines) {
         let name = &status.node.name;
         let last_seen = match (status.heard, status.heard_ms_ago) {

@@ -35,17 +35,11 @@ impl Save {
         let client = session.client()?;
         let io_error = |error| CtlError::File(format!("{}: {error}", self.file.display()));
         let mut pending = PendingBackup::create(&self.file).map_err(io_error)?;
-        let mut write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
+        let write = |chunk: &[u8]| pending.write_all(chunk).map_err(io_error);
         let read = self.read.params();
         let params =
             SnapshotParams { consistency: read.consistency, format: BackupFormat::Current };
-        match client.download(PATH, &params, &mut write).await {
-            // Nodes before version 0.5 reject the parameter `format`.
-            Err(CtlError::Refused { status: 400, .. }) => {
-                client.download(PATH, &read, write).await?
-            }
-            result => result?,
-        }
+        client.download(PATH, &params, write).await?;
         match pending.commit().map_err(|error| in_file(&self.file, &error))? {
             Some(saved) => print_contents(&saved, session.output),
             None => {

@@ -61,7 +61,7 @@ impl ClusterData {
 /// A sparkline of the last day for each region, with one character per hour.
 pub(super) type Sparklines = BTreeMap<String, String>;
 
-/// Fetches the load of the last day. Returns `None` on errors, such as from older nodes that lack the load history.
+/// Fetches the load of the last day. Returns `None` if the request fails.
 pub(super) async fn fetch_sparklines(client: &Client) -> Option<Sparklines> {
     let hours = LoadParams { step_minutes: 60, ..LoadParams::default() };
     let reply = client.get::<LoadReply>("/v1/load", &hours).await.ok()?;

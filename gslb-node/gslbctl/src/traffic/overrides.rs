@@ -2,10 +2,8 @@
 
 use crate::print::{Cell, Table, Tone, ago, span};
 use crate::read::{ReadSettings, print_staleness};
-use crate::unsupported::needs_upgrade;
-use crate::{CtlError, Result, Session};
+use crate::{Result, Session};
 use clap::Args;
-use gslb_api::released_text::is_unknown_path;
 use gslb_api::{HealthReply, OverrideLine, OverrideWord, SettingsReply};
 
 /// List the overrides (drains and forced states), and when they end.
@@ -33,13 +31,7 @@ impl Overrides {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.read.params());
         if self.all {
-            let reply: SettingsReply = match client.get("/v1/settings", &params).await {
-                Err(CtlError::Refused { body, .. }) if is_unknown_path(&body) => {
-                    let message = "`--all` needs version 0.6: upgrade the nodes first";
-                    return Err(needs_upgrade(message.to_owned()));
-                }
-                reply => reply?,
-            };
+            let reply: SettingsReply = client.get("/v1/settings", &params).await?;
             return session.output.show(&reply.settings, |o| {
                 o.table(&all_settings(&reply));
                 print_staleness(o, reply.revision, &reply.read);

@@ -26,7 +26,7 @@ impl Finding {
 }
 
 impl Case {
-    /// Returns whether `--accept` or one of the older flags waives a risk.
+    /// Returns whether `--accept` or a parameter of the request waives a risk.
     pub(super) fn accepts(&self, risk: Risk) -> bool {
         let counted = self.operator.accepted.as_ref().map(|accepted| accepted.removed_names);
         match risk {
@@ -151,27 +151,12 @@ impl Case {
             let advice = "Keep the IDs and regions of these endpoints: only an operator without limits can accept this";
             return Some(advice.to_owned());
         }
-        let released_flag = |risk: &Risk| match risk {
-            Risk::Removal => format!("--confirm-removal {}", self.removed_names()),
-            Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite => {
-                "--confirm-losses".to_owned()
-            }
-            Risk::FailingEndpoints if self.put().is_some() => "--no-probe".to_owned(),
-            Risk::StandbyOnly | Risk::FailingEndpoints => {
-                format!("--accept {} (gslbctl 0.5), or as an admin --override-safety", risk.code())
-            }
-            _ => "--override-safety".to_owned(),
-        };
-        let mut released = Vec::from_iter(risks.iter().map(released_flag));
-        released.dedup();
         let needs_admin = risks.iter().any(|risk| self.needs_admin(*risk));
-        let flags = match self.operator.accepted {
-            Some(_) => format!("--accept {}", self.acceptance(risks)),
-            None => released.join(" "),
-        };
-        Some(match needs_admin {
-            true => format!("If this is intended, an admin can add {flags} and --reason"),
-            false => format!("If this is intended, add {flags}"),
-        })
+        let codes = self.acceptance(risks);
+        if needs_admin {
+            Some(format!("If this is intended, an admin can add --accept {codes} and --reason"))
+        } else {
+            Some(format!("If this is intended, add --accept {codes}"))
+        }
     }
 }

@@ -61,7 +61,7 @@ fn describe(end: &Destination) -> String {
     }
 }
 
-/// Puts the warning at the start of `notes`, where the console and older clients show it, and returns the warning.
+/// Puts the warning at the start of `notes`, where the console shows it, and returns the warning.
 pub(crate) fn lead_with(harm: Option<String>, notes: &mut Vec<String>) -> Option<String> {
     notes.splice(..0, harm.clone());
     harm

@@ -215,7 +215,7 @@ pub(crate) async fn join(
         certificate,
         cluster_key: cluster_key.to_hex(),
         members,
-        timers: Some(context.settings.timers.clone()),
+        timers: context.settings.timers.clone(),
         witness: context.cluster.state().is_witness(id),
     }))
 }

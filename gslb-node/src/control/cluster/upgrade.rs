@@ -1,6 +1,5 @@
 //! Previews and finishes an upgrade.
 
-use crate::backups::archive::OLD_CLIENTS;
 use crate::context::budget::run_low_priority;
 use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
@@ -32,7 +31,7 @@ const LAPSES_LISTED: u16 = 100;
 pub(crate) async fn finish_upgrade(
     changes: Arc<Changes>,
     reports: Arc<Reports>,
-    mut operator: Operator,
+    operator: Operator,
     Body(request): Body<FinishUpgradeRequest>,
 ) -> Result<Json<FinishUpgradeReply>> {
     let context = &changes.context;
@@ -78,8 +77,6 @@ pub(crate) async fn finish_upgrade(
          pass (see gslbctl health --probes).",
 abbreviated_list(&unverified, LISTED_MAX))));
     reply.degraded.extend(unverified);
-    // This request has none of the older flags, so a refusal must advise `--accept`.
-    operator.accepted.get_or_insert_default();
     let mut case = Case::for_log(state, command.into(), operator);
     case.params.plan = request.plan;
     if request.plan {
@@ -146,9 +143,7 @@ async fn describe_changes(
     command: Command,
     degraded: &[String],
 ) -> Result<Vec<String>> {
-    let old_clients = (!state.has(Feature::ExtensibleFormats)).then_some(OLD_CLIENTS);
-    let mut lines =
-        Vec::from_iter(state.generation.pending_effects().chain(old_clients).map(str::to_owned));
+    let mut lines = Vec::from_iter(state.generation.pending_effects().map(str::to_owned));
     if !degraded.is_empty() {
         lines.push(format!(
 "These endpoints fail some probes, so they are likely to become degraded and lose their clients: {}. \

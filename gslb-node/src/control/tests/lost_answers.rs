@@ -24,18 +24,19 @@ async fn put(node: &TestNode, params: &str, file: &str) -> Value {
 async fn lost_answers_need_their_own_confirmation() {
     let (node, file) = (TestNode::with_traffic().await, private_addresses());
     let preview = put(&node, "dry_run=true", &file).await;
-    assert!(text(&preview["refused"]).ends_with("--confirm-losses"), "{preview}");
+    assert!(text(&preview["refused"]).ends_with("--accept lost-answers"), "{preview}");
     assert!(put(&node, "dry_run=true&confirm_losses=true", &file).await["refused"].is_null());
     for path in ["/v1/config", "/v1/config?confirmed=true", "/v1/config?one_zone=true"] {
         let message = node.request_refused("PUT", path, &file, (409, "safety_rule")).await;
-        for part in ["rule protect-answers", "gets a private address", "add --confirm-losses"] {
+        for part in ["rule protect-answers", "gets a private address", "add --accept lost-answers"]
+        {
             assert!(message.contains(part), "{part}: {message}");
         }
     }
     let no_names = "[[regions]]\nid = \"fra\"\n";
     let path = "/v1/config?confirm_losses=true";
     let message = node.request_refused("PUT", path, no_names, (409, "safety_rule")).await;
-    assert!(message.contains("add --confirm-removal 3"), "{message}");
+    assert!(message.contains("add --accept removal=3"), "{message}");
 
     let role = json!({ "grant": { "role": "operator" } }).to_string();
     node.request_ok("PUT", "/v1/users/bo", &role).await;
@@ -116,7 +117,7 @@ async fn name_servers_must_keep_naming_a_node() {
     put(&node, "", &with_server("127.0.0.1")).await;
     let typo = with_server("127.0.1.1");
     let preview = put(&node, "dry_run=true", &typo).await;
-    assert!(text(&preview["refused"]).ends_with("--confirm-losses"), "{preview}");
+    assert!(text(&preview["refused"]).ends_with("--accept lost-answers"), "{preview}");
     let message = node.request_refused("PUT", "/v1/config", &typo, (409, "safety_rule")).await;
     assert!(message.contains("no name server is a node"), "{message}");
     let reply = put(&node, "confirm_losses=true", &typo).await;

@@ -22,7 +22,7 @@ async fn removing_queried_names_needs_confirmation() {
     assert_eq!((&dry["removal"]["names"], &dry["removal"]["queried"]), (&json!(3), &json!([lost])));
     assert!(dry["findings"][0]["accept"] == "removal=3", "{dry}");
     let message = node.request_refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
-    for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--confirm-removal 3"] {
+    for part in ["3 of 3 names", "30 queries a second", "zone g.example.", "--accept removal=3"] {
         assert!(message.contains(part), "{part}: {message}");
     }
     for path in ["/v1/config?confirmed=true", "/v1/config?override_safety=true&reason=x"] {

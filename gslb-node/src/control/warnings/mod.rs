@@ -243,7 +243,7 @@ impl ClusterView<'_> {
             code: code.clone(),
             severity: if it.is_critical { FindingSeverity::Critical } else { code.severity() },
             text: it.text.clone(),
-            nodes: Some(it.nodes.clone()),
+            nodes: it.nodes.clone(),
             command: it.command.clone(),
             incident: by_subject
                 .get(&(it.pool.as_ref(), it.region.as_ref()))
@@ -294,7 +294,7 @@ impl ClusterView<'_> {
             flatten(notes, lacks_quorum).into_iter().filter(|(code, _)| self.includes(code));
         warnings
             .chain(notes.map(|(code, Finding { text, nodes, command, .. })| StatusFinding {
-                nodes: Some(nodes),
+                nodes,
                 command,
                 incident: None,
                 code,

@@ -246,7 +246,6 @@ fn describe_symptom(symptom: &Symptom) -> String {
 mod tests {
     use super::*;
     use crate::incidents::scene::Scene;
-    use gslb_api::released_text::split_command;
     use gslb_state::Revision;
 
     #[test]
@@ -282,12 +281,12 @@ mod tests {
         };
         let warnings = Suspects { list: vec![suspect], now_ms: 40_000, ..Suspects::default() }
             .warnings(&State::default());
-        let (problem, command) = split_command(&warnings[0].text);
+        let problem = &warnings[0].text;
         assert!(
             problem.starts_with("answers got worse after change 0.12, made 40 s ago (by ann"),
             "{problem}"
         );
-        assert_eq!(command.as_deref(), Some("gslbctl undo 0.12"));
+        assert!(problem.ends_with(": gslbctl undo 0.12"), "{problem}");
     }
 
     #[test]

@@ -59,6 +59,6 @@ pub(super) fn check(stage: &Stage<'_>, query: Query<'_>, response: &Response, ex
     } else {
         let varies = addresses.len() > response.addresses.len()
             || addresses.values().any(|share| *share < 1.0 - 1e-12);
-        require(explained.varies == Some(varies), "varies");
+        require(explained.varies == varies, "varies");
     }
 }

@@ -294,8 +294,8 @@ fn dropped_change_is_a_warning_until_acknowledged() {
     let record = &majority.last_audit_entry().change;
     assert!(record.starts_with("dropped: drain region iad"), "{record}");
     assert!(record.contains("ann changed the override of region iad meanwhile"), "{record}");
-    let backup = majority.state.clone().in_previous_format_if_lossless();
-    assert_eq!(State::decode(&backup.encode()).unwrap().emergencies, majority.state.emergencies);
+    let backup = State::decode(&majority.state.encode()).unwrap();
+    assert_eq!(backup.emergencies, majority.state.emergencies);
 
     let (code, _) = majority.refused_as(Proof::UserCertificate, "bob", acknowledge(None));
     assert_eq!(code, RefusalCode::Forbidden);

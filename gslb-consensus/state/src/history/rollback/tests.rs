@@ -245,9 +245,7 @@ fn staged_configuration_is_rolled_back() {
 fn restore_from_a_backup_cancels_the_rollback() {
     let mut bench = shop();
     let revision = try_out(&mut bench, &renumbered());
-    let saved = bench.state.in_previous_format_if_lossless();
-    assert_eq!(saved.generation, Generation::FIFTEENTH);
-    let restored = saved.restored(1, 1, record("n1"), RestoreDetails::default());
+    let restored = bench.state.restored(1, 1, record("n1"), RestoreDetails::default());
     assert_eq!((&restored.config, &restored.pending_rollback), (&read(&renumbered()), &None));
     let cancelled = format!("the rollback of {revision} is cancelled");
     assert!(restored.audit.entries.iter().any(|entry| entry.change.starts_with(&cancelled)));

@@ -43,10 +43,6 @@ fn held_version_is_stored_and_audited_but_served_only_once_accepted() {
     assert_eq!(served(&bench.state, APEX), before);
     assert_eq!(served(Serving::from_state(&bench.state).state(), APEX), before);
     assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
-    assert_eq!(
-        bench.state.clone().in_previous_format_if_lossless().generation,
-        Generation::FIFTEENTH
-    );
     bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
 
     bench.done(accept(APEX, None));

@@ -156,7 +156,6 @@ fn every_side_assigns_its_own_node_ids() {
 fn snapshots_and_the_feed_carry_a_takeover_and_a_restore_ends_it() {
     let state = taken_over(&cluster(), 7, &[3]).state;
     assert!(State::decode(&state.encode()).unwrap() == state);
-    assert_eq!(state.clone().in_previous_format_if_lossless().generation, Generation::FIFTEENTH);
 
     let serving = Serving::from_state(&state);
     let fed = serving.state();

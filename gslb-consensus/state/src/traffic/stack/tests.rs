@@ -218,14 +218,6 @@ fn overrides_replace_each_other_until_the_upgrade_is_finished() {
 }
 
 #[test]
-fn older_backup_format_keeps_the_longest_override() {
-    let (mut bench, _) = stacked();
-    let lowered = bench.state.lowered_to(Generation::FIFTEENTH).unwrap();
-    bench.pass(HOUR_MS);
-    assert_eq!(lowered.overrides, bench.state.overrides);
-}
-
-#[test]
 fn expect_replaces_the_named_override_once_the_upgrade_is_finished() {
     for (generation, left) in
         [(Generation::SIXTEENTH, "ann bob job"), (Generation::NEWEST, "ann job")]

@@ -66,7 +66,7 @@ impl WeightRequest {
         let expect = parse_expect(expect.as_ref())?;
         let override_safety = override_safety.then(|| reason.clone());
         // From format generation 13 on, make the weight a traffic dial, which scales all traffic steered to the region.
-        // Older members and observers do not support traffic dials.
+        // Older format generations have no traffic dials.
         let dial = context.state.has(Feature::Dials);
         let app = app_without_pool(app, pool.as_ref())?;
         let command = Command::SetWeight(SetWeight {

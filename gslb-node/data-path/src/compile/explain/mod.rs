@@ -82,7 +82,7 @@ pub fn explain(
         all_down: all_down_answer.map(|all_down_answer| all_down_answer.keyword().into()),
         regions: regions(state, view, &own, &causes),
         fallback,
-        varies: Some(answers.varies(kind) || pools.as_ref().is_some_and(ExplainedPools::is_split)),
+        varies: answers.varies(kind) || pools.as_ref().is_some_and(ExplainedPools::is_split),
         denies_aaaa: kind == Kind::V6 && view.denies_failed_ipv6 && answers.lacks(kind),
         pools,
         sticky: own.assignment((address, length)),

@@ -11,7 +11,6 @@ use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::print;
-use crate::show::names::fetch_names;
 use askama::Template;
 use axum::extract::{Path, Query};
 use futures::future::join_all;
@@ -96,7 +95,7 @@ pub(in crate::console) async fn app(
     let (status, own, reply, health, settings, history, last_hour, timeline) = tokio::join!(
         visit.status(),
         client.get::<StatusReply>("/v1/status", &of_app),
-        fetch_names(client, &names),
+        client.get::<gslb_api::NamesReply>("/v1/names", &names),
         client.get::<HealthReply>("/v1/health", &of_app),
         client.get::<SettingsReply>("/v1/settings", &of_app),
         client.get::<HistoryReply>("/v1/history", &of_app),

@@ -46,7 +46,7 @@ pub(in crate::console) async fn nodes(visit: Visit) -> Page {
     let filter = &visit.filter;
     let (status, anycast) =
         tokio::join!(visit.status(), visit.client().get::<AnycastReply>("/v1/anycast", &()));
-    // Show no anycast sites if the request fails, because older nodes lack `/v1/anycast`.
+    // The nodes are worth showing even if the request for the anycast sites fails.
     let (status, mut sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.serving_nodes().filter(|node| node.heard).count();
     let quorum = if has_quorum(&status) { "" } else { ", and there is no quorum" };
@@ -136,7 +136,7 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
             (false, None) => "not heard yet".to_owned(),
         },
         role: role(node, status),
-        version: text(&|report| version::describe(report.release(), report.commit.as_deref())),
+        version: text(&|report| version::describe(&report.version, report.commit.as_deref())),
         serves: if_serving(&|report| report.served.to_string()),
         is_behind,
         answers: if_serving(&|report| rate(report.answers.values().map(Answers::per_second).sum())),

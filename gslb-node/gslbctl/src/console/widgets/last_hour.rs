@@ -8,7 +8,7 @@ use crate::console::filter::Filter;
 use crate::console::frame::Visit;
 use crate::console::pages::events::EventLine;
 use crate::print::{minute, plural};
-use gslb_api::{ErrorCode, LastHourParams, LastHourReply, ProbeDigest, RegionHour};
+use gslb_api::{LastHourParams, LastHourReply, ProbeDigest, RegionHour};
 use gslb_model::RegionId;
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,13 +68,10 @@ impl Records {
     pub(in crate::console) async fn fetch(visit: &Visit, params: LastHourParams) -> Self {
         let reply =
             visit.console.last_hours.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await;
-        // The page reports an unknown name or app by itself, so only the route or a parameter can be unknown.
-        Self(reply.map_err(|error| match error.body().code {
-            ErrorCode::NotFound | ErrorCode::BadRequest => {
-                "The contacted node is too old for this chart.".to_owned()
-            }
-            _ => format!("The contacted node sent no charts: {}", error.summary()),
-        }))
+        Self(
+            reply
+                .map_err(|error| format!("The contacted node sent no charts: {}", error.summary())),
+        )
     }
 
     pub(in crate::console) fn draw(self, filter: &Filter, events: &[EventLine]) -> LastHour {

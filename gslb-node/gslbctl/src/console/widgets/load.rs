@@ -26,7 +26,7 @@ const HEIGHT: f64 = 40.0;
 const FULL_SCALE: f64 = 1.2;
 
 impl Console {
-    /// Returns the regions' load over the last week. The history is empty if the node is too old to record it.
+    /// Returns the regions' load over the last week. The history is empty if the request fails.
     pub(in crate::console) async fn loads(&self) -> Loads {
         let reply = self.last_loads.get(&self.client, "/v1/load", WEEK_PARAMS, CACHE_TTL).await;
         Loads(reply.unwrap_or_default())

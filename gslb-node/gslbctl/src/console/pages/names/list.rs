@@ -5,7 +5,6 @@ use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
-use crate::show::names::fetch_names;
 use askama::Template;
 use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
 use std::collections::BTreeMap;
@@ -34,7 +33,10 @@ struct Problem<'s> {
 
 pub(in crate::console) async fn names(visit: Visit) -> Page {
     let params = NamesParams::default();
-    let (status, reply) = tokio::join!(visit.status(), fetch_names(visit.client(), &params));
+    let (status, reply) = tokio::join!(
+        visit.status(),
+        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params)
+    );
     let (status, reply) = (status?, reply?);
     let matching = reply.names.iter().filter(|line| table::matches(line, &visit.filter));
     let mut problems = problems(matching.clone());

@@ -7,7 +7,7 @@ use crate::console::pages::events::{Timeline, stored};
 use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
-use crate::show::names::{fetch_names, format_rate, format_rcodes};
+use crate::show::names::{format_rate, format_rcodes};
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply, PeriodParams};
@@ -34,7 +34,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
     let of_name = LastHourParams { name: Some(name.clone()), app: None };
     let (status, reply, history, last_hour) = tokio::join!(
         visit.status(),
-        fetch_names(visit.client(), &params),
+        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params),
         stored(
             visit.client(),
             PeriodParams { name: Some(name.clone()), ..PeriodParams::default() }

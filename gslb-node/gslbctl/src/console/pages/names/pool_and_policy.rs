@@ -6,7 +6,6 @@ use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
-use crate::show::names::fetch_names;
 use askama::Template;
 use axum::extract::Path;
 use gslb_api::{
@@ -46,7 +45,7 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
     let health = HealthParams { pool: id.to_string(), ..HealthParams::default() };
     let (status, reply, health) = tokio::join!(
         visit.status(),
-        fetch_names(visit.client(), &names),
+        visit.client().get::<gslb_api::NamesReply>("/v1/names", &names),
         visit.client().get::<HealthReply>("/v1/health", &health),
     );
     let (status, reply, HealthReply { mut endpoints, disabled, .. }) = (status?, reply?, health?);
@@ -85,7 +84,7 @@ pub(in crate::console) async fn policy(visit: Visit, Path(id): Path<String>) -> 
     let (path, params) = (format!("/v1/policies/{id}"), NamesParams::default());
     let (status, reply, policy) = tokio::join!(
         visit.status(),
-        fetch_names(visit.client(), &params),
+        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params),
         visit.client().get::<PolicyReply>(&path, &()),
     );
     let (status, mut reply, policy) = (status?, reply?, policy?);

@@ -101,7 +101,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         of_app.as_ref().map_or((&status, filter), |of_app| (of_app, &no_filter));
     let traffic = match traffic {
         Err(error) if error.body().code == ErrorCode::Unreachable => return Err(error.into()),
-        // Older nodes lack this API route, so the page omits the map.
+        // The page is useful without the map.
         reply => reply.ok(),
     };
     let traffic = traffic.as_ref();

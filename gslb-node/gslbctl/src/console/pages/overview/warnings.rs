@@ -82,7 +82,7 @@ pub(super) fn is_about_nodes(
 ) -> bool {
     matches!(warning.code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
         && Some(&warning.text) != quorum_warning(status)
-        && warning.nodes.iter().flatten().any(|it| names.contains(&it.as_str()))
+        && warning.nodes.iter().any(|it| names.contains(&it.as_str()))
 }
 
 /// A warning about one node, split around the words "node NAME" or "observer NAME".
@@ -94,7 +94,7 @@ struct NodeWarning<'w> {
 
 impl<'w> NodeWarning<'w> {
     fn new(warning: &'w StatusFinding) -> Option<Self> {
-        let [node] = warning.nodes.as_deref()? else { return None };
+        let [node] = warning.nodes.as_slice() else { return None };
         let split = |noun| warning.problem().split_once(&format!("{noun} {node}"));
         let (before, after) = split("node").or_else(|| split("observer"))?;
         Some(Self { before, node, after })
@@ -150,16 +150,21 @@ fn merge(warnings: &[StatusFinding]) -> Vec<Warning> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_api::released_text::{named_nodes, split_command};
 
     fn merge<const N: usize>(texts: [&str; N], names: &[&str]) -> Vec<Warning> {
-        super::merge(&texts.map(|text| StatusFinding {
-            code: WarningCode::Node,
-            severity: FindingSeverity::Warning,
-            text: text.to_owned(),
-            nodes: Some(named_nodes(text, names.iter().copied())),
-            command: split_command(text).1,
-            incident: None,
+        super::merge(&texts.map(|text| {
+            StatusFinding {
+                code: WarningCode::Node,
+                severity: FindingSeverity::Warning,
+                text: text.to_owned(),
+                nodes: text
+                    .split([' ', ':'])
+                    .filter(|word| names.contains(word))
+                    .map(str::to_owned)
+                    .collect(),
+                command: text.find("gslbctl").map(|start| text[start..].to_owned()),
+                incident: None,
+            }
         }))
     }
 
