@@ -18,7 +18,7 @@ pub(crate) const LARGE_BYTES: usize = 32 << 10;
 /// A piece fits into one HTTP/2 frame, so the pieces on a connection arrive one after another instead of interleaved.
 const PIECES: Chunker = Chunker { min_len: 10_000, average_gap: 4_096, max_len: 16_000 };
 
-/// The query parameter that requests an encoded response. Releases before 0.5 ignore it.
+/// The query parameter that requests an encoded response.
 pub(crate) const DEFLATE_PARAMETER: &str = "deflate";
 
 /// The status of an encoded response (RFC 3229). A header would not pass through a relay.

@@ -77,7 +77,7 @@ generations! {
     ]
     FOURTEENTH = 14 { release: "0.3", first_kind: 170, state: 12, feed: 5, backup: 2 } [
         BalancerChecks, CheckDialogues, ConfirmedFailures, DrillRecoveryAudit, DrillsSpareLocalPools, DynamicRecords,
-        FailbackAwareDrills, FeedProbes, GeoOrder, HostNames, Latency, LoadLimits, PoolWeights, RegionRecords,
+        FailbackAwareDrills, GeoOrder, HostNames, Latency, LoadLimits, PoolWeights, RegionRecords,
         ReporterRole, RetriesByContent, SafeDnssecDisable, SecondaryZones, SteeringFilters, WithheldSecrets,
     ]
     FIFTEENTH = 15 { release: "0.4", first_kind: 200, state: 13, feed: 6, backup: 3 } [

@@ -1,7 +1,6 @@
 //! Encodes each state change once and broadcasts it to all followers of the feed.
 
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -12,10 +11,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use crate::background::in_background;
 use gslb_state::State;
-use gslb_state::feed::{
-    ADDRESS_PROBES, Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, LOCAL_CHANGES,
-    Mark, PROBES, Sum, VERSIONS,
-};
+use gslb_state::feed::{Difference, FeedHeartbeat, FeedHop, Frame, GeoIpEdition, Hello, Mark, Sum};
 use gslb_state::served::LocalChanges;
 
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -42,15 +38,13 @@ pub(crate) type Probes = Arc<LocalChanges>;
 #[derive(Clone, Debug)]
 pub(super) struct FeedMessage {
     pub(super) bytes: Bytes,
-    /// The first feed protocol version that supports this message.
-    pub(super) min_version: u16,
     /// The follower's state after it receives this message. `None` if the message does not change the state.
     pub(super) follower_state: Option<FollowerState>,
 }
 
 impl FeedMessage {
     fn new(bytes: Bytes) -> Self {
-        Self { bytes, min_version: VERSIONS.min, follower_state: None }
+        Self { bytes, follower_state: None }
     }
 }
 
@@ -91,7 +85,7 @@ struct Sent {
     /// Checksum of the state's objects. `None` while there are no followers, because most nodes never have any.
     sum: Option<Sum>,
     places: Bytes,
-    probes: Vec<FeedMessage>,
+    probes: Bytes,
 }
 
 impl Sent {
@@ -104,8 +98,6 @@ impl Sent {
 pub(super) struct Joined {
     pub(super) messages: broadcast::Receiver<FeedMessage>,
     pub(super) first: Vec<Bytes>,
-    /// The probe results for each protocol version, which precede the initial messages.
-    pub(super) probes: Vec<FeedMessage>,
     pub(super) follower_state: FollowerState,
 }
 
@@ -191,23 +183,10 @@ impl FeedBroadcast {
     }
 
     fn broadcast_probes(&self, changes: &LocalChanges) {
-        let verdicts = changes.verdicts_with_alternatives(&self.state()).into_iter();
-        let (addresses, endpoints): (BTreeMap<_, _>, _) =
-            verdicts.partition(|(subject, _)| subject.address.is_some());
-        let endpoints: BTreeMap<_, _> =
-            endpoints.into_iter().map(|(subject, up)| (subject.endpoint, up)).collect();
-        let frames = [
-            (Frame::Local(Arc::new(changes.for_observers())), LOCAL_CHANGES),
-            (Frame::Probes(endpoints), PROBES),
-            (Frame::AddressProbes(addresses), ADDRESS_PROBES),
-        ];
-        let messages = frames.map(|(frame, min_version)| FeedMessage {
-            min_version,
-            ..FeedMessage::new(encode_frames(&[frame]))
-        });
+        let bytes = encode_frames(&[Frame::Local(Arc::new(changes.for_observers()))]);
         let mut sent = self.sent();
-        messages.iter().for_each(|message| _ = self.sender.send(message.clone()));
-        sent.probes = messages.into();
+        sent.probes = bytes.clone();
+        let _ = self.sender.send(FeedMessage::new(bytes));
     }
 
     fn beat(&self) {
@@ -300,7 +279,7 @@ impl FeedBroadcast {
             let _ = sum_ready.wait_for(|known| *known).await;
         };
         drop(placeholder);
-        let mut first = vec![self.hello.clone(), sent.places.clone()];
+        let mut first = vec![self.hello.clone(), sent.probes.clone(), sent.places.clone()];
         let is_current =
             have.is_some_and(|have| have.revision == mark.revision && have.sum == mark.sum);
         if !is_current {
@@ -308,9 +287,8 @@ impl FeedBroadcast {
             first.extend(all.iter().cloned());
         }
         first.extend(self.beat_at(mark));
-        let Sent { state, probes, .. } = sent;
-        let follower_state = FollowerState { state, sum: mark.sum };
-        Joined { messages, first, probes, follower_state }
+        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
+        Joined { messages, first, follower_state }
     }
 
     /// Resubscribes a follower that has missed messages, and sends it one delta from its last state. The full state is
@@ -325,11 +303,10 @@ impl FeedBroadcast {
         let encoded =
             in_background(move || Ok(encode_change(&last.state, &current, last.sum))).await;
         let Ok((changes, _)) = encoded else { return self.join(None).await };
-        let mut first = vec![sent.places.clone(), changes];
+        let mut first = vec![sent.probes.clone(), sent.places.clone(), changes];
         first.extend(self.beat_at(mark));
-        let Sent { state, probes, .. } = sent;
-        let follower_state = FollowerState { state, sum: mark.sum };
-        Joined { messages, first, probes, follower_state }
+        let follower_state = FollowerState { state: sent.state, sum: mark.sum };
+        Joined { messages, first, follower_state }
     }
 
     /// Returns the encoded full state. Followers that need the same revision at the same time share one encoding.

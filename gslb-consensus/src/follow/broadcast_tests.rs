@@ -4,10 +4,8 @@ use super::broadcast::{FeedBroadcast, FeederStatus, Probes};
 use super::stream::stream;
 use bytes::Bytes;
 use futures::{Stream, StreamExt};
-use gslb_state::feed::{
-    ADDRESS_PROBES, Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, LOCAL_CHANGES,
-    PROBES,
-};
+use gslb_model::EndpointId;
+use gslb_state::feed::{Assembly, FeedEvent, FeedHop, Frame, FrameDecoder, GeoIpEdition, VERSIONS};
 use gslb_state::served::LocalChanges;
 use gslb_state::{NodeRecord, ObserverRecord, State, Subject};
 use std::sync::Arc;
@@ -105,7 +103,7 @@ async fn change_during_checksum_is_not_missed() {
 async fn lagging_follower_gets_single_delta() {
     let (broadcast, states) = start();
     let joined = broadcast.join(None).await;
-    let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, 2, joined));
+    let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, VERSIONS.max, joined));
     let (mut assembly, mut begun) = (Assembly::default(), Vec::new());
     for newest in [1, 500] {
         // Send far more changes than the queue of a slow follower can hold.
@@ -124,34 +122,26 @@ async fn lagging_follower_gets_single_delta() {
 }
 
 #[tokio::test]
-async fn local_changes_are_sent_in_the_forms_that_a_follower_supports() {
+async fn local_changes_reach_early_and_late_followers() {
     let (broadcast, states, probes) = start_with_probes();
-    for (version, forms) in [(PROBES - 1, 0), (PROBES, 1), (ADDRESS_PROBES, 2), (LOCAL_CHANGES, 3)]
-    {
-        let id = format!("e{version}").parse().unwrap();
-        let [whole, address] =
-            [Subject::from(&id), Subject::at(&id, [192, 0, 2, 1].into())].map(|it| (it, false));
-        let changes =
-            Arc::new(LocalChanges::from_verdicts(&state(1), [whole.clone(), address.clone()]));
-        let early = broadcast.join(None).await;
-        let before = early.probes[0].bytes.clone();
-        probes.send_replace(Arc::clone(&changes));
-        while broadcast.join(None).await.probes[0].bytes == before {
-            tokio::task::yield_now().await;
-        }
-        for joined in [early, broadcast.join(None).await] {
-            let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, version, joined));
-            // Send a state change last, so that receiving it proves that all earlier messages were read.
-            let newest = broadcast.state().index + 1;
-            states.send_replace(state(newest));
-            let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
-            let received = read.iter().filter(|(_, got)| match got {
-                FeedEvent::Probes(all) => *all == [whole.clone()].into(),
-                FeedEvent::AddressProbes(all) => *all == [address.clone()].into(),
-                FeedEvent::Local(all) => *all == changes,
-                _ => false,
-            });
-            assert_eq!(received.count(), forms, "version {version}");
-        }
+    let failed = Subject::from(&"e1".parse::<EndpointId>().unwrap());
+    let changes = Arc::new(LocalChanges::from_verdicts(&state(1), [(failed, false)]));
+    let early = broadcast.join(None).await;
+    probes.send_replace(Arc::clone(&changes));
+    while broadcast.join(None).await.first == early.first {
+        tokio::task::yield_now().await;
+    }
+    let late = broadcast.join(None).await;
+
+    for joined in [early, late] {
+        let mut feed = Box::pin(stream(Arc::clone(&broadcast), 2, VERSIONS.min, joined));
+        // Send a state change last, so that receiving it proves that all earlier messages were read.
+        let newest = broadcast.state().index + 1;
+        states.send_replace(state(newest));
+        let read = read_until(&mut feed, &mut Assembly::default(), newest).await;
+        let received = read
+            .iter()
+            .filter(|(_, event)| matches!(event, FeedEvent::Local(all) if *all == changes));
+        assert_eq!(received.count(), 1);
     }
 }

@@ -15,7 +15,7 @@ use super::error::FollowError;
 use super::geoip_files::PIECE_BYTES;
 use super::traffic::Feed;
 use crate::dial::{self, ConnectionTimeouts, CurrentClients, with_causes};
-use crate::pieces::{DEFLATE_PARAMETER, ENCODED, inflate};
+use crate::pieces::{DEFLATE_PARAMETER, inflate};
 use gslb_identity::{Identity, IdentityError, NodeTls};
 use gslb_state::{NodeRecord, State};
 
@@ -108,12 +108,8 @@ impl Dialer {
     pub(crate) async fn download(&self, upstream: &str, path: &str) -> Result<Bytes, FollowError> {
         let path = format!("{path}&{DEFLATE_PARAMETER}");
         let response = self.send(Purpose::File, upstream, Method::GET, &path, Bytes::new()).await?;
-        let is_deflated = response.status() == ENCODED;
         let body =
             response.bytes().await.map_err(|error| FollowError::Lost(with_causes(&error)))?;
-        if !is_deflated {
-            return Ok(body);
-        }
         inflate(&body, PIECE_BYTES as u64).map_err(|error| FollowError::Lost(error.to_string()))
     }
 

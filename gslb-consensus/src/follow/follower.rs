@@ -36,8 +36,7 @@ use gslb_state::feed::{
     Assembly, FeedError, FeedEvent, FeedHeartbeat, FeedHop, FrameDecoder, GeoIpEdition, Serving,
     VERSIONS,
 };
-use gslb_state::served::LocalChanges;
-use gslb_state::{Revision, State, Subject};
+use gslb_state::{Revision, State};
 
 /// A feed stream that delivers no data for this long is considered lost.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -278,7 +277,8 @@ impl Follower {
             Err(error) => return error,
         };
         // Do not use the node's probe results until a heartbeat has shown that it is a suitable upstream.
-        let (mut probes, mut local, mut is_fed) = (BTreeMap::<Subject, bool>::new(), None, false);
+        let mut local = Probes::default();
+        let mut is_fed = false;
         loop {
             let got = match stream.next(&mut self.assembly, &mut self.blocks).await {
                 Ok(got) => got,
@@ -313,22 +313,11 @@ impl Follower {
                     }
                     is_fed = true;
                 }
-                FeedEvent::Local(changes) => local = Some(changes),
-                FeedEvent::Probes(current) => {
-                    probes.retain(|subject, _| subject.address.is_some());
-                    probes.extend(current);
-                }
-                FeedEvent::AddressProbes(current) => {
-                    probes.retain(|subject, _| subject.address.is_none());
-                    probes.extend(current);
-                }
+                FeedEvent::Local(changes) => local = changes,
             }
-            let of_older_node =
-                || Arc::new(LocalChanges::from_verdicts(&self.states.borrow(), probes.clone()));
-            let changes = local.clone().unwrap_or_else(of_older_node);
-            if is_fed && self.probes.borrow().1 != changes {
+            if is_fed && self.probes.borrow().1 != local {
                 let revision = self.assembly.mark().unwrap_or_default().revision;
-                self.probes.send_replace((revision, changes));
+                self.probes.send_replace((revision, Arc::clone(&local)));
             }
         }
     }

@@ -86,7 +86,7 @@ pub(super) async fn any_usable(
     None
 }
 
-/// Requests one heartbeat. Returns `None` if the node cannot send the feed, or runs a release before 0.5.
+/// Requests one heartbeat. Returns `None` if the node cannot send the feed.
 async fn heartbeat(dialer: &Dialer, node: &str) -> Option<FeedHeartbeat> {
     let response = dialer.call(node, Method::GET, HEARTBEAT_PATH, Bytes::new()).await.ok()?;
     postcard::from_bytes(&response.bytes().await.ok()?).ok()

@@ -26,7 +26,6 @@ use super::traffic::TrafficFeeds;
 use crate::pieces::ENCODED;
 use gslb_identity::Peer;
 use gslb_model::digest::unhex_hash;
-use gslb_state::Feature;
 use gslb_state::feed::{Mark, Versions};
 
 /// Maximum size of a request with status reports. An observer sends its own report and those of its downstream
@@ -35,9 +34,6 @@ const REPORT_MAX_BYTES: usize = 8 << 20;
 
 /// Maximum size of one observer's report. Larger reports are dropped, because there may be hundreds of observers.
 const PAYLOAD_MAX_BYTES: usize = 256 << 10;
-
-/// The response header that carries the negotiated feed protocol version.
-pub(super) const VERSION_HEADER: &str = "x-gslb-feed";
 
 #[derive(Clone)]
 pub(crate) struct FeedServer {
@@ -152,16 +148,15 @@ async fn follow(
         .map_err(|reason: &str| (StatusCode::BAD_REQUEST, format!("`versions`: {reason}")))?;
     let state = call.server.broadcast.state();
     let ours = Versions::for_state(&state);
-    if theirs.max < ours.min && state.has(Feature::GenerationInFeed) {
+    if theirs.max < ours.min {
         call.server.observer_reports.record(vec![RefusedObserver::report(call.from, theirs)]);
     }
     let version = ours.negotiate(theirs).map_err(|reason| (StatusCode::CONFLICT, reason))?;
     let joined = broadcast.join(query.follower_mark()).await;
-    let initial = joined.queue(version).len();
+    let initial = joined.first.len();
     let messages = stream(broadcast, call.from, version, joined);
-    let headers = [(VERSION_HEADER, version.to_string())];
     if !query.blocks {
-        return Ok((headers, Body::from_stream(messages.map(Ok::<_, Infallible>))).into_response());
+        return Ok(Body::from_stream(messages.map(Ok::<_, Infallible>)).into_response());
     }
     let known = Arc::new(BTreeSet::from_iter(call.body.as_chunks().0.iter().copied()));
     let blocks = messages.enumerate().flat_map(move |(number, message)| {
@@ -169,7 +164,7 @@ async fn follow(
         let known = if number < initial { Arc::clone(&known) } else { Arc::default() };
         iter(blocks::encode(message, known))
     });
-    Ok((ENCODED, headers, Body::from_stream(blocks.map(Ok::<_, Infallible>))).into_response())
+    Ok((ENCODED, Body::from_stream(blocks.map(Ok::<_, Infallible>))).into_response())
 }
 
 /// Returns one heartbeat, without the checksum of the state. An observer decides by it whether to return to this node.

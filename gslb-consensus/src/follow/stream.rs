@@ -29,22 +29,14 @@ pub(super) fn stream(
     version: u16,
     joined: Joined,
 ) -> impl Stream<Item = Bytes> + Send + 'static {
-    let queue = joined.queue(version);
-    let Joined { messages, follower_state, .. } = joined;
+    let Joined { messages, first, follower_state } = joined;
+    let queue = VecDeque::from(first);
     let connection =
         FollowerStream { hub: broadcast, observer, version, queue, messages, follower_state };
     futures::stream::unfold(connection, async |mut connection| {
         let bytes = connection.next().await?;
         Some((bytes, connection))
     })
-}
-
-impl Joined {
-    /// Returns the initial messages for a follower with the given protocol version.
-    pub(super) fn queue(&self, version: u16) -> VecDeque<Bytes> {
-        let probes = self.probes.iter().filter(|it| it.min_version <= version).map(|it| &it.bytes);
-        probes.chain(&self.first).cloned().collect()
-    }
 }
 
 impl FollowerStream {
@@ -65,8 +57,7 @@ impl FollowerStream {
                 return None;
             }
             match received {
-                Ok(FeedMessage { min_version, .. }) if min_version > self.version => {}
-                Ok(FeedMessage { bytes, follower_state, .. }) => {
+                Ok(FeedMessage { bytes, follower_state }) => {
                     self.follower_state =
                         follower_state.unwrap_or_else(|| self.follower_state.clone());
                     return Some(bytes);
@@ -75,7 +66,7 @@ impl FollowerStream {
                 Err(RecvError::Lagged(missed)) => {
                     tracing::info!(observer = self.observer, missed, "a follower is too slow");
                     let joined = self.hub.rejoin(self.follower_state.clone()).await;
-                    self.queue = joined.queue(self.version);
+                    self.queue = joined.first.into();
                     (self.messages, self.follower_state) = (joined.messages, joined.follower_state);
                 }
             }

@@ -224,8 +224,8 @@ async fn traffic_feed_of_another_configuration_has_its_own_error() {
     let (part, member) = (edge.core.observer.as_ref().unwrap(), lab.one.raft_address().to_string());
     let open = |feed, query| part.dialer.follow(feed, &member, query, Bytes::new());
     let unknown = Feed::Traffic("9.9".parse().unwrap());
-    assert_eq!(open(unknown, "versions=1-7").await.unwrap_err(), FollowError::OtherConfiguration);
-    let too_old = open(Feed::Main, "versions=1-1").await.unwrap_err();
+    assert_eq!(open(unknown, "versions=10-11").await.unwrap_err(), FollowError::OtherConfiguration);
+    let too_old = open(Feed::Main, "versions=1-9").await.unwrap_err();
     assert!(matches!(too_old, FollowError::Refused { status: 409, .. }), "{too_old}");
 }
 

@@ -260,16 +260,6 @@ impl State {
     }
 }
 
-impl crate::feed::Versions {
-    /// Returns the feed versions that can represent `state` while the upgrade from 0.4 is not finished.
-    pub(crate) fn before_finish(state: &State) -> Self {
-        Self::for_state(&State {
-            generation: state.generation.min(Generation::FIFTEENTH),
-            ..state.clone()
-        })
-    }
-}
-
 impl Command {
     /// Appends the body in its released layout.
     pub(crate) fn append_to(&self, mut bytes: Vec<u8>) -> Vec<u8> {

@@ -5,7 +5,8 @@ use super::peers::SILENT_AFTER;
 use gslb_api::{Answers, MemberKind, NodeLine, NodeReport, NodeStatus, ObserverLine, SeatLine};
 use gslb_consensus::follow::RefusedObserver;
 use gslb_consensus::raft::{RaftStatus, Role};
-use gslb_state::{DesiredRole, Feature, NodeRecord, ObserverRecord, Revision, State};
+use gslb_state::feed::Versions;
+use gslb_state::{DesiredRole, NodeRecord, ObserverRecord, Revision, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,7 +60,7 @@ impl Context {
             let Some(ObserverLine { heard_ms_ago: ago, report }) = newest.remove(id) else {
                 return NodeStatus { node, heard: false, heard_ms_ago: None, report: None };
             };
-            if state.has(Feature::GenerationInFeed) && report.reads_generation < state.generation {
+            if report.reads_generation.formats().feed < Versions::for_state(state).min {
                 let node = NodeLine { too_old: true, ..node }.with_version(Some(&report));
                 return NodeStatus { node, heard: false, heard_ms_ago: Some(ago), report: None };
             }

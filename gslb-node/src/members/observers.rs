@@ -3,7 +3,7 @@
 use crate::context::finding::Finding;
 use crate::serving::warnings::has_failed_build;
 use gslb_api::{NodeStatus, SpaceLevel};
-use gslb_state::{Generation, Revision};
+use gslb_state::Revision;
 
 /// How long the warning is shown after an observer had to fetch the whole state again, in ms.
 const RESYNC_RECENT_MS: u64 = 10 * 60 * 1_000;
@@ -41,13 +41,6 @@ fn problems(status: &NodeStatus, revision: Revision) -> Vec<String> {
             report.served
         ));
         return warnings;
-    }
-    let reads = report.reads_generation;
-    if reads < Generation::LAST_AUTOMATIC {
-        warnings.push(format!(
-            "observer {name} runs an older version: upgrade it. New features wait for \
-                 it, up to an hour after it was last reachable"
-        ));
     }
     if report.served < revision && !has_failed_build(report) {
         let served = report.served;
@@ -97,8 +90,7 @@ mod tests {
         let text = r#"{"id":9,"name":"edge","version":"1","role":"observer","leader":null,"term":0,
             "quorum_age_ms":null,"halted":null,"revision":"0.7","served":"0.7","uptime_ms":1,
             "places":{"label":"x","id":"a","built_s":0,"coarse":false},"answers":{},"dns":[]}"#;
-        let reads_generation = Generation::NEWEST;
-        NodeReport { feed: Some(feed), reads_generation, ..serde_json::from_str(text).unwrap() }
+        NodeReport { feed: Some(feed), ..serde_json::from_str(text).unwrap() }
     }
 
     #[test]
@@ -119,16 +111,6 @@ mod tests {
             (resynced(Some(RESYNC_RECENT_MS - 90_001)), Some("(2 times since its start)")),
             (resynced(Some(RESYNC_RECENT_MS - 90_000)), None),
             (resynced(None), None),
-            (
-                status(
-                    true,
-                    Some(NodeReport {
-                        reads_generation: Generation::FIRST,
-                        ..report(feed_with("a"))
-                    }),
-                ),
-                Some("observer edge runs an older version: upgrade it"),
-            ),
             (status(true, Some(report(feed_with("a")))), None),
         ];
         for (status, expected) in cases {

@@ -3,7 +3,7 @@
 use super::{AddressReport, Exclusion};
 use crate::bench::{Bench, endpoint, record, set_override};
 use crate::command::{ExpireProbingNode, ReportProbes};
-use crate::feed::{Serving, Versions};
+use crate::feed::Serving;
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
 use crate::{Command, Generation, OverrideKind, Report, RestoreDetails, State};
@@ -78,14 +78,10 @@ fn excluded(state: &State) -> Vec<String> {
 #[test]
 fn quorum_decides_each_address() {
     let mut bench = cluster();
-    // With the old way of counting addresses, only an excluded address needs the new feed.
-    bench.state.keep_old_meanings();
     vote(&mut bench, &[1], false, &[A]);
     assert_eq!(excluded(&bench.state), NONE);
-    assert!(Versions::before_finish(&bench.state).contains(5));
     vote(&mut bench, &[2], false, &[A]);
     assert_eq!(excluded(&bench.state), [A]);
-    assert!(!Versions::before_finish(&bench.state).contains(5));
     vote(&mut bench, &[1], true, &[A]);
     assert_eq!(excluded(&bench.state), NONE);
 }

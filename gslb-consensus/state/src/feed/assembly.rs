@@ -4,8 +4,7 @@ use super::frame::{FeedHeartbeat, Frame, GeoIpEdition, Hello, Mark};
 use super::serving::Serving;
 use super::sum::Sum;
 use crate::served::LocalChanges;
-use crate::{Revision, State, Subject};
-use std::collections::BTreeMap;
+use crate::{Revision, State};
 use std::sync::Arc;
 
 /// An error in the feed. The follower recovers by requesting all objects again.
@@ -40,10 +39,7 @@ pub enum FeedEvent {
     Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses.
     Places(GeoIpEdition),
-    /// The sender's local probe results (up or down), limited to the results that affect the sender's DNS answers.
-    Probes(BTreeMap<Subject, bool>),
-    /// Like `Probes`, but for the addresses behind host names.
-    AddressProbes(BTreeMap<Subject, bool>),
+    /// The effect of the sender's own probes on its answers.
     Local(Arc<LocalChanges>),
 }
 
@@ -87,10 +83,7 @@ impl Assembly {
         match frame {
             Frame::Hello(hello) => Ok(FeedEvent::Hello(hello)),
             Frame::Places(places) => Ok(FeedEvent::Places(places)),
-            Frame::Probes(probes) => {
-                Ok(FeedEvent::Probes(probes.into_iter().map(|(id, up)| (id.into(), up)).collect()))
-            }
-            Frame::AddressProbes(probes) => Ok(FeedEvent::AddressProbes(probes)),
+            Frame::Probes(_) | Frame::AddressProbes(_) => Ok(FeedEvent::Nothing),
             Frame::Local(changes) => Ok(FeedEvent::Local(changes)),
             Frame::Begin { from } => self.begin(from).map(|()| FeedEvent::Nothing),
             Frame::Objects { gone, put } => {

@@ -46,12 +46,11 @@ pub enum Frame {
     Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses. Sent whenever it changes.
     Places(GeoIpEdition),
-    /// The sender's local probe results (up or down). The sender bases its answers on them while it has no quorum. Sent
-    /// whenever they change. Requires feed version 5.
+    /// Sent only by 0.8, and ignored, because `Local` has the same information.
     Probes(BTreeMap<EndpointId, bool>),
-    /// Like `Probes`, but for the addresses behind host names. Requires feed version 6.
+    /// Sent only by 0.8, and ignored like `Probes`.
     AddressProbes(BTreeMap<Subject, bool>),
-    /// The sender's local changes, which replace `Probes` and `AddressProbes`. Requires feed version 9.
+    /// The sender's local changes, on which it bases its answers while it has no quorum. Sent whenever they change.
     Local(Arc<LocalChanges>),
 }
 

@@ -32,7 +32,7 @@ pub use frame::{
 pub use object::{Key, Object};
 pub use serving::Serving;
 pub use sum::Sum;
-pub use version::{ADDRESS_PROBES, LOCAL_CHANGES, PROBES, VERSIONS, Versions};
+pub use version::{VERSIONS, Versions};
 
 #[cfg(test)]
 mod tests;

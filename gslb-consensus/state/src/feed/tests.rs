@@ -174,16 +174,6 @@ fn a_dial_reaches_an_observer_and_needs_version_4() {
     ] {
         assert_eq!((dial(&followed(old, new)), dial(new)), (expected, expected));
     }
-    assert!(
-        Versions::before_finish(&plain).contains(1) && Versions::before_finish(&plain).contains(4)
-    );
-    assert!(
-        !Versions::before_finish(&turned).contains(1)
-            && Versions::before_finish(&turned).contains(4)
-    );
-    let refused =
-        Versions::before_finish(&turned).negotiate(Versions { min: 1, max: 1 }).unwrap_err();
-    assert!(refused.contains("upgrade the follower"), "{refused}");
 }
 
 #[test]
@@ -203,9 +193,6 @@ fn anycast_feed_omits_owners_and_reasons() {
         state
     };
     let (early, now) = (state(1, &[1]), with(2));
-    assert!(
-        Versions::before_finish(&early).contains(1) && !Versions::before_finish(&now).contains(1)
-    );
     let got = followed(&early, &now);
     assert_eq!(*got.anycast, now.anycast.without_reasons());
     // A relaying observer computes the same checksum.
@@ -232,11 +219,6 @@ fn signed_zone_feed_omits_private_keys() {
     let (plain, signed, back) = (with(1, false), with(2, true), with(3, false));
     let got = followed(&plain, &signed);
     assert_eq!(got.dnssec[&zone].dnskey(), signed.dnssec[&zone].dnskey());
-    // The observer's copy of the state contains a signed zone, so it needs feed version 4. The observer therefore
-    // cannot relay it to a follower with version 3.
-    assert!(
-        !Versions::before_finish(&got).contains(3) && Versions::before_finish(&got).contains(4)
-    );
     assert!(followed(&signed, &back).dnssec.is_empty());
 }
 
@@ -300,6 +282,20 @@ fn the_bytes_of_version_1_are_golden() {
                   00000002010a09010a01026e310472313a310461313a31\
                   110000000401ac0200000000000001040101026e31";
     assert_eq!(hex, golden);
+}
+
+#[test]
+fn previous_release_follows_until_the_upgrade_is_finished() {
+    let negotiate = |generation, theirs: &str| {
+        let state = State { generation, ..State::default() };
+        Versions::for_state(&state).negotiate(theirs.parse().unwrap()).ok()
+    };
+    for generation in [Generation::FIRST, Generation::NINETEENTH] {
+        assert_eq!(negotiate(generation, "1-10"), Some(10));
+        assert_eq!(negotiate(generation, "1-9"), None);
+    }
+    assert_eq!(negotiate(Generation::NEWEST, "1-10"), None);
+    assert_eq!(negotiate(Generation::NEWEST, "10-11"), Some(11));
 }
 
 #[test]
@@ -374,21 +370,14 @@ fn partial_state_tracks_drains_and_skips_large_zones() {
 }
 
 #[test]
-fn order_in_a_subnet_rule_needs_version_6() {
-    let with_field = |field: &str| {
-        let mut file = TrafficFile::default();
-        file.region("a");
-        file.region("b");
-        file.policy("p");
-        let rules = format!(r#"[{{ prefixes = "10.0.0.0/8", {field} = ["b", "a"] }}]"#);
-        file.filter("subnet").value("rules", rules);
-        Bench::new(Generation::NEWEST, 1, &file.finish()).state
-    };
-    let (tied, ordered) = (with_field("regions"), with_field("order"));
-    assert!(
-        Versions::before_finish(&tied).contains(5)
-            && !Versions::before_finish(&ordered).contains(5)
-    );
+fn feed_carries_the_order_of_a_subnet_rule() {
+    let mut file = TrafficFile::default();
+    file.region("a");
+    file.region("b");
+    file.policy("p");
+    let rules = r#"[{ prefixes = "10.0.0.0/8", order = ["b", "a"] }]"#;
+    file.filter("subnet").value("rules", rules);
+    let ordered = Bench::new(Generation::NEWEST, 1, &file.finish()).state;
     let received = take_all(&mut Assembly::default(), full(&ordered)).unwrap().unwrap();
     assert_eq!(received.config.policies["p"], ordered.config.policies["p"]);
 }

@@ -5,7 +5,7 @@ use super::{Encoding, extensible, oldest, optional};
 use crate::bench::{Bench, weigh};
 use crate::command::{FinishUpgrade, SetGeneration};
 use crate::dnssec::SignedZone;
-use crate::feed::{Frame, FrameDecoder, Object, Serving, Versions};
+use crate::feed::{Frame, FrameDecoder, Object, Serving};
 use crate::{Command, Envelope, Generation, State};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
@@ -107,11 +107,10 @@ fn snapshot_and_log_entry_of_generation_16_are_golden() {
 #[test]
 fn finishing_switches_the_snapshot_and_the_feed() {
     let mut bench = weighted(Generation::FIFTEENTH);
-    let formats = |state: &State| (state.encode()[0], Versions::for_state(state).min);
-    assert_eq!(formats(&bench.state), (13, 1));
+    assert_eq!(bench.state.encode()[0], 13);
     let raise = SetGeneration { to: Generation::SIXTEENTH };
     bench.done(Command::FinishUpgrade(FinishUpgrade { raise, reason: "CHG-7".to_owned() }));
-    assert_eq!(formats(&bench.state), (14, 7));
+    assert_eq!(bench.state.encode()[0], 14);
     let observer = Serving::from_state(&bench.state);
     assert_eq!(observer.state().generation, Generation::SIXTEENTH);
     assert_eq!(

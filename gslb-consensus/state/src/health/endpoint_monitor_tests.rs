@@ -3,7 +3,6 @@
 use super::fallback_tests::fails;
 use super::verdict_tests::{ALL, traffic};
 use crate::bench::{Bench, read};
-use crate::feed::Versions;
 use crate::{EndpointState, Generation, StateSource};
 use gslb_model::{check, document};
 use gslb_test_traffic::TrafficFile;
@@ -55,7 +54,6 @@ fn setting_needs_generation_15_and_survives_export() {
         let config = read(&with_setting(setting));
         assert_eq!(check::required_generation(&config).number(), 15);
         assert_eq!(read(&document::write(&config)), config);
-        assert!(!Versions::before_finish(&all_up(&with_setting(setting)).state).contains(5));
     }
 }
 

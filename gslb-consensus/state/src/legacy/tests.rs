@@ -1,6 +1,6 @@
 use crate::bench::Bench;
 use crate::command::SetGeneration;
-use crate::feed::{Serving, Versions};
+use crate::feed::Serving;
 use crate::history::{Revert, RevertTarget};
 use crate::{Command, Generation, State};
 use gslb_model::document;
@@ -121,15 +121,15 @@ fn backup_keeps_the_meanings() {
 }
 
 #[test]
-fn observers_need_feed_6_only_for_a_new_meaning() {
+fn feed_marks_generation_15_only_for_a_new_meaning() {
     let mut bench = upgraded();
-    assert!(Versions::for_state(&bench.state).contains(5));
+    assert!(!bench.state.feeds_generation_15());
     assert_eq!(is_old(Serving::from_state(&bench.state).state()), (true, true));
     bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
     let observer = Serving::from_state(&bench.state);
     assert_eq!(is_old(observer.state()), (false, true));
     assert_eq!(Serving::from_state(observer.state()), observer);
     for state in [&bench.state, observer.state()] {
-        assert_eq!(Versions::for_state(state).min, 6);
+        assert!(state.feeds_generation_15());
     }
 }

@@ -122,7 +122,7 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::Bench;
-    use crate::feed::{Serving, Versions};
+    use crate::feed::Serving;
     use crate::generation::SetGeneration;
     use crate::records::update_records::tests::{add, traffic_file, update};
     use crate::records::{Condition, Edit, UpdateRecords};
@@ -223,15 +223,11 @@ mod tests {
         let observe = |state: &State| {
             let (zone, _) = served(state);
             assert_eq!(served(Serving::from_state(state).state()).0, zone, "on an observer");
-            (
-                zone.contains(KEY),
-                *state.serials.values().next().unwrap(),
-                Versions::for_state(state).min,
-            )
+            (zone.contains(KEY), *state.serials.values().next().unwrap())
         };
-        let (is_served, serial, feed) = observe(&bench.state);
-        assert_eq!((is_served, feed), (false, 5));
+        let (is_served, serial) = observe(&bench.state);
+        assert!(!is_served);
         bench.done(Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH }));
-        assert_eq!(observe(&bench.state), (true, serial + 1, 6));
+        assert_eq!(observe(&bench.state), (true, serial + 1));
     }
 }

@@ -50,7 +50,7 @@ impl State {
 #[cfg(test)]
 mod tests {
     use crate::bench::Bench;
-    use crate::feed::{Serving, Versions};
+    use crate::feed::Serving;
     use crate::secondary_zones::tests::{name, put, traffic_file};
     use crate::{Generation, State};
 
@@ -61,7 +61,6 @@ mod tests {
         let hides = state.dnames_hide_names(&name(APEX));
         assert_eq!(State::decode(&state.encode()).unwrap().secondary_zones, state.secondary_zones);
         assert_eq!(Serving::from_state(state).state().dnames_hide_names(&name(APEX)), hides);
-        assert_eq!(Versions::before_finish(state).min, if hides { 6 } else { 5 });
         hides
     }
 

@@ -1,4 +1,4 @@
-//! Converts between local changes and plain verdicts (`true` for up), which versions before 0.7 store and send.
+//! Converts between local changes and plain verdicts (`true` for up), which version 1 of `failovers` stores.
 
 use super::LocalChanges;
 use crate::addresses::Exclusion;
@@ -21,7 +21,7 @@ impl LocalChanges {
         verdicts
     }
 
-    /// Adds the endpoints and addresses that take over. Older versions ignore a failure without them.
+    /// Adds the endpoints and addresses that take over. Releases before 0.7 ignore a stored failure without them.
     pub fn verdicts_with_alternatives(&self, base: &State) -> BTreeMap<Subject, bool> {
         if self.is_empty() {
             return BTreeMap::new();
@@ -39,8 +39,8 @@ impl LocalChanges {
         verdicts
     }
 
-    /// Converts verdicts to changes. Those of 0.6 have not passed the mass-failure brake, so a failure that the brake
-    /// holds back changes nothing.
+    /// Converts verdicts to changes. Those that 0.6 stored have not passed the mass-failure brake, so a failure that
+    /// the brake holds back changes nothing.
     pub fn from_verdicts(
         base: &State,
         verdicts: impl IntoIterator<Item = (Subject, bool)>,

@@ -4,7 +4,6 @@ use crate::bench::{
     Bench, clear, drain, drill, endpoint, in_pool, put, read, region, rule, set_override, user,
     weigh,
 };
-use crate::feed::Versions;
 use crate::{
     Command, EndpointState, Generation, Grant, OverrideKind, Proof, RefusalCode, Role, StateSource,
 };
@@ -125,7 +124,6 @@ fn site_must_exist_needs_generation_15_and_survives_export() {
     let config = read(&text);
     assert_eq!(check::required_generation(&config).number(), 15);
     assert_eq!(read(&document::write(&config)), config);
-    assert!(!Versions::before_finish(&cluster().state).contains(5));
     let own_regions = ENDPOINTS.map(|[pool, id, region, _]| [pool, id, region, region]);
     assert!(check::required_generation(&read(&traffic(&own_regions))).number() < 15);
     let misspelled = text.replace("site = \"iad\"", "site = \"iaf\"");

@@ -2,7 +2,7 @@
 
 use super::{AfterExpiry, SetWeight, TimeLimit};
 use crate::bench::{Bench, drill, golden, rule, weigh};
-use crate::feed::{Serving, Versions};
+use crate::feed::Serving;
 use crate::history::RevertTarget;
 use crate::{Command, Generation, RefusalCode, Revert, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
@@ -206,11 +206,10 @@ fn expiry_survives_a_snapshot_and_a_backup() {
 }
 
 #[test]
-fn observers_need_no_newer_feed() {
+fn observers_receive_a_temporary_weight() {
     let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     bench.state.raise_generation(Generation::FIFTEENTH);
     bench.done(weigh_for(20, 60_000));
-    assert!(Versions::for_state(&bench.state).contains(5));
     assert_eq!(fra(Serving::from_state(&bench.state).state()), 20);
 }
 

@@ -4,7 +4,7 @@ use super::super::ledger::{SETTLED_MAX, TARGETS_MAX};
 use super::*;
 use crate::bench::{self, drill, overriding, user};
 use crate::command::PutToken;
-use crate::feed::{Serving, Versions};
+use crate::feed::Serving;
 use crate::history::RevertTarget;
 use crate::takeover::{Author, ConflictReason, TakeoverId, TakeoverRequest, Verdict};
 use crate::{AuditEntry, Grant, Revert, Role};
@@ -319,11 +319,9 @@ fn observer_reaches_the_same_verdicts() {
         view.changes.iter().map(|pending| pending.outcome).collect::<Vec<_>>()
     };
     majority.done(drain("iad"));
-    assert!(Versions::before_finish(&majority.state).contains(5));
     assert_eq!(on_observer(&majority), [Outcome::Applied, CHANGED, Outcome::Applied]);
     commit(&mut majority, &changes[0]);
     majority.done(clear(region("iad")));
-    assert!(!Versions::before_finish(&majority.state).contains(5));
     assert_eq!(on_observer(&majority), [CHANGED, Outcome::Applied]);
 }
 

@@ -3,7 +3,7 @@
 use super::{cluster, remove_node, request, taken_over, token, traffic_file};
 use crate::bench::{Bench, drain, put, record, region, user};
 use crate::command::SetDesiredRole;
-use crate::feed::{Serving, Versions};
+use crate::feed::Serving;
 use crate::history::Rollback;
 use crate::nodes::AddWitness;
 use crate::takeover::{Lineage, TakeoverId};
@@ -161,7 +161,6 @@ fn snapshots_and_the_feed_carry_a_takeover_and_a_restore_ends_it() {
     let fed = serving.state();
     assert_eq!((fed.lineage(), &fed.takeovers.lost), (state.lineage(), &state.takeovers.lost));
     assert_eq!(fed.takeovers.records[0].by.actor, "");
-    assert_eq!(Versions::before_finish(&state).min, 6);
     assert_eq!(Serving::from_state(fed), serving, "an observer passes the same objects on");
 
     let restored = state.restored(2, 3, record("n3"), RestoreDetails::default());
