@@ -50,8 +50,7 @@ impl Core {
         Ok((status, String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Responds to the hello of node `from` with this node's directory. Older versions send an empty `directory`, which
-    /// never conflicts.
+    /// Responds to the hello of node `from` with this node's directory.
     pub(in crate::raft) fn respond_to_hello(
         &self,
         from: u64,
@@ -59,7 +58,7 @@ impl Core {
     ) -> (StatusCode, String) {
         let state = self.view.state();
         let is_expected = match self.recorded_directory(from) {
-            Some(recorded) => recorded == directory || directory.is_empty(),
+            Some(recorded) => recorded == directory,
             // During its readmission, a founder is not in the membership, but must not found a cluster.
             None => !state.retired_directories.contains_key(&from),
         };

@@ -2,7 +2,7 @@
 //! decode and check it in the background.
 //!
 //! The state machine then applies the command quickly, so health reports and drains do not wait behind it. This is only
-//! an optimisation. A member that misses the request, or runs an older version, does all the work in `apply`.
+//! an optimisation. A member that misses the request does all the work in `apply`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!  new leader, every 2 s while behind, a command that needs more
-//!     -> query each member: /cluster/v1/generation   404: a version of the first generation
+//!     -> query each member: /cluster/v1/generation
 //!                           /cluster/v1/observers    if there are observers
 //!     -> all support it: commit SetGeneration        one is older or unreachable: no change
 //! ```
@@ -26,7 +26,7 @@ use crate::raft::types::LogData;
 use gslb_state::command::SetGeneration;
 use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
 
-/// Interval at which the leader queries the members again while one of them runs an older version.
+/// Interval at which the leader queries the members again while a node blocks the upgrade.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -161,8 +161,6 @@ impl Core {
     async fn query_generation(&self, id: u64) -> Option<Generation> {
         match self.query_member(id, "/cluster/v1/generation").await? {
             (StatusCode::OK, body) => String::from_utf8_lossy(&body).parse().ok(),
-            // A 404 comes from a version that predates format generations.
-            (StatusCode::NOT_FOUND, _) => Some(Generation::FIRST),
             _ => None,
         }
     }

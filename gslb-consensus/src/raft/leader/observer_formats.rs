@@ -19,7 +19,6 @@ const SETTLE_TIME: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
 struct ReportedGeneration {
-    #[serde(default)]
     reads_generation: Generation,
 }
 
@@ -68,8 +67,8 @@ impl Core {
     }
 }
 
-/// Returns the format generation that an observer supports according to its report. A report that names no generation
-/// means generation 1.
+/// Returns the format generation that an observer supports according to its report. An unreadable report counts
+/// as generation 1, so that it blocks the upgrade.
 fn supported_generation(report: &[u8]) -> Generation {
     let generation =
         serde_json::from_slice::<ReportedGeneration>(report).map(|parsed| parsed.reads_generation);
@@ -121,7 +120,6 @@ mod tests {
         for (report, generation) in [
             (r#"{"id":9,"reads_generation":2,"version":"0.1.0"}"#, "2"),
             (r#"{"id":9,"reads_generation":999}"#, &newest),
-            (r#"{"id":9}"#, "1"),
             ("of another form", "1"),
         ] {
             assert_eq!(supported_generation(report.as_bytes()).to_string(), generation, "{report}");

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  eligible (serving, not drained, not leaving), responsive --> query its disk space: /cluster/v1/space
-//!     no response: not a target     404 (an older version): assume enough space
+//!     no response: not a target
 //!     --> among caught-up voters, the best space level wins, then the longest log
 //! ```
 
@@ -75,7 +75,6 @@ impl Core {
             (StatusCode::OK, body) => {
                 serde_json::from_slice::<Space>(&body).ok().map(|space| space.level)
             }
-            (StatusCode::NOT_FOUND, _) => Some(SpaceLevel::Roomy),
             _ => None,
         }
     }

@@ -46,17 +46,7 @@ pub struct ChoicePlan {
     pub discarded: Vec<DiscardedChanges>,
     /// The first revision of the new history.
     pub revision: Revision,
-    #[serde(deserialize_with = "or_default")]
     pub active_sites: Vec<String>,
-}
-
-/// Reads a last field that the messages of earlier versions lack.
-pub(super) fn or_default<'de, D, T>(input: D) -> Result<T, D::Error>
-where
-    D: serde::Deserializer<'de>,
-    T: Deserialize<'de> + Default,
-{
-    Ok(T::deserialize(input).unwrap_or_default())
 }
 
 /// Another side of the cluster that cannot be merged with this node's side until an admin chooses one.

@@ -9,7 +9,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::branch::Branch;
-use super::reports::{SideConflict, TakeoverError, TakeoverStatus, or_default};
+use super::reports::{SideConflict, TakeoverError, TakeoverStatus};
 use super::tail::LogSummary;
 use crate::raft::core::Core;
 use gslb_state::State;
@@ -34,12 +34,9 @@ pub(super) struct Standing {
     pub(super) has_quorum: bool,
     pub(super) has_removed_receiver: bool,
     objection: Option<Objection>,
-    /// The members on the node's own branch that have committed a different log. Release 0.4 neither sends nor reads
-    /// this field.
-    #[serde(deserialize_with = "or_default")]
+    /// The members on the node's own branch that have committed a different log.
     pub(super) diverged: BTreeSet<u64>,
-    /// How long the node has waited for its disk, in ms, if the disk hangs. Otherwise 0, as from nodes before 0.8.
-    #[serde(deserialize_with = "or_default")]
+    /// How long the node has waited for its disk, in ms, if the disk hangs. Otherwise 0.
     pub(super) hanging_ms: u64,
 }
 

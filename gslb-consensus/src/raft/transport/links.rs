@@ -46,7 +46,7 @@ struct Link {
     successes: u8,
     /// The start of the first failed ping, until the link is stable again.
     unstable_since: Option<Instant>,
-    /// The peer's contacts at `reached_at`. `None` for version 0.4 or older, which takes no part in relaying.
+    /// The peer's contacts at `reached_at`. `None` if the peer refused the ping, which excludes it from relaying.
     theirs: Option<Contacts>,
 }
 
