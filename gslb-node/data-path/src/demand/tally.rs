@@ -24,8 +24,7 @@ pub struct Tally {
     /// Number of queries that the samples represent.
     pub seen: u64,
     lines: Vec<Line>,
-    /// The rates of all names, including the names in `lines`. This list is encoded separately, so that older versions
-    /// can decode the other fields and ignore it.
+    /// The rates of all names, including the names in `lines`. This list is encoded separately; see `Encoded`.
     #[serde(skip)]
     questions: Vec<QuestionRate>,
     /// The rates of the names with `sources`. This list is also encoded separately.
@@ -36,8 +35,9 @@ pub struct Tally {
     direct: Vec<f64>,
 }
 
-/// Maximum number of names that are not steered in the list for older versions.
-const STATIC_NAMES_MAX: usize = 1_024;
+/// The wire layout of a tally: its serialized fields, an unused list that 0.8 expects, `questions`, the `network` of
+/// each line, and `sources`.
+type Encoded = (Tally, Vec<(u64, f64)>, Vec<QuestionRate>, Vec<Option<Prefix>>, Vec<SourceRate>);
 
 /// The queries for one name from one location.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -45,8 +45,7 @@ struct Line {
     /// The statistics key of the name, as in a sampled query.
     name: u64,
     place: Place,
-    /// The prefix of the `subnet` rule that matches the clients. The prefixes are encoded after the other lists, so
-    /// that older versions ignore them.
+    /// The prefix of the `subnet` rule that matches the clients. It is encoded separately; see `Encoded`.
     #[serde(skip)]
     network: Option<Prefix>,
     /// Queries per second.
@@ -84,22 +83,21 @@ impl Tally {
             sources,
             direct: Vec::new(),
         }
-        .with_untyped(&[])
+        .with_untyped()
     }
 
     /// Sets the rates by query type and response code, with at most `rates_max` entries.
     pub fn with_questions(self, counts: &QuestionCounts, rates_max: usize) -> Self {
-        Self { questions: counts.rates(rates_max), ..self }.with_untyped(&[])
+        Self { questions: counts.rates(rates_max), ..self }.with_untyped()
     }
 
-    /// Adds a rate of unknown type for each name in `lines` or `statics` that has no rate yet.
-    fn with_untyped(mut self, statics: &[(u64, f64)]) -> Self {
+    /// Adds a rate of unknown type for each name in `lines` that has no rate yet.
+    fn with_untyped(mut self) -> Self {
         let typed: HashSet<u64> = self.questions.iter().map(|rate| rate.name).collect();
-        let steered = self.lines.iter().map(|line| (line.name, line.queries));
         let mut untyped: BTreeMap<u64, f64> = BTreeMap::new();
-        for (name, queries) in steered.chain(statics.iter().copied()) {
-            if !typed.contains(&name) {
-                *untyped.entry(name).or_default() += queries;
+        for line in &self.lines {
+            if !typed.contains(&line.name) {
+                *untyped.entry(line.name).or_default() += line.queries;
             }
         }
         self.questions.extend(untyped.into_iter().map(|(name, queries)| QuestionRate {
@@ -111,41 +109,22 @@ impl Tally {
         self
     }
 
-    /// Returns the busiest names without an entry in `lines`. Older versions read this list instead of the rates by
-    /// type.
-    fn statics(&self) -> Vec<(u64, f64)> {
-        let mut names: HashMap<u64, f64> = HashMap::new();
-        for rate in &self.questions {
-            *names.entry(rate.name).or_default() += f64::from(rate.queries);
-        }
-        for line in &self.lines {
-            names.remove(&line.name);
-        }
-        let mut statics: Vec<(u64, f64)> = names.into_iter().collect();
-        statics.sort_unstable_by(|a, b| b.1.total_cmp(&a.1).then(a.0.cmp(&b.0)));
-        statics.truncate(STATIC_NAMES_MAX);
-        statics
-    }
-
     /// Encodes the tally for sending to another node.
     pub fn encode(&self) -> Vec<u8> {
         let networks: Vec<Option<Prefix>> = self.lines.iter().map(|line| line.network).collect();
-        postcard::to_stdvec(&(self, self.statics(), &self.questions, networks, &self.sources))
+        let unused: Vec<(u64, f64)> = Vec::new();
+        postcard::to_stdvec(&(self, unused, &self.questions, networks, &self.sources))
             .unwrap_or_default()
     }
 
-    /// Decodes the output of [`Self::encode`], from this version or an older one.
+    /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (mut tally, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
-        let (statics, rest): (Vec<(u64, f64)>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        let (questions, rest): (Vec<QuestionRate>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        let (networks, rest): (Vec<Option<Prefix>>, _) =
-            postcard::take_from_bytes(rest).unwrap_or_default();
-        tally.sources = postcard::from_bytes(rest).unwrap_or_default();
-        tally.lines.iter_mut().zip(networks).for_each(|(line, network)| line.network = network);
-        Some(Self { questions, ..tally }.with_untyped(&statics))
+        let (mut tally, _, questions, networks, sources): Encoded =
+            postcard::from_bytes(bytes).ok()?;
+        for (line, network) in tally.lines.iter_mut().zip(networks) {
+            line.network = network;
+        }
+        Some(Self { questions, sources, ..tally })
     }
 
     /// Reduces the tally to at most `lines_max` entries, each for one name and location. The rates of dropped entries
@@ -258,26 +237,20 @@ mod tests {
     }
 
     #[test]
-    fn older_versions_exchange_rates_without_types() {
+    fn encoding_keeps_the_rates_by_type() {
         let names: [DnsName; 2] = ["www.g.example", "mail.g.example"].map(|n| n.parse().unwrap());
         let [www, mail] = names.each_ref().map(|name| Steered::key_of(name.wire()));
         let rate = |name, queries| QuestionRate { name, qtype: A, rcode: Some(0), queries };
         let questions = vec![rate(www, 5.0), rate(mail, 20.0)];
         let tally = Tally { lines: vec![line(www, "DE", 5.0)], questions, ..Tally::default() };
-        let bytes = tally.encode();
-        assert_eq!(Tally::decode(&bytes).as_ref(), Some(&tally));
-        // An older version reads the steered names, or also the list of other names, and sends as much.
-        let old: (Tally, Vec<(u64, f64)>) = postcard::from_bytes(&bytes).unwrap();
-        assert_eq!((&old.0.lines, &old.1), (&tally.lines, &vec![(mail, 20.0)]));
-        let mut all = tally;
-        for bytes in [postcard::to_stdvec(&old.0), postcard::to_stdvec(&old)] {
-            all.add(Tally::decode(&bytes.unwrap()).unwrap());
-        }
-        let rates = all.query_rates();
-        let by_type = names.each_ref().map(|name| [A, AAAA].map(|qtype| rates.rate(name, qtype)));
-        assert_eq!(by_type, [[15.0, 10.0], [40.0, 20.0]]);
-        assert_eq!(rates.by_rcode(&names[0]), BTreeMap::from([(0, 5.0)]));
+        let decoded = Tally::decode(&tally.encode()).unwrap();
+        assert_eq!(decoded, tally);
         assert_eq!(Tally::decode(&[]), None);
+
+        let rates = decoded.query_rates();
+        let by_type = names.each_ref().map(|name| [A, AAAA].map(|qtype| rates.rate(name, qtype)));
+        assert_eq!(by_type, [[5.0, 0.0], [20.0, 0.0]]);
+        assert_eq!(rates.by_rcode(&names[0]), BTreeMap::from([(0, 5.0)]));
     }
 
     #[test]
