@@ -30,8 +30,7 @@ pub(super) fn addresses<C: FromIterator<IpAddr>>(text: &str) -> C {
 pub(super) fn reports(text: &str) -> Reports {
     let report = |text: &str| {
         let (now, lately) = text.split_once('/').unwrap_or((text, ""));
-        let result =
-            LookupResult { is_gone: false, now: addresses(now), lately: addresses(lately) };
+        let result = LookupResult { now: addresses(now), lately: addresses(lately) };
         let [v4, v6] = [true, false].map(|is_v4| {
             let is_own = |address: &IpAddr| address.is_ipv4() == is_v4;
             let lost_for = result.lately.iter().any(is_own).then_some(Duration::ZERO);

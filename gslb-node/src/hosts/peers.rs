@@ -23,7 +23,7 @@ pub(crate) const PEER_PATH: &str = "/v1/host-names";
 /// Time for a request to travel to another node and back, in addition to the time for its lookups.
 const TRANSIT_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// One node's answers to a request for lookups. Older nodes omit the names whose lookups timed out.
+/// One node's answers to a request for lookups.
 pub(super) type Answers = BTreeMap<DnsName, Answer>;
 
 /// Returns the members whose lookups count: this node, and the others that are not silent.

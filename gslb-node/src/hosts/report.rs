@@ -1,7 +1,6 @@
 //! The lookup results that one node reports to another.
 //!
-//! A report has two parts: the addresses of all names, and then the outcome of each lookup. Older nodes send and read
-//! only the first part.
+//! A report has two parts: the addresses of all names, and then the outcome of each lookup.
 
 use crate::config::Family;
 use gslb_model::DnsName;
@@ -13,8 +12,6 @@ use std::time::Duration;
 /// One node's addresses for a host name.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LookupResult {
-    /// Whether the latest answers of both families were negative.
-    pub is_gone: bool,
     /// The addresses from the latest answer of each family. A failed lookup is not an answer.
     pub now: BTreeSet<IpAddr>,
     /// Other addresses that answers contained in the last few minutes.
@@ -27,7 +24,7 @@ pub(super) enum Outcome {
     /// The first lookup has not finished.
     #[default]
     Pending,
-    /// An older node has no current addresses, and does not report the reason.
+    /// The first lookup takes so long that the leader decides without it. No node reports this outcome.
     Unknown,
     Addresses,
     /// NXDOMAIN or NODATA. `lost_for` is the time since the family lost its addresses, if it had any.
@@ -57,23 +54,24 @@ pub(crate) struct Report(pub(super) BTreeMap<DnsName, (LookupResult, [Outcome; 2
 /// The reports of the members that responded, by node ID.
 pub(crate) type Reports = BTreeMap<u64, Report>;
 
+/// The wire layout of a report. The flag of each name is unused, but 0.8 expects it.
+type Encoded = (BTreeMap<DnsName, (bool, LookupResult)>, Vec<[Outcome; 2]>);
+
 impl Report {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let results: BTreeMap<_, _> = self.0.iter().map(|(name, (it, _))| (name, it)).collect();
+        let results: BTreeMap<_, _> =
+            self.0.iter().map(|(name, (result, _))| (name, (false, result))).collect();
         let outcomes: Vec<_> = self.0.values().map(|(_, outcomes)| outcomes).collect();
         postcard::to_stdvec(&(results, outcomes)).unwrap_or_default()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
-        let (results, rest) =
-            postcard::take_from_bytes::<BTreeMap<DnsName, LookupResult>>(bytes).ok()?;
-        let mut outcomes =
-            postcard::from_bytes::<Vec<[Outcome; 2]>>(rest).unwrap_or_default().into_iter();
-        let with_outcomes = |(name, result): (DnsName, LookupResult)| {
-            let both = outcomes.next().unwrap_or_else(|| result.implied_outcomes());
-            (name, (result, both))
-        };
-        Some(Self(results.into_iter().map(with_outcomes).collect()))
+        let (results, outcomes): Encoded = postcard::from_bytes(bytes).ok()?;
+        let entries = results
+            .into_iter()
+            .zip(outcomes)
+            .map(|((name, (_, result)), outcomes)| (name, (result, outcomes)));
+        Some(Self(entries.collect()))
     }
 
     /// Returns the result for one family. A name that the node does not track yet is pending.
@@ -84,25 +82,6 @@ impl Report {
             now: of_family(&result.now, family).collect(),
             lately: of_family(&result.lately, family).collect(),
         }
-    }
-}
-
-impl LookupResult {
-    /// Returns the outcomes of a node that reports only addresses.
-    pub(super) fn implied_outcomes(&self) -> [Outcome; 2] {
-        Family::ALL.map(|family| {
-            let has = |addresses: &BTreeSet<IpAddr>| of_family(addresses, family).next().is_some();
-            if self.is_gone {
-                Outcome::Absent { is_nx_domain: true, lost_for: None }
-            } else if has(&self.now) {
-                Outcome::Addresses
-            } else if self.now.is_empty() || has(&self.lately) {
-                // Such a node does not distinguish NODATA from a failure, so its retention period must pass first.
-                Outcome::Unknown
-            } else {
-                Outcome::Absent { is_nx_domain: false, lost_for: None }
-            }
-        })
     }
 }
 
@@ -124,33 +103,15 @@ mod tests {
 
     fn result(now: &str, lately: &str) -> LookupResult {
         let all = |text: &str| text.split_whitespace().map(|it| it.parse().unwrap()).collect();
-        LookupResult { is_gone: false, now: all(now), lately: all(lately) }
+        LookupResult { now: all(now), lately: all(lately) }
     }
 
     #[test]
-    fn older_nodes_read_the_addresses_of_a_report() {
+    fn report_survives_encoding() {
         let name: DnsName = "lb.example.net".parse().unwrap();
         let failed = Outcome::Failed { duration: Duration::from_secs(9), reason: "no".to_owned() };
         let found = result("192.0.2.1 2001:db8::1", "192.0.2.2");
-        let report = Report([(name.clone(), (found.clone(), [failed, Outcome::Addresses]))].into());
-        let old: BTreeMap<DnsName, LookupResult> = postcard::from_bytes(&report.encode()).unwrap();
-        assert_eq!(old, BTreeMap::from([(name, found)]));
+        let report = Report([(name, (found, [failed, Outcome::Addresses]))].into());
         assert_eq!(Report::decode(&report.encode()), Some(report));
-    }
-
-    #[test]
-    fn outcomes_of_older_nodes_follow_from_their_addresses() {
-        let name: DnsName = "lb.example.net".parse().unwrap();
-        let absent = |is_nx_domain| Outcome::Absent { is_nx_domain, lost_for: None };
-        for (found, expected) in [
-            (result("192.0.2.1", ""), [Outcome::Addresses, absent(false)]),
-            (result("192.0.2.1", "2001:db8::1"), [Outcome::Addresses, Outcome::Unknown]),
-            (result("", "192.0.2.1"), [Outcome::Unknown, Outcome::Unknown]),
-            (LookupResult { is_gone: true, ..result("192.0.2.1", "") }, [true; 2].map(absent)),
-        ] {
-            let bytes = postcard::to_stdvec(&BTreeMap::from([(name.clone(), found)])).unwrap();
-            let report = Report::decode(&bytes).unwrap();
-            assert_eq!(Family::ALL.map(|family| report.family(&name, family).outcome), expected);
-        }
     }
 }

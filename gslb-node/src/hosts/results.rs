@@ -140,8 +140,7 @@ impl HostNames {
 
     pub(super) fn report(&self) -> Report {
         let entry = |(name, families): (&DnsName, &[FamilyState; 2])| {
-            let is_gone = families.iter().all(|it| matches!(it.latest, Latest::Absent { .. }));
-            let mut result = LookupResult { is_gone, ..LookupResult::default() };
+            let mut result = LookupResult::default();
             for (address, missing) in families.iter().flat_map(|family| &family.addresses) {
                 match missing {
                     None => _ = result.now.insert(*address),
@@ -178,9 +177,9 @@ mod tests {
         Ok((Answer::Addresses([address].into()), Duration::from_secs(ttl_s)))
     }
 
-    fn sets(now: &[IpAddr], lately: &[IpAddr], is_gone: bool) -> LookupResult {
+    fn sets(now: &[IpAddr], lately: &[IpAddr]) -> LookupResult {
         let (now, lately) = (now.iter().copied().collect(), lately.iter().copied().collect());
-        LookupResult { is_gone, now, lately }
+        LookupResult { now, lately }
     }
 
     #[tokio::test(start_paused = true)]
@@ -188,17 +187,17 @@ mod tests {
         let [a, b, c] = [1, 2, 3].map(|last| IpAddr::from([192, 0, 2, last]));
         let (names, name) = tracking(&[a]);
         let result = || names.found().remove(&name).unwrap();
-        assert_eq!(result(), sets(&[], &[a], false));
+        assert_eq!(result(), sets(&[], &[a]));
         names.record(&name, Family::Ipv4, found(b, 5));
         advance(ADDRESS_RETENTION / 2).await;
         names.record(&name, Family::Ipv4, found(c, 5));
-        assert_eq!(result(), sets(&[c], &[a, b], false));
+        assert_eq!(result(), sets(&[c], &[a, b]));
         advance(ADDRESS_RETENTION / 2).await;
-        assert_eq!(result(), sets(&[c], &[b], false));
+        assert_eq!(result(), sets(&[c], &[b]));
         for family in Family::ALL {
             names.record(&name, family, Ok((Answer::NoData, Duration::ZERO)));
         }
-        assert_eq!(result(), sets(&[], &[b, c], true));
+        assert_eq!(result(), sets(&[], &[b, c]));
         let lost = |lost_for| Outcome::Absent { is_nx_domain: false, lost_for };
         assert_eq!(names.report().0[&name].1, [lost(Some(Duration::ZERO)), lost(None)]);
         names.set_names(&BTreeSet::new(), &Hosts::new());
@@ -217,7 +216,7 @@ mod tests {
         }
         let reason = LookupError::Timeout.to_string();
         let outcomes = [Outcome::Failed { duration: MAX_INTERVAL * 3, reason }, Outcome::Addresses];
-        assert_eq!(names.report().0[&name], (sets(&[v4, v6], &[], false), outcomes));
+        assert_eq!(names.report().0[&name], (sets(&[v4, v6], &[]), outcomes));
     }
 
     #[tokio::test(start_paused = true)]
