@@ -20,8 +20,8 @@ pub(crate) trait Pending {
     /// Returns whether `state` still has this change pending.
     fn is_pending(&self, state: &State) -> bool;
 
-    /// Returns whether a member has built the change. `waited` is the time since the leader first saw the change.
-    fn is_built(&self, report: &NodeReport, waited: Duration) -> bool;
+    /// Returns whether a member has built the change.
+    fn is_built(&self, report: &NodeReport) -> bool;
 
     /// Returns whether the change may be activated after the timeout even if no member has built it.
     fn is_usable_unbuilt(&self) -> bool;
@@ -50,7 +50,7 @@ fn activation(
     reports: &[Option<NodeReport>],
     waited: Duration,
 ) -> Option<usize> {
-    let built = reports.iter().flatten().filter(|report| change.is_built(report, waited)).count();
+    let built = reports.iter().flatten().filter(|report| change.is_built(report)).count();
     let late = reports.len() - built;
     let is_overdue = waited >= TIMEOUT && (built > 0 || change.is_usable_unbuilt());
     (late == 0 || is_overdue).then_some(late)
@@ -70,7 +70,7 @@ mod tests {
 
     fn table() -> PendingTable {
         let seen_at = Revision { history: 0, index: 7 };
-        PendingTable { table: Arc::default(), seen_at, unreported_build_time: 5 * SECOND }
+        PendingTable { table: Arc::default(), seen_at }
     }
 
     fn member(index: u64, latency_ms: Option<u64>) -> NodeReport {
@@ -90,14 +90,6 @@ mod tests {
             assert_eq!(activation(&table(), &reports, TIMEOUT), Some(1));
         }
         assert_eq!(activation(&table(), &[Some(member(7, Some(9)))], TIMEOUT), Some(1));
-    }
-
-    #[test]
-    fn older_member_gets_fixed_build_time() {
-        let reports =
-            [Some(member(7, None)), Some(NodeReport { building: None, ..member(7, None) })];
-        assert_eq!(activation(&table(), &reports, 4 * SECOND), None);
-        assert_eq!(activation(&table(), &reports, 5 * SECOND), Some(0));
     }
 
     #[test]

@@ -34,7 +34,7 @@ impl Pending for Rollout {
         state.places.next.as_ref().is_some_and(|next| next.index == self.index)
     }
 
-    fn is_built(&self, report: &NodeReport, _: Duration) -> bool {
+    fn is_built(&self, report: &NodeReport) -> bool {
         report.places.next == Some(self.index)
     }
 

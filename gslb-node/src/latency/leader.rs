@@ -26,17 +26,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Maximum number of polls for which the first table, or the first after a rollback, waits for more samples.
 const GATHER_POLLS_MAX: u32 = 30;
 
-/// Assumed build speed of a member of an older release, in rows of the latency table per second.
-const UNREPORTED_ROWS_PER_S: u64 = 10_000;
-
 /// A table that is replicated but not active yet.
 pub(crate) struct PendingTable {
     pub(crate) table: Arc<Measured>,
     /// A revision at which this table was already pending. A node report from an earlier revision may refer to another
     /// table.
     pub(crate) seen_at: Revision,
-    /// The build time allowed to members of older releases, which build the table but do not report their progress.
-    pub(crate) unreported_build_time: Duration,
 }
 
 impl Pending for PendingTable {
@@ -46,11 +41,10 @@ impl Pending for PendingTable {
         state.latency.next.as_ref().is_some_and(|next| Arc::ptr_eq(next, &self.table))
     }
 
-    fn is_built(&self, report: &NodeReport, waited: Duration) -> bool {
-        match report.building {
-            Some(building) => report.revision >= self.seen_at && building.latency_ms.is_none(),
-            None => waited >= self.unreported_build_time,
-        }
+    fn is_built(&self, report: &NodeReport) -> bool {
+        // A witness builds nothing.
+        let Some(building) = report.building else { return true };
+        report.revision >= self.seen_at && building.latency_ms.is_none()
     }
 
     fn is_usable_unbuilt(&self) -> bool {
@@ -174,12 +168,7 @@ async fn estimate(
 async fn activate_pending_table(context: &Context, reports: &Reports) {
     let state = context.cluster.state();
     let Some(next) = &state.latency.next else { return };
-    let rows = next.extra.rows().len() as u64;
-    let pending = PendingTable {
-        table: Arc::clone(next),
-        seen_at: state.revision(),
-        unreported_build_time: Duration::from_secs(rows / UNREPORTED_ROWS_PER_S),
-    };
+    let pending = PendingTable { table: Arc::clone(next), seen_at: state.revision() };
     if context::activation::wait(reports, &pending).await {
         context.propose_automatic(Command::UseMeasured(UseMeasured {})).await;
     }

@@ -89,7 +89,7 @@ impl RttSamples {
         store
     }
 
-    /// Encodes the samples for the leader, followed by the time of the last rollback. Older releases ignore that time.
+    /// Encodes the samples for the leader, followed by the time of the last rollback.
     fn encode(&self, state: &State, hour: u32) -> Vec<u8> {
         let message = (self.recent(state, hour), state.latency.rolled_back_ms);
         postcard::to_stdvec(&message).unwrap_or_default()
@@ -98,8 +98,7 @@ impl RttSamples {
 
 /// Decodes the samples of a member. Returns `None` if the member has not yet applied the last rollback of `state`.
 fn decode(body: &[u8], state: &State) -> Option<Vec<(String, Sample)>> {
-    let (samples, rest) = postcard::take_from_bytes(body).ok()?;
-    let rolled_back_ms = postcard::from_bytes::<u64>(rest).unwrap_or(0);
+    let (samples, rolled_back_ms): (_, u64) = postcard::from_bytes(body).ok()?;
     (rolled_back_ms >= state.latency.rolled_back_ms).then_some(samples)
 }
 
@@ -186,15 +185,6 @@ mod tests {
         assert!(store.recent(&after, 100).is_empty());
         add(&after);
         assert_eq!(decode(&store.encode(&after, 100), &after).unwrap().len(), 1);
-    }
-
-    #[test]
-    fn samples_are_exchanged_with_older_releases() {
-        let (store, state) = (RttSamples::default(), State::default());
-        store.add(&state, "ann", "lb", vec![sample("192.0.2.0/24", 5, 100)]);
-        let old: Vec<(String, Sample)> = postcard::from_bytes(&store.encode(&state, 100)).unwrap();
-        assert_eq!(old.len(), 1);
-        assert_eq!(decode(&postcard::to_stdvec(&old).unwrap(), &state), Some(old));
     }
 
     #[tokio::test(start_paused = true)]
