@@ -153,7 +153,6 @@ impl AuditTrail {
             let page = match peer.get(&path).await.map_err(|error| error.to_string())? {
                 (200, page) if page.is_empty() => return Ok(false),
                 (200, page) => page,
-                (404, _) => return Err("its version does not support this".to_owned()),
                 (status, body) => {
                     let message = String::from_utf8_lossy(&body);
                     return Err(format!("it answered {status}: {message}"));

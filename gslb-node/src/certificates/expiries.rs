@@ -108,7 +108,7 @@ struct List {
 }
 
 impl List {
-    /// Adds an entry, unless its expiry time is unknown. Old nodes report that as 0.
+    /// Adds an entry, unless its expiry time is unknown, which a report gives as 0.
     fn add(&mut self, kind: ExpiryKind, name: &str, ends_s: impl Into<Option<i64>>, renew: &str) {
         let Some(ends_s) = ends_s.into().filter(|ends_s| *ends_s != 0) else { return };
         let left_s = ends_s.saturating_sub(if kind == ExpiryKind::Token {

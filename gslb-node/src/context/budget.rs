@@ -89,7 +89,6 @@ pub(crate) fn state_memory() -> u64 {
 
 impl Context {
     /// Returns the cluster's budget for large changes. Members that are down count with their last known budget.
-    /// Members of older versions report no budget and are ignored.
     pub(crate) fn budget(&self) -> ClusterBudget {
         let own = ClusterBudget::for_node(&self.identity.name, own_budget(&self.budget));
         let state = self.cluster.state();

@@ -15,10 +15,8 @@ use tokio::time::timeout;
 /// Interval at which an observer sends its report, even if nothing has changed.
 pub(crate) const OBSERVER_REPORT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Returns the report age at which an observer counts as silent, in ms. It allows for one late report.
-fn silent_after_ms(report: &NodeReport) -> u64 {
-    2 * report.every_ms.unwrap_or(5_000) + 1_000
-}
+/// Report age at which an observer counts as silent, in ms. It allows for one late report.
+const OBSERVER_SILENT_AFTER_MS: u64 = 2 * OBSERVER_REPORT_INTERVAL.as_millis() as u64 + 1_000;
 
 impl Context {
     /// Returns the last reports of the observers that replicate from this node, directly or through other observers.
@@ -67,7 +65,7 @@ impl Context {
             let ends_s = Some(report.certificate.ends_s).filter(|ends_s| *ends_s != 0);
             NodeStatus {
                 node: NodeLine { certificate_ends_s: ends_s, ..node }.with_version(Some(&report)),
-                heard: ago < silent_after_ms(&report),
+                heard: ago < OBSERVER_SILENT_AFTER_MS,
                 heard_ms_ago: Some(ago),
                 report: Some(report),
             }

@@ -43,7 +43,7 @@ impl Step<'_> {
         match report.signing.as_ref().filter(|signing| signing.keys == own.keys) {
             None => Some("does not answer with the new keys"),
             Some(signing) if signing.served_for_s(self.zone) * 1_000 < wait_ms => {
-                Some("was restarted recently, or runs an older version")
+                Some("was restarted recently")
             }
             Some(_) => None,
         }

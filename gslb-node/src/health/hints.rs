@@ -14,7 +14,7 @@ pub(crate) const PEER_PATH: &str = "/v1/probes/hints";
 /// Minimum time between two messages to a member.
 const SPACING: Duration = Duration::from_millis(100);
 
-/// Sends each hint once, without waiting for a slow member. Members of older versions reject it.
+/// Sends each hint once, without waiting for a slow member.
 pub(crate) async fn send(probes: Arc<Probes>) {
     loop {
         let body =

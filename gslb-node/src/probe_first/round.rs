@@ -78,7 +78,7 @@ pub(super) struct Round {
     pub(super) probed: Vec<Probed>,
     /// The names of the members that sent results.
     pub(super) nodes: Vec<String>,
-    /// The names of the members that are unreachable, abstain, or run a release without these probes.
+    /// The names of the members that are unreachable or abstain.
     pub(super) missing_nodes: Vec<String>,
 }
 

@@ -67,8 +67,7 @@ pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) 
 fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding> {
     let building = report.building.unwrap_or_default();
     // If the node has not loaded the pending GeoIP rollout, assume that it has been building since the rollout began.
-    // This covers nodes that fail to load the files. It also covers older releases, which do not report their build
-    // time.
+    // This covers nodes that fail to load the files.
     let unloaded = state.places.next.as_ref().filter(|next| report.places.next != Some(next.index));
     let geoip_ms = building.geoip_ms.max(unloaded.map(|next| now_ms.saturating_sub(next.at_ms)));
     let builds = [
@@ -116,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn older_release_is_late_until_rollout_is_loaded() {
+    fn node_is_late_until_rollout_is_loaded() {
         let (mut state, mut node) = (State::default(), NodeReport::default());
         Arc::make_mut(&mut state.places).next = Some(Rollout { index: 7, ..Rollout::default() });
         assert!(warnings_for(&node, &state, LATE_MS).is_empty());

@@ -53,7 +53,7 @@ struct FeedKey {
     /// The CDS record to publish. Up to format generation 13, it is never `Cds::Delete`.
     cds: signing::Cds,
     hashes_names: bool,
-    /// The kept keys follow the list of zones, because older observers cannot decode a further field here.
+    /// The kept keys are encoded after the list of zones, because the layout of this struct is released.
     #[serde(skip)]
     kept: Vec<FeedKeptKey>,
 }

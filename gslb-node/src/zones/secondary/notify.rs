@@ -71,10 +71,10 @@ fn notified_zone(
 
 pub(crate) const PEER_PATH: &str = "/v1/notified";
 
-/// The query parameters of `PEER_PATH`. Older nodes neither send nor read them.
+/// The query parameters of `PEER_PATH`.
 #[derive(Deserialize)]
 pub(crate) struct Forwarded {
-    sender: Option<IpAddr>,
+    sender: IpAddr,
 }
 
 /// Receives a NOTIFY that another member has forwarded.
@@ -108,7 +108,7 @@ impl Zones {
         let cluster = &self.context.cluster;
         match cluster.status().leader.filter(|leader| !cluster.state().is_witness(*leader)) {
             Some(leader) if leader == self.context.node_id() => {
-                self.note_notify(apex, Some(sender));
+                self.note_notify(apex, sender);
                 true
             }
             Some(leader) => {
@@ -119,11 +119,14 @@ impl Zones {
         }
     }
 
-    fn note_notify(&self, apex: &DnsName, sender: Option<IpAddr>) {
+    fn note_notify(&self, apex: &DnsName, sender: IpAddr) {
         let Some(primaries) = self.context.cluster.state().primaries(apex) else { return };
+        let mut notified = self.notified.zones.lock();
+        let senders = notified.entry(apex.clone()).or_default();
         // A signed NOTIFY may come from any address.
-        let sender = sender.filter(|ip| primaries.addresses.iter().any(|at| at.ip() == *ip));
-        self.notified.zones.lock().entry(apex.clone()).or_default().extend(sender);
+        if primaries.addresses.iter().any(|primary| primary.ip() == sender) {
+            senders.insert(sender);
+        }
         self.notified.wake.notify_one();
     }
 }
