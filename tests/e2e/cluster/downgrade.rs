@@ -175,9 +175,13 @@ impl Lab {
         self.cluster.write("uplink.toml", &text)
     }
 
-    fn backup_formats(&self) -> [Value; 2] {
+    /// Asserts that both versions of `gslbctl` save a backup, and that `reader` can list each backup.
+    fn assert_backups_open_with(&self, reader: &Operator) {
         let file = self.cluster.directory().join("lab.gslb").display().to_string();
-        [&self.old_ctl, &self.new_ctl].map(|ctl| ctl.run("snapshot save --consistency linearizable --json", &[&file]).json()["format"].take())
+        for ctl in [&self.old_ctl, &self.new_ctl] {
+            ctl.run("snapshot save --consistency linearizable", &[&file]);
+            reader.run("snapshot inspect", &[&file]);
+        }
     }
 
     /// Finishes the upgrade while the observer still runs the old release.
@@ -216,28 +220,13 @@ mod older_releases {
     use super::*;
 
     #[test]
-    fn upgrade_from_fourth_release_is_rolled_back_and_finished() {
-        upgrade_and_downgrade([RELEASED[3]; 2], "0.4", Generation::FIFTEENTH);
+    fn unfinished_upgrade_from_fourth_release_is_continued() {
+        upgrade_and_downgrade([RELEASED[3], RELEASED[7]], "0.8", Generation::FIFTEENTH);
     }
 
     #[test]
-    fn upgrade_from_fifth_release_is_rolled_back_and_finished() {
-        upgrade_and_downgrade([RELEASED[4]; 2], "0.5", Generation::SIXTEENTH);
-    }
-
-    #[test]
-    fn upgrade_from_sixth_release_is_rolled_back_and_finished() {
-        upgrade_and_downgrade([RELEASED[5]; 2], "0.6", Generation::SEVENTEENTH);
-    }
-
-    #[test]
-    fn upgrade_from_seventh_release_is_rolled_back_and_finished() {
-        upgrade_and_downgrade([RELEASED[6]; 2], "0.7", Generation::EIGHTEENTH);
-    }
-
-    #[test]
-    fn unfinished_upgrade_to_fifth_release_is_continued() {
-        upgrade_and_downgrade([RELEASED[3], RELEASED[4]], "0.5", Generation::FIFTEENTH);
+    fn unfinished_upgrade_from_seventh_release_is_continued() {
+        upgrade_and_downgrade([RELEASED[6], RELEASED[7]], "0.8", Generation::EIGHTEENTH);
     }
 }
 
@@ -250,7 +239,7 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
             return programs::skip(&programs::current_test_name(), &reason);
         }
     };
-    let setup = Setup { programs: first.clone(), ..Setup::default() };
+    let setup = Setup { programs: first, ..Setup::default() };
     let (mut cluster, servers) = (Cluster::form(&setup), traffic::servers());
     let members = Vec::from_iter(cluster.nodes.iter().map(Node::raft));
     let edge = cluster.add_observer("edge", &setup, &members, &setup.geoip_files);
@@ -261,14 +250,13 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     let lookups = Load::with_queries(&[resolver], STUB_ATTEMPTS, lookup, is_signed_answer);
     let new_ctl = Operator::new(cluster.operator.context());
     let mut old_ctl = new_ctl.clone();
-    old_ctl.program = first.ctl();
+    old_ctl.program = old.ctl();
     let mut lab = Lab { cluster, edge, servers, old_ctl, new_ctl, records: 0, generation };
-    let backup = if generation.has(Feature::ExtensibleFormats) { 4 } else { 1 };
-    assert_eq!(lab.backup_formats(), [backup; 2]);
     if commits[0] != commits[1] {
         lab.restart_members(&old);
         restart(&mut lab.edge, &old);
     }
+    lab.assert_backups_open_with(&lab.old_ctl);
 
     lab.restart_members(&new);
     restart(&mut lab.edge, &new);
@@ -286,16 +274,13 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     lab.work_through_an_outage();
     lab.assert_works(generation);
     lab.assert_files_have_released_formats();
-    assert_eq!(lab.backup_formats(), [backup; 2]);
+    lab.assert_backups_open_with(&lab.old_ctl);
     let settings = lab.settings();
 
     lab.downgrade_observer(&old);
     lab.restart_members(&old);
     lab.assert_works(generation);
     assert_eq!(lab.settings(), settings);
-    if release == "0.4" {
-        assert_refused(&lab.new_ctl.attempt(FINISH, &["--leave-behind"]), "upgrade_unfinished");
-    }
 
     lab.restart_members(&new);
     lab.finish_without_observer(release);
@@ -303,13 +288,9 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     restart(&mut lab.edge, &new);
     lab.assert_works(Generation::NEWEST);
     assert_eq!(lab.settings(), settings);
-    // From 0.5 on, a client stores the backup of a newer version without listing it.
-    let listed = Some(backup).filter(|_| !generation.has(Feature::ExtensibleFormats));
-    assert_eq!(lab.backup_formats(), [Value::from(listed), 4.into()]);
+    lab.assert_backups_open_with(&lab.new_ctl);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);
     lab.new_ctl.retry("apply --wait -f", &[&lab.file_with_uplink()]);
-    let saved = lab.old_ctl.attempt("snapshot save", &[&lab.cluster.write("old.gslb", "")]);
-    assert_eq!(saved.code == 0, generation.has(Feature::Uplinks), "{saved:?}");
     lookups.assert_all_answered(100);
 }

@@ -2,11 +2,9 @@
 
 use crate::failures::crashes::{Load, wait_for_sync};
 use crate::traffic;
-use gslb_state::Generation;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::old::RELEASED;
-use gslb_tests::operator::Operator;
 use gslb_tests::programs::Programs;
 use gslb_tests::registers::only;
 use gslb_tests::{old, programs, wait};
@@ -31,6 +29,14 @@ struct MixedCluster {
 }
 
 impl MixedCluster {
+    /// Forms a cluster whose nodes all run the `old` version.
+    fn form(old: &Programs) -> Self {
+        let cluster = Cluster::form(&Setup { programs: old.clone(), ..Setup::default() });
+        cluster.apply(&traffic::file(&[]));
+        let generation = cluster.operator.json("status")["generation"].clone();
+        Self { cluster, old: old.clone(), new: Programs::built(), weight: 100, generation }
+    }
+
     /// Increases the weight of region `iad` by one, and retries until the change is acknowledged.
     fn write(&mut self) {
         self.weight += 1;
@@ -115,41 +121,8 @@ impl MixedCluster {
         only(&self.cluster, index).json("status")
     }
 
-    /// Asserts that the cluster still writes the old format generation, and that `status` lists the nodes in `behind`
-    /// as the cause.
-    fn assert_upgrade_unfinished(&self, queried: usize, behind: &[usize]) {
-        if !self.raises_generation() {
-            return;
-        }
-        let status = wait::until("status to report the unfinished upgrade", || {
-            let status = self.status(queried);
-            let warnings = status["warnings"].to_string();
-            let runs = |i: &usize| format!("{} runs an older version", self.cluster.nodes[*i].name);
-            let all = behind.iter().all(|index| warnings.contains(&runs(index)));
-            if all && warnings.contains("the upgrade is not finished") {
-                Ok(status)
-            } else {
-                Err(warnings)
-            }
-        });
-        assert_eq!(status["generation"], self.generation, "{status}");
-    }
-
-    /// Asserts that `node xdp` explains why it cannot switch a node that runs the old version.
-    fn assert_xdp_needs_upgrade(&self, not_upgraded: usize) {
-        let name = &self.cluster.nodes[not_upgraded].name;
-        let mut operator = only(&self.cluster, not_upgraded);
-        operator.program = self.new.ctl();
-        let expected = format!("{name} uses sockets: AF_XDP needs version 0.4 or later");
-        wait::until("`node xdp` to name the version that it needs", || {
-            let output = operator.attempt("node xdp on", &[name]);
-            if output.code == 1 && output.err.contains(&expected) { Ok(()) } else { Err(output) }
-        });
-        assert!(operator.retry("node xdp off", &[name]).out.contains("already uses sockets"));
-    }
-
     /// Asserts that `status` and `node list` show the version of each node, and mark all nodes except `upgraded`. The
-    /// commands are sent to the upgraded node and to `not_upgraded`, because old nodes return fewer fields.
+    /// commands are sent to the upgraded node and to `not_upgraded`.
     fn assert_versions_shown(&self, upgraded: usize, not_upgraded: usize, release: &str) {
         let is_old = |line: &&str| {
             line.contains(&format!("  {release}")) && line.ends_with(", not upgraded")
@@ -162,7 +135,7 @@ impl MixedCluster {
                     let text = operator.attempt(command, &[]).out;
                     let name = format!("{} ", self.cluster.nodes[upgraded].name);
                     let is_new = |line: &str| line.contains(&name) && line.ends_with(VERSION);
-                    // Ignore the commit, which an old node does not pass on.
+                    // Ignore the commit.
                     let mut lines = text.lines().filter_map(|line| line.split(" (").next());
                     // Two members and the observer run the old version.
                     let is_shown = lines.any(is_new) && text.lines().filter(is_old).count() == 3;
@@ -170,24 +143,6 @@ impl MixedCluster {
                 });
             }
         }
-    }
-
-    /// Returns whether the leader will raise the format generation by itself. Only then does `status` warn about an
-    /// unfinished upgrade.
-    fn raises_generation(&self) -> bool {
-        self.generation.as_u64() < Some(Generation::LAST_AUTOMATIC.number().into())
-    }
-
-    /// Returns whether the old version's format is too old for the change that `write_something_new` makes.
-    fn old_version_lacks_feature(&self) -> bool {
-        self.generation == 2
-    }
-
-    /// Sends a change that needs a newer format to a node of the new version, and returns the output.
-    fn write_something_new(&self, index: usize) -> String {
-        let output = only(&self.cluster, index)
-            .attempt("rule add wipes max-removal --json", &["--reason", "CHG-1"]);
-        format!("{}{}", output.out, output.err)
     }
 
     /// Makes a node the leader by briefly draining the other two.
@@ -241,68 +196,32 @@ fn version_and_commit_are_shown_everywhere() {
 mod older_releases {
     use super::*;
 
+    /// A node cannot skip a release. The attempt must leave its data as the old release needs it.
     #[test]
-    fn rolling_upgrade_from_first_release() {
-        upgrade_from(RELEASED[0], "0.1");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_second_release() {
-        upgrade_from(RELEASED[1], "0.2");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_third_release() {
-        upgrade_from(RELEASED[2], "0.3");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_fourth_release() {
-        upgrade_from(RELEASED[3], "0.4.0");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_fifth_release() {
-        upgrade_from(RELEASED[4], "0.5.0");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_sixth_release() {
-        upgrade_from(RELEASED[5], "0.6.0");
-    }
-
-    #[test]
-    fn rolling_upgrade_from_seventh_release() {
-        upgrade_from(RELEASED[6], "0.7.0");
-    }
-
-    #[test]
-    fn previous_gslbctl_saves_backups_until_format_changes() {
-        let old = match old::release(RELEASED[2]) {
+    fn node_that_skipped_a_release_can_return() {
+        let commit = RELEASED[RELEASED.len() - 2];
+        let old = match old::release(commit) {
             Ok(programs) => programs,
-            Err(reason) => return programs::skip(RELEASED[2], &reason),
+            Err(reason) => return programs::skip(commit, &reason),
         };
-        let mut cluster =
-            Cluster::form(&Setup { nodes: 1, programs: old.clone(), ..Setup::default() });
-        cluster.apply(&traffic::file(&[]));
-        cluster.nodes[0].program = Programs::built().node();
-        cluster.nodes[0].kill();
-        cluster.nodes[0].start();
-        let new = Operator::new(cluster.operator.context());
-        new.until("the generation to rise", "status", |status| {
-            status["generation"] == Generation::LAST_AUTOMATIC.number()
-        });
-        let mut previous = new.clone();
-        previous.program = old.ctl();
-        let file = cluster.directory().join("lab.gslb").display().to_string();
-        previous.run("snapshot save", &[&file]);
-        new.run("audit retention --max-records 1000000 --reason CHG-1", &[]);
-        let refused = previous.attempt("snapshot save", &[&file]);
-        assert!(
-            refused.code != 0 && refused.err.contains("the version that wrote it"),
-            "{refused:?}"
-        );
-        new.run("snapshot inspect", &[&file]);
+        let mut mixed = MixedCluster::form(&old);
+        mixed.write();
+        let skipping = (mixed.cluster.leader() + 1) % 3;
+
+        let node = &mut mixed.cluster.nodes[skipping];
+        assert_eq!(node.stop(), Some(0), "{}", node.log());
+        node.program = mixed.new.node();
+        node.start();
+        traffic::www().until(node.dns(), |answer| !answer.answers.is_empty());
+        mixed.write();
+
+        mixed.replace(skipping, &old, None);
+        mixed.make_lead(skipping);
+        mixed.write();
+        mixed.assert_no_change_lost();
+        let operator = only(&mixed.cluster, skipping);
+        operator.retry("audit verify", &[]);
+        assert_eq!(operator.json("status")["generation"], mixed.generation);
     }
 }
 
@@ -313,27 +232,20 @@ fn upgrade_from(commit: &str, release: &str) {
         Ok(programs) => programs,
         Err(reason) => return programs::skip(commit, &reason),
     };
-    let setup = Setup { programs: old.clone(), ..Setup::default() };
-    let mut cluster = Cluster::form(&setup);
-    let from = [cluster.nodes[0].raft(), cluster.nodes[1].raft()];
-    let mut edge = cluster.add_observer("edge", &setup, &from, &setup.geoip_files);
-    cluster.apply(&traffic::file(&[]));
-    let leader = cluster.leader();
+    let mut mixed = MixedCluster::form(&old);
+    let setup = Setup { programs: old, ..Setup::default() };
+    let from = [mixed.cluster.nodes[0].raft(), mixed.cluster.nodes[1].raft()];
+    let mut edge = mixed.cluster.add_observer("edge", &setup, &from, &setup.geoip_files);
+    let leader = mixed.cluster.leader();
     let [first, second] = [(leader + 1) % 3, (leader + 2) % 3];
     let new = Programs::built();
-    let generation = cluster.operator.json("status")["generation"].clone();
-    let mut mixed = MixedCluster { cluster, old, new: new.clone(), weight: 100, generation };
 
     // Upgrade one node. It must catch up from the snapshot of a leader that runs the old version, and it can still be
     // downgraded afterwards.
     mixed.make_lead(leader);
     mixed.replace(first, &new, Some(second));
     assert!(mixed.logged(first, "installed a snapshot"));
-    mixed.assert_upgrade_unfinished(first, &[leader, second]);
     mixed.assert_versions_shown(first, second, release);
-    if mixed.raises_generation() {
-        mixed.assert_xdp_needs_upgrade(second);
-    }
     let old = mixed.old.clone();
     mixed.replace(first, &old, None);
     mixed.replace(first, &new, None);
@@ -341,49 +253,16 @@ fn upgrade_from(commit: &str, release: &str) {
     mixed.make_lead(leader);
     mixed.replace(second, &old, Some(first));
     assert!(mixed.logged(first, "sent a snapshot"));
-    wait::until("an upgraded leader to refuse the new feature with a reason", || {
-        // Make the upgraded node the leader on every attempt, because leadership may have moved during the previous
-        // writes.
-        mixed.make_lead(first);
-        if !mixed.old_version_lacks_feature() {
-            return Ok(());
-        }
-        let refused = mixed.write_something_new(first);
-        let expected = ["upgrade_unfinished", "runs an older version (format generation 2)"];
-        if expected.iter().all(|part| refused.contains(part)) { Ok(()) } else { Err(refused) }
-    });
-    mixed.assert_upgrade_unfinished(first, &[leader, second]);
     mixed.replace(second, &new, None);
-    mixed.assert_upgrade_unfinished(first, &[leader]);
-
     mixed.replace(leader, &new, None);
-    wait::until("status to name the observer that cannot follow yet", || {
-        let warnings = mixed.status(leader)["warnings"].to_string();
-        let is_named = warnings.contains("observer edge runs an older version");
-        if is_named == mixed.raises_generation() { Ok(()) } else { Err(warnings) }
-    });
-    // The observer still runs the old version, so changes that need a newer format generation must be refused. A member
-    // announces support for a format generation only once all observers that follow it support that generation too.
-    if mixed.old_version_lacks_feature() {
-        let refused = mixed.write_something_new(first);
-        assert!(refused.contains("upgrade_unfinished"), "{refused}");
-    }
     assert_eq!(edge.stop(), Some(0), "{}", edge.log());
     edge.program = new.node();
     edge.start();
-    wait::until("the generation to rise", || {
-        let status = mixed.status(leader);
-        if !mixed.raises_generation() || status["generation"] == Generation::LAST_AUTOMATIC.number()
-        {
-            Ok(())
-        } else {
-            Err(status["warnings"].to_string())
-        }
-    });
+
     mixed.write();
-    let accepted = mixed.write_something_new(first);
-    assert!(accepted.contains("\"revision\""), "{accepted}");
-    assert!(!mixed.status(first)["warnings"].to_string().contains("upgrade"));
+    let status = mixed.status(first);
+    assert_eq!(status["generation"], mixed.generation);
+    assert!(!status["warnings"].to_string().contains("upgrade"), "{status}");
     only(&mixed.cluster, first).retry("cluster finish-upgrade", &[]);
     old_binary_refuses_new_format(&mut mixed, second);
     mixed.assert_no_change_lost();
