@@ -302,7 +302,7 @@ impl Announcer {
         });
         AnycastReport {
             site: site.clone(),
-            condition: Some(site_condition(&self.reported_condition())),
+            condition: site_condition(&self.reported_condition()),
             route: route_state(levels.best()),
             families: families.collect(),
             since_ms: *self.0.level_since.borrow(),

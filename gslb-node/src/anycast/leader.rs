@@ -50,7 +50,7 @@ fn changed_reports(
             .map(|report| report.anycast.as_ref());
         let (site, condition) = match reported {
             Some(Some(reported)) => {
-                let condition = match reported.condition? {
+                let condition = match reported.condition {
                     SiteCondition::Well => Condition::Well,
                     SiteCondition::Failing => {
                         Condition::Failing(reported.failing.clone().unwrap_or_default())
@@ -80,7 +80,7 @@ mod tests {
     fn observer(condition: Option<SiteCondition>, heard: bool) -> NodeStatus {
         let report = condition.map(|condition| AnycastReport {
             site: "edge".to_owned(),
-            condition: Some(condition),
+            condition,
             failing: Some("no answer".to_owned()),
             ..AnycastReport::default()
         });

@@ -9,8 +9,7 @@ use gslb_state::State;
 /// answers at another address or in the other address family.
 fn partly_failing(node: &str, report: &AnycastReport) -> Option<Finding> {
     let family = report.families.iter().find(|line| line.fails)?;
-    let reason =
-        report.failing.as_ref().filter(|_| report.condition == Some(SiteCondition::Well))?;
+    let reason = report.failing.as_ref().filter(|_| report.condition == SiteCondition::Well)?;
     let (name, route) = (family.family.label(), &family.route);
     Some(Finding::of_node(
         node,
@@ -66,7 +65,7 @@ mod tests {
             fails,
         };
         let mut report = AnycastReport {
-            condition: Some(SiteCondition::Well),
+            condition: SiteCondition::Well,
             failing: Some("[2001:db8::53]:53 over UDP: refused".to_owned()),
             families: vec![line("ipv4", "announced", false), line("ipv6", "withdrawn", true)],
             ..AnycastReport::default()
@@ -78,7 +77,7 @@ mod tests {
         );
         // If the whole node fails, there is no warning for the address family, because the warning for the site covers
         // the failure.
-        report.condition = Some(SiteCondition::Failing);
+        report.condition = SiteCondition::Failing;
         assert_eq!(partly_failing("n1", &report), None);
     }
 }

@@ -93,7 +93,7 @@ impl Context {
         let own = ClusterBudget::for_node(&self.identity.name, own_budget(&self.budget));
         let state = self.cluster.state();
         let others = self.other_serving_members().into_iter().filter_map(|id| {
-            let reported = self.heartbeats.last(id).and_then(|last| last.report.budget);
+            let reported = self.heartbeats.last(id).map(|last| last.report.budget);
             let budget = reported.or(state.budgets.get(&id).copied())?;
             Some(ClusterBudget::for_node(&state.nodes.get(&id)?.name, budget))
         });

@@ -69,7 +69,7 @@ impl Dns {
         let (last_minute, last_5_s) = (within(MINUTE), within(CURRENT_WINDOW));
         let region_answers = |(region, total): (&String, &u64)| {
             let last_minute = last_minute.get(region).copied().unwrap_or(0);
-            let last_5_s = last_5_s.get(region).copied();
+            let last_5_s = last_5_s.get(region).copied().unwrap_or(0);
             (region.clone(), Answers { total: *total, last_minute, last_5_s })
         };
         answers.iter().map(region_answers).collect()

@@ -45,7 +45,7 @@ impl ClusterServfail {
     pub(crate) fn new(nodes: &[NodeStatus]) -> Self {
         let (mut merged, mut queries) = (BTreeMap::new(), 0_u64);
         for report in reachable_reports(nodes) {
-            let recent = report.recent_queries.unwrap_or_default();
+            let recent = report.recent_queries;
             queries = queries.saturating_add(recent);
             for line in &report.servfail {
                 let failure = merged.entry((line.whole_zone, &line.name)).or_insert_with(|| {
@@ -188,7 +188,7 @@ mod tests {
         let report = NodeReport {
             name: name.to_owned(),
             servfail: (0..failing_zones).map(line).collect(),
-            recent_queries: Some(40),
+            recent_queries: 40,
             ..NodeReport::default()
         };
         NodeStatus { node: NodeLine::default(), heard, heard_ms_ago: None, report: Some(report) }

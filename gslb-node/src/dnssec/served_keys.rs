@@ -81,7 +81,7 @@ impl ServedKeys {
         Some(SigningReport {
             keys: hex(&sha256(&hash_input)),
             valid_from_s: self.keys.values().flatten().map(|key| key.inception.into()).max(),
-            valid_until_s: Some(ends_s),
+            valid_until_s: ends_s,
             ends_in_s: ends_s.saturating_sub(time_s),
             for_s: self.since.map_or(0, for_s),
             changed: changed.collect(),

@@ -145,7 +145,7 @@ mod tests {
             keys: keys.to_owned(),
             ends_in_s: 9,
             valid_from_s: None,
-            valid_until_s: None,
+            valid_until_s: u64::MAX,
             for_s: 900,
             changed: vec![ServedZone { zone: zone.to_string(), for_s }],
         };

@@ -4,7 +4,7 @@ use super::error::JoinError;
 use super::request_join::request_join;
 use crate::config;
 use geo::Continent;
-use gslb_api::{JoinReply, TimerProfile};
+use gslb_api::JoinReply;
 use gslb_identity::{
     Admission, ClusterKey, DNS_PORT, Identity, NodeKey, Starter, TokenFile, save_members,
     starter_file,

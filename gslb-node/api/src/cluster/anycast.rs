@@ -63,9 +63,8 @@ pub struct SiteNode {
 pub struct AnycastReport {
     /// The name of the node's site.
     pub site: String,
-    /// Whether the node can serve clients. Absent in the reports of older releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub condition: Option<SiteCondition>,
+    /// Whether the node can serve clients.
+    pub condition: SiteCondition,
     /// The route state: `announced`, `draining` or `withdrawn`. If IPv4 and IPv6 differ, this is the state that comes
     /// first in this list.
     pub route: RouteState,
@@ -94,9 +93,10 @@ pub struct FamilyLine {
 }
 
 /// Whether an anycast node can serve clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteCondition {
+    #[default]
     Well,
     Failing,
     /// The node is stopping, has not answered a query yet, or has no BGP session.

@@ -88,7 +88,7 @@ pub struct NodeReport {
     pub pending: Option<PendingChange>,
     /// The GeoIP data that the node uses.
     pub places: PlaceEdition,
-    /// The latency table and GeoIP data that the node is still building. Absent in the reports of older releases.
+    /// The latency table and GeoIP data that the node is still building. Absent on witnesses.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub building: Option<PendingBuilds>,
     /// The time since the node started, in ms.
@@ -101,16 +101,14 @@ pub struct NodeReport {
     /// The zones and names for which the node currently answers real queries with SERVFAIL: at most 20, worst first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub servfail: Vec<ServfailLine>,
-    /// The estimated number of queries for the node's zones in the last 2 minutes. Absent in the reports of older
-    /// releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recent_queries: Option<u64>,
+    /// The estimated number of queries for the node's zones in the last 2 minutes.
+    pub recent_queries: u64,
     /// The addresses on which the node listens for DNS queries.
     pub dns: Vec<SocketAddr>,
     /// The network interfaces that are configured for AF_XDP. Absent if the node uses only sockets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub xdp: Vec<XdpLine>,
-    /// Observers only: the interval between reports, in ms. Absent for older releases, which report every 5 s.
+    /// Observers only: the interval between reports, in ms.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ms: Option<u64>,
     /// Observers only: the status of the feed from which the node receives the state.
@@ -125,15 +123,13 @@ pub struct NodeReport {
     /// The number of signed zones for which the node returns SERVFAIL because it cannot decrypt their keys.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zones_without_key: Option<usize>,
-    /// The node's memory and CPU budget for large changes. Absent in the reports of older releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub budget: Option<Budget>,
+    /// The node's memory and CPU budget for large changes.
+    pub budget: Budget,
     /// On the leader: the reasons why latency tables and scheduled key rollovers were refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_changes: Vec<String>,
-    /// The settings of `node.toml` that the production checklist covers. Absent in the reports of older releases.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub settings: Option<NodeSettings>,
+    /// The settings of `node.toml` that the production checklist covers.
+    pub settings: NodeSettings,
 }
 
 /// A summary of a node's `node.toml`.
@@ -235,14 +231,14 @@ pub struct Answers {
     pub total: u64,
     /// The number of answers in the last minute.
     pub last_minute: u64,
-    /// The number of answers in the last 5 s; null in the reports of older releases.
-    pub last_5_s: Option<u64>,
+    /// The number of answers in the last 5 s.
+    pub last_5_s: u64,
 }
 
 impl Answers {
-    /// Returns the answers per second over the last 5 s, or over the last minute if the node runs an older release.
+    /// Returns the answers per second over the last 5 s.
     pub fn per_second(&self) -> f64 {
-        self.last_5_s.map_or(self.last_minute as f64 / 60.0, |count| count as f64 / 5.0)
+        self.last_5_s as f64 / 5.0
     }
 }
 
@@ -366,12 +362,11 @@ pub struct SigningReport {
     pub keys: String,
     /// The number of seconds until the first signature expires.
     pub ends_in_s: u64,
-    /// The latest inception of the signatures, in seconds since 1970. Nodes before version 0.7 send none.
+    /// The latest inception of the signatures, in seconds since 1970. Absent if no key is served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub valid_from_s: Option<u64>,
-    /// The earliest expiration of the signatures, in seconds since 1970. Nodes before version 0.7 send none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub valid_until_s: Option<u64>,
+    /// The earliest expiration of the signatures, in seconds since 1970.
+    pub valid_until_s: u64,
     /// How long the node has served the current keys of all zones that are not listed in `changed`, in seconds.
     pub for_s: u64,
     /// The zones whose keys changed most recently, newest first.
@@ -391,8 +386,7 @@ pub struct ServedZone {
 impl SigningReport {
     /// Returns whether any signature is expired or not yet valid at a time in seconds since 1970.
     pub fn is_invalid_at(&self, time_s: u64) -> bool {
-        self.valid_from_s.is_some_and(|from_s| time_s < from_s)
-            || self.valid_until_s.is_some_and(|until_s| time_s > until_s)
+        self.valid_from_s.is_some_and(|from_s| time_s < from_s) || time_s > self.valid_until_s
     }
 
     /// Returns how long the node has served the current keys of `zone`, in seconds.

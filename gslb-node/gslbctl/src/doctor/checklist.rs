@@ -160,12 +160,10 @@ impl<'c> Cluster<'c> {
         for status in self.nodes.iter().filter(|status| is_wanted(status)) {
             let (name, is_voter) =
                 (status.node.name.as_str(), status.node.member == MemberKind::Voter);
-            match status
-                .report
-                .as_ref()
-                .and_then(|report| Some((report, report.settings.as_ref()?)))
-            {
-                Some((report, settings)) => nodes.push(Node { name, is_voter, report, settings }),
+            match &status.report {
+                Some(report) => {
+                    nodes.push(Node { name, is_voter, report, settings: &report.settings })
+                }
                 None => unreported.push(name),
             }
         }
@@ -384,7 +382,7 @@ mod tests {
                     makes_backups: id == 1,
                 };
                 let member = if is_voter { MemberKind::Voter } else { MemberKind::Observer };
-                let report = NodeReport { id, settings: Some(settings), ..NodeReport::default() };
+                let report = NodeReport { id, settings, ..NodeReport::default() };
                 let node = NodeLine { id, name: format!("n{id}"), member, ..NodeLine::default() };
                 NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
             };
@@ -401,7 +399,7 @@ mod tests {
         }
 
         fn settings(&mut self, id: usize) -> &mut NodeSettings {
-            self.report(id).settings.as_mut().unwrap()
+            &mut self.report(id).settings
         }
 
         fn set_rtt(&mut self, to: u64, ms: u64) {
@@ -515,9 +513,9 @@ mod tests {
     }
 
     #[test]
-    fn node_of_an_older_release_causes_only_warnings() {
+    fn member_without_a_report_causes_only_warnings() {
         let mut bench = Bench::new();
-        bench.report(2).settings = None;
+        bench.nodes[1].report = None;
         let warnings = bench.warnings();
         assert_eq!(warnings.len(), 7, "{warnings:?}");
         assert!(warnings.iter().all(|warning| warning.found.ends_with("were reported by n2")));

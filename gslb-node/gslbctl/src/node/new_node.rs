@@ -93,7 +93,7 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
     let listed: NodesReply = client.get("/v1/nodes", &()).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
     let report: NodeReport = client.get("/v1/node", &()).await?;
-    let timers = report.settings.map(|settings| settings.timers);
+    let timers = Some(report.settings.timers);
     prepare_dir(&authority, new)?;
     let members = listed.nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
     // An observer cannot follow a witness.

@@ -65,7 +65,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         answers: features.dns.answer_rates(),
         cut_networks: features.dns.cut_networks(),
         servfail: features.dns.servfail(),
-        recent_queries: Some(features.dns.recent_queries()),
+        recent_queries: features.dns.recent_queries(),
         dns: features.dns.addresses().to_vec(),
         xdp: xdp::lines(&features.dns),
         every_ms: context
@@ -76,9 +76,9 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         anycast: features.anycast.report(),
         signing: features.dnssec.keys.report(),
         zones_without_key: features.dnssec.zones_without_key(&state),
-        budget: Some(own_budget(&context.budget)),
+        budget: own_budget(&context.budget),
         refused_changes: features.trial_runner.refused_changes(),
-        settings: Some(context.settings.clone()),
+        settings: context.settings.clone(),
     }
 }
 

@@ -74,7 +74,7 @@ pub(in crate::console) async fn paths(visit: Visit) -> Page {
 /// Looks up the site of a node. A node without a `site` counts as a site of its own.
 fn prober<'s>(line: &'s VantageLine, status: &'s StatusReply) -> Prober<'s> {
     let node = status.nodes.iter().find(|node| node.node.id == line.node);
-    let settings = node.and_then(|node| node.report.as_ref()?.settings.as_ref());
+    let settings = node.and_then(|node| node.report.as_ref()).map(|report| &report.settings);
     let site = settings.map(|settings| settings.site.as_str()).filter(|site| !site.is_empty());
     // Without a quorum, `live` stays true for a node that has stopped.
     let is_live = line.live && node.is_some_and(|node| node.heard);
