@@ -5,6 +5,9 @@ use std::borrow::Cow;
 
 pub use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
 
+/// The error for a text with NUL characters, such as UTF-16 without a byte order mark.
+pub const NOT_TEXT: &str = "this is not UTF-8 text: save the file as UTF-8";
+
 /// Decodes a file in UTF-8, or in the encoding that its byte order mark states. All lines of the result end with LF.
 ///
 /// Undecodable bytes become U+FFFD, which a parser ignores in a comment and reports in a value.

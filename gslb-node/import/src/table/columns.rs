@@ -4,6 +4,7 @@ use super::headings::{self, Column, Heading};
 use crate::{Draft, Origin, Text};
 use csv::{ReaderBuilder, StringRecord, Trim};
 use gslb_model::Fault;
+use gslb_model::encoding::NOT_TEXT;
 use icu_normalizer::ComposingNormalizerBorrowed;
 
 /// Maximum number of rows to search for the header row. Titles and empty rows may precede the header row.
@@ -50,6 +51,9 @@ impl Columns {
             lines.retain(|(_, cells)| is_row(cells));
             let origin = Origin::new(&text.path, Some(header_line), "headings");
             return Ok((Self::new(&heading, &lines, &origin, draft), lines));
+        }
+        if text.text.contains('\0') {
+            return Err(text.error(Some(1), NOT_TEXT));
         }
         let reason = "no heading found: the first row must name the columns, such as name,region,address,weight";
         Err(text.error(Some(1), reason))

@@ -65,6 +65,9 @@ fn bad_rows_are_reported_and_skipped() {
     assert_eq!(imported.config.names.len(), 1);
     let headless = try_import("table", &["t"], &[("t", "www.example.com,192.0.2.1\n")]);
     assert!(headless.unwrap_err().to_string().starts_with("t:1: no heading found"));
+    let utf_16: String = CLEAN.chars().flat_map(|letter| [letter, '\0']).collect();
+    let unmarked = try_import("table", &["t"], &[("t", &utf_16)]);
+    assert!(unmarked.unwrap_err().to_string().ends_with("save the file as UTF-8"));
 }
 
 #[test]

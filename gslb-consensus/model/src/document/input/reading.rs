@@ -3,6 +3,7 @@
 use super::fields::Fields;
 use super::json;
 use super::lines::Lines;
+use crate::encoding::NOT_TEXT;
 use crate::error::{Fault, Faults};
 use crate::limits::DIAGNOSTICS_MAX;
 use std::cell::{OnceCell, RefCell};
@@ -175,7 +176,7 @@ fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
             .is_some_and(|(key, rest)| is_key(key) && (rest.is_empty() || rest.starts_with(' ')));
     let is_zone = line.starts_with("$ORIGIN") || line.starts_with("$TTL") || line.contains(" SOA ");
     if line.contains('\0') {
-        Some((at, "this is not UTF-8 text: save the file as UTF-8"))
+        Some((at, NOT_TEXT))
     } else if is_yaml {
         Some((
             at,

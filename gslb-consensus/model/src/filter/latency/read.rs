@@ -7,7 +7,7 @@
 
 use super::columns::{Columns, Rtts, Start, is_clients, is_rtt, is_subtotal, is_title};
 use super::separators::Separators;
-use crate::encoding::decode_table;
+use crate::encoding::{NOT_TEXT, decode_table};
 use crate::error::{Fault, Faults};
 use crate::id::RegionId;
 use crate::latency::{ByClients, Clients, Row};
@@ -54,6 +54,9 @@ impl Skipped {
 /// Parses a table. Also returns notes about the cells and rows that it skipped.
 pub(super) fn read(bytes: &[u8]) -> Result<(ByClients<u16>, Vec<Fault>), Faults> {
     let text = decode_table(bytes);
+    if text.contains('\0') {
+        return Err(Faults(vec![Fault { line: Some(1), ..Fault::new("", NOT_TEXT) }]));
+    }
     let (delimiter, start) = find_start(&text);
     let (mut errors, mut rows) = (Faults::default(), Vec::new());
     let (mut unknown, mut totals) = (Skipped::default(), Skipped::default());

@@ -217,6 +217,13 @@ fn every_order_of_columns_gives_the_same_table() {
 }
 
 #[test]
+fn utf_16_without_a_mark_is_refused_with_advice() {
+    let table: Vec<u8> = "DE,fra,12\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let error = read(&table).unwrap_err();
+    assert!(error.contains("save the file as UTF-8"), "{error}");
+}
+
+#[test]
 fn table_errors_report_their_line() {
     for (row, expected) in [
         (
