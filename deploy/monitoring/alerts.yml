@@ -101,8 +101,7 @@ groups:
           description: "The next region became worse when it got these clients. Add capacity, or move only some of them."
           runbook: docs/runbooks/slow-region.md
       - alert: GslbNoQuorum
-        # Nodes of older releases have no quorum age until they first see a quorum.
-        expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0 or (count by (job, cluster) (gslb_raft_leader_known) unless count by (job, cluster) (gslb_raft_quorum_age_seconds))"
+        expr: "min by (job, cluster) (gslb_raft_quorum_age_seconds) > 15 or max by (job, cluster) (gslb_raft_leader_known) == 0"
         for: 30s
         labels:
           severity: critical

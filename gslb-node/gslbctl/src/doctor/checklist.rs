@@ -135,7 +135,7 @@ pub(super) fn check(cluster: &Cluster<'_>, findings: &mut Findings) {
             Err(Gap::Missed(found)) => check.warn(found, item.advice),
             Err(Gap::Unreported(nodes)) => check.warn(
                 format!("not checked: no settings were reported by {nodes}"),
-                "start the node, or upgrade it to version 0.4 or later",
+                "start the node",
             ),
         }
     }
