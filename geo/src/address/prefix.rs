@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 /// A network prefix with no bit set past its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
 #[serde(try_from = "String", into = "String")]
 pub struct Prefix {
     address: IpAddr,

@@ -19,6 +19,7 @@ macro_rules! code {
     ($(#[$doc:meta])* $name:ident, $min:literal ..= $max:literal, $expected:literal) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
         #[serde(try_from = "String", into = "String")]
         pub struct $name([u8; $max]);
 
@@ -81,6 +82,7 @@ code!(
 
 /// A continent, with the codes of the MaxMind schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
 #[allow(missing_docs, reason = "the variant names are self-explanatory")]
 pub enum Continent {
     Africa,
@@ -152,6 +154,7 @@ impl fmt::Display for Continent {
 
 /// The location of an IP address. The default value is the unknown location.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Place {
     /// The continent, either from the GeoIP data or derived from the country.
     pub continent: Option<Continent>,

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 /// Geographic coordinates in units of 1/10,000 degree (11 m). Integers ensure that equal input gives equal bytes on
 /// every node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Point {
     /// Latitude north, -900,000 to 900,000.
     pub lat_e4: i32,

@@ -6,6 +6,7 @@ use std::fmt;
 
 /// An error or warning about a configuration, with its position.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Fault {
     /// The name of the file, if known.
     pub file: Option<String>,

@@ -14,6 +14,7 @@ use std::str::FromStr;
 
 /// A set of formats and rules that are introduced together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(inline))]
 #[serde(transparent)]
 pub struct Generation(u16);
 

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The result of verifying a node's audit trail.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TrailVerification {
     /// Number of records in the files.
     pub records: u64,
@@ -26,6 +27,7 @@ pub struct TrailVerification {
 
 /// An audit record that fails verification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Broken {
     /// The record number, or 0 if the record cannot be read.
     pub number: u64,

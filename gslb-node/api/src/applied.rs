@@ -1,6 +1,6 @@
 //! The response to a change request.
 
-use super::{EmergencyDelivery, StayingNames, revision};
+use super::{EmergencyDelivery, RevisionText, StayingNames};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 /// The effect of a change on the DNS answers.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Effect {
     /// A one-sentence summary of the effect.
     pub summary: String,
@@ -24,6 +25,7 @@ pub struct Effect {
 
 /// A region's share of all answers before and after a change, from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionShare {
     /// The region's share before the change.
     pub before: f64,
@@ -33,9 +35,10 @@ pub struct RegionShare {
 
 /// The result of a change. The change is committed unless `emergency` is present.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Applied {
     /// The revision of the change. The change is in effect on nodes that serve this revision or a later one.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// A human-readable description of the change.
     pub change: String,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ErrorBody {
     /// A stable, machine-readable error code.
     pub code: ErrorCode,
@@ -37,6 +38,7 @@ impl ErrorBody {
 
 /// The identity and address of the cluster's leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LeaderHint {
     /// The node ID of the leader.
     pub id: u64,

@@ -11,6 +11,7 @@ pub const ACCEPT_HEADER: &str = "gslb-accept";
 
 /// A reason why a change is refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SafetyFinding {
     /// The kind of the finding, such as `freeze`. A finding that cannot be accepted has the code of its error.
     pub code: String,

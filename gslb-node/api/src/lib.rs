@@ -17,12 +17,13 @@ pub const EXPORT_HEADER_PREFIX: &str = "# exported from configuration ";
 /// address.
 pub const PERSON_HEADER: &str = "gslb-person";
 
-/// The OpenAPI 3.1 document of the API, generated from this crate and the routes.
+/// The OpenAPI 3.1 document of the API, generated from [`operations`].
 pub const OPENAPI: &str = include_str!("openapi.json");
 
 #[macro_use]
 mod string_enum;
 
+pub mod operations;
 pub mod released_text;
 pub mod shell;
 pub mod version;
@@ -40,6 +41,8 @@ mod revision;
 mod traffic;
 mod wait;
 mod zones;
+
+use revision::RevisionText;
 
 pub use applied::*;
 pub use changes::*;

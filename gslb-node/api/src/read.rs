@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The consistency level of a read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Consistency {
     /// Reads the queried node's own state. This is always possible, and the response reports the state's age.
@@ -14,6 +15,7 @@ pub enum Consistency {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReadParams {
     /// The consistency level of the read.
@@ -23,6 +25,7 @@ pub struct ReadParams {
 
 /// The freshness of a response, reported next to its revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ReadLabel {
     /// The consistency level of the read.
     pub consistency: Consistency,

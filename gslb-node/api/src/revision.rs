@@ -4,13 +4,21 @@ use gslb_state::Revision;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serializer};
 
-pub(super) fn serialize<S: Serializer>(
-    revision: &Revision,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    serializer.collect_str(revision)
-}
+/// The form of a revision in the API, for `#[serde(with)]`.
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
+pub(crate) struct RevisionText;
 
-pub(super) fn deserialize<'d, D: Deserializer<'d>>(deserializer: D) -> Result<Revision, D::Error> {
-    String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+impl RevisionText {
+    pub(crate) fn serialize<S: Serializer>(
+        revision: &Revision,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(revision)
+    }
+
+    pub(crate) fn deserialize<'d, D: Deserializer<'d>>(
+        deserializer: D,
+    ) -> Result<Revision, D::Error> {
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+    }
 }

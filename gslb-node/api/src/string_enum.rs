@@ -11,6 +11,7 @@ macro_rules! string_enum {
     ) => {
         $(#[$attribute])*
         #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
         pub enum $name {
             $(#[doc = concat!("`", $text, "`")] $variant,)+
             /// A value without a variant in this release.

@@ -1,6 +1,6 @@
 //! Types for waiting until the nodes serve a revision.
 
-use super::revision;
+use super::RevisionText;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -9,10 +9,11 @@ pub const WAIT_MS_MAX: u64 = 300_000;
 
 /// The parameters of `GET /v1/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct WaitParams {
     /// The revision to wait for, such as `1.42`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The maximum time to wait, such as `10s`, at most 5m.
     #[serde(default = "ten_seconds")]
@@ -25,6 +26,7 @@ fn ten_seconds() -> String {
 
 /// The parameters of `GET /v1/node`. Without parameters, the node responds immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NodeParams {
     /// Delays the response until the node serves this revision.
@@ -36,11 +38,12 @@ pub struct NodeParams {
 
 /// The response to `GET /v1/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WaitReply {
     /// Whether every node that was reachable within the last 5 s serves the revision.
     pub done: bool,
     /// The revision that was waited for.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time spent waiting, in ms.
     pub waited_ms: u64,
@@ -54,6 +57,7 @@ pub struct WaitReply {
 
 /// A node that does not serve a revision yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeBehind {
     /// The name of the node.
     pub name: String,

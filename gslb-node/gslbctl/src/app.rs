@@ -7,6 +7,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::AppsReply;
+use gslb_api::operations::ListApps;
 use gslb_api::{AppLine, Consistency, ReadParams};
 use gslb_model::AppId;
 use gslb_model::PoolId;
@@ -40,7 +41,7 @@ impl InApp {
         let client = session.client()?;
         // A lagging node may not have the newest apply. The first read needs no quorum.
         for consistency in [Consistency::Local, Consistency::Linearizable] {
-            let reply: AppsReply = client.get("/v1/apps", &ReadParams { consistency }).await?;
+            let reply: AppsReply = client.get_with(ListApps, &ReadParams { consistency }).await?;
             if reply.apps.iter().any(|line| line.app == app.as_str() && has_it(line)) {
                 return Ok(());
             }
@@ -66,7 +67,7 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: AppsReply = session.client()?.get("/v1/apps", &self.read.params()).await?;
+        let reply: AppsReply = session.client()?.get_with(ListApps, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings = ["APP", "NAMES", "POOLS", "REVISION", "APPLIED", "BY", "ROLLBACK"];
             let mut table =

@@ -1,12 +1,14 @@
 //! The `gslbctl notify` commands, which manage the webhooks that announce incidents.
 
 use crate::change::SettingArgs;
+use crate::client::LARGE_CHANGE_TIMEOUT;
 use crate::input::read_text;
 use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use data_encoding::BASE64;
+use gslb_api::operations::{ListWebhooks, Operation, TestWebhook};
 use gslb_api::{
     Applied, ChangeRequest, RemoveWebhookRequest, WEBHOOK_SECRET_PREFIX, WebhookRequest,
     WebhookTest, WebhooksReply,
@@ -101,7 +103,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: WebhooksReply =
-            session.client()?.get("/v1/webhooks", &self.read.params()).await?;
+            session.client()?.get_with(ListWebhooks, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings =
                 ["WEBHOOK", "HOST", "FOR", "WAITING", "DROPPED", "FAILURE", "ADDED", "BY"];
@@ -151,8 +153,8 @@ impl Test {
             .name
             .parse::<AppId>()
             .map_err(|error| CtlError::Usage(format!("{}: {error}", self.name)))?;
-        let path = format!("/v1/webhooks/{name}/test");
-        let reply: WebhookTest = session.client()?.post_slow(&path, &()).await?;
+        let reply: WebhookTest =
+            session.client()?.call_within(TestWebhook.at(&name), &(), LARGE_CHANGE_TIMEOUT).await?;
         session.output.show(&reply, |o| {
             let (tone, verb) = if reply.accepted {
                 (Tone::Good, "accepted")

@@ -6,6 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::values::canonical;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::ListRules;
 use gslb_api::{
     Applied, ChangeRequest, Consistency, DefaultRulesRequest, ReadParams, RemoveRuleRequest,
     RuleRequest, RulesReply,
@@ -110,7 +111,7 @@ impl AddDefaults {
     async fn run(self, session: &Session) -> Result<()> {
         if !self.preview.plan {
             let latest = ReadParams { consistency: Consistency::Linearizable };
-            let reply: RulesReply = session.client()?.get("/v1/rules", &latest).await?;
+            let reply: RulesReply = session.client()?.get_with(ListRules, &latest).await?;
             if includes_defaults(reply.rules.iter().map(|line| line.rule.as_str())) {
                 if !session.output.json {
                     session
@@ -170,7 +171,8 @@ pub struct List {
 
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
-        let mut reply: RulesReply = session.client()?.get("/v1/rules", &self.read.params()).await?;
+        let mut reply: RulesReply =
+            session.client()?.get_with(ListRules, &self.read.params()).await?;
         reply.rules.iter_mut().for_each(|rule| rule.text = to_display_form(&rule.rule));
         session.output.show(&reply, |o| {
             let headings = ["RULE", "SAYS", "WHO", "WHY"];

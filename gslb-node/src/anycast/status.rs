@@ -13,8 +13,7 @@ use gslb_state::State;
 use gslb_state::anycast::{Condition, Route};
 use std::sync::Arc;
 
-/// `GET /v1/anycast`: returns each site with its route state, its routers, and the time and reason of the last
-/// change.
+/// Handles the operation `GetAnycast`.
 pub(crate) async fn sites(
     reports: Arc<Reports>,
     Params(params): Params<ReadParams>,

@@ -20,7 +20,7 @@ const LIMIT_MAX: usize = 10_000;
 /// Number of the newest records that are searched for those of one app or actor.
 const SEARCHED_MAX: usize = 50_000;
 
-/// `GET /v1/audit`: returns the audit trail, newest records last. Older records are read from this node's files.
+/// Handles the operation `ListAudit`.
 pub(crate) async fn audit(
     audit: Arc<AuditTrail>,
     Params(params): Params<AuditParams>,
@@ -121,7 +121,7 @@ fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
     }
 }
 
-/// `GET /v1/audit/verify`: checks the audit trail in this node's files against the replicated state.
+/// Handles the operation `VerifyAudit`.
 pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>> {
     let state = audit.context.cluster.state();
     let trail = &audit.trail;
@@ -167,7 +167,7 @@ pub(crate) async fn verify(audit: Arc<AuditTrail>) -> Result<Json<AuditVerdict>>
     Ok(Json(AuditVerdict { node, revision: state.revision(), verdict, missing, differs_from }))
 }
 
-/// `GET /v1/audit/retention`: returns how long the nodes keep audit records.
+/// Handles the operation `GetAuditRetention`.
 pub(crate) async fn retention(Read { state, read }: Read) -> Json<AuditRetentionReply> {
     let Limits { max_records, max_age_ms } = state.audit_retention.limits;
     Json(AuditRetentionReply { revision: state.revision(), read, max_records, max_age_ms })

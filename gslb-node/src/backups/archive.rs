@@ -5,7 +5,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use axum::body::Body;
 use axum::http::header::CONTENT_TYPE;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use gslb_api::SnapshotParams;
 use gslb_backup::{About, Archive, Backup, BackupError};
 use gslb_clock as clock;
@@ -23,18 +23,17 @@ const CHUNK_BYTES: usize = 256 << 10;
 /// Maximum number of backup chunks that are queued for a slow client.
 const CHUNKS_QUEUED: usize = 4;
 
-/// `GET /v1/snapshot`: returns a backup of the replicated state and the rolled-out GeoIP files. Requires the admin
-/// role.
+/// Handles the operation `SaveBackup`.
 pub(crate) async fn save(
     backups: Arc<Backups>,
     Params(params): Params<SnapshotParams>,
-) -> Result<impl IntoResponse> {
+) -> Result<Response> {
     let (state, _) = backups.context.read(params.consistency).await?;
     let (identity, store) = (Arc::clone(&backups.context.identity), backups.geoip_files.clone());
     let work = move || build_archive(&identity, &state, &store).map_err(ApiError::internal);
     let archive = run_low_priority("cannot make the backup: see the node's log", work).await?;
     let body = stream(archive?);
-    Ok(([(CONTENT_TYPE, "application/octet-stream")], body))
+    Ok(([(CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
 /// Streams a backup as fast as the client reads it. An error aborts the response.

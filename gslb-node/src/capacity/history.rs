@@ -138,7 +138,7 @@ fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }
 
-/// `GET /v1/load`: returns the answer rate of each region over time, for up to eight days.
+/// Handles the operation `GetLoad`.
 pub(crate) async fn load(
     capacity: Arc<Capacity>,
     Params(params): Params<LoadParams>,

@@ -5,6 +5,7 @@ use axum::extract::FromRequestParts;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use gslb_api::WhoReply;
+use gslb_api::operations::{Operation, PlanChange};
 use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode};
 use gslb_consensus::raft::Origin;
 use gslb_state::access::Action;
@@ -29,7 +30,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
             return Err(unauthorized("no credentials"));
         };
         // A plan changes nothing, so a node may request it.
-        if let Some(id) = principal.node.filter(|_| parts.uri.path() != "/v1/plan") {
+        if let Some(id) = principal.node.filter(|_| parts.uri.path() != PlanChange::PATH) {
             let message =
                 format!("this is the certificate of node {id}; only operators can make changes");
             return Err(ApiError::forbidden(message));

@@ -1,4 +1,4 @@
-//! The route tables, which map each path to its handler.
+//! The route tables, which map each operation of the API, and each path for other nodes, to its handler.
 
 use super::Control;
 use super::changes::{drill, make, plan, routes, safety_rule};
@@ -9,6 +9,7 @@ use super::status::{endpoints, explain, flows, names, overview, ready, settings,
 use crate::capacity::Capacity;
 use crate::context::{ApiError, Context};
 use crate::control::http::authenticate::{Access, identify, limit_anonymous, wait_for_dns};
+use crate::control::http::contract::{Handles, serve};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::assign_change_id;
 use crate::health::Probes;
@@ -20,11 +21,13 @@ use crate::{
     hosts, incidents, latency, probe_first, query_log, sso, takeover, tsig, webhooks, zones,
 };
 use axum::extract::{DefaultBodyLimit, Request};
+use axum::handler::Handler;
 use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, delete, get, post, put};
+use axum::routing::{MethodRouter, get, post};
 use axum::{Extension, Json, Router};
+use gslb_api::operations::{self as api, Operation};
 use gslb_api::{ErrorCode, STAYS_PATH};
 use gslb_identity::Peer;
 use gslb_model::limits::{APP_BYTES_MAX, DOCUMENT_BYTES_MAX};
@@ -52,7 +55,14 @@ impl<'c> Routes<'c> {
         Self { router: Router::new(), control, body_max }
     }
 
-    fn route(self, path: &str, access: Access, handler: MethodRouter<Control>) -> Self {
+    fn route<O: Operation, H, T: 'static>(self, operation: O, access: Access, handler: H) -> Self
+    where
+        H: Handler<T, Control> + Handles<O, T>,
+    {
+        self.add(O::PATH, access, serve(operation, handler))
+    }
+
+    fn add(self, path: &str, access: Access, handler: MethodRouter<Control>) -> Self {
         let handler = match self.body_max {
             Some(bytes) => handler.route_layer((
                 DefaultBodyLimit::max(bytes),
@@ -73,18 +83,17 @@ impl<'c> Routes<'c> {
 /// authenticated by a token or by the `Peer` that [`super::serve_tls`] adds.
 pub(crate) fn operator_routes(control: Control) -> Router {
     let large = Routes::new(&control, Some(DOCUMENT_BYTES_MAX))
-        .route("/v1/config", READ, get(export::export))
-        .route("/v1/config", CHANGE, put(apply::apply));
+        .route(api::ExportConfig, READ, export::export)
+        .route(api::PutConfig, CHANGE, apply::apply);
     let apps = Routes::new(&control, Some(APP_BYTES_MAX))
-        .route("/v1/apps/{app}", READ, get(apps::get))
-        .route("/v1/apps/{app}", CHANGE, put(apps::put))
-        .route("/v1/apps/{app}", CHANGE, delete(apps::remove));
+        .route(api::GetApp, READ, apps::get)
+        .route(api::PutApp, CHANGE, apps::put)
+        .route(api::RemoveApp, CHANGE, apps::remove);
     let files = Routes::new(&control, None)
-        .route("/v1/place-data/files/{name}", CHANGE, put(geoip::routes::upload))
-        .route("/v1/place-data/diff", READ.and_observers(), post(geoip::lookup::diff));
+        .route(api::UploadGeoIp, CHANGE, geoip::routes::upload)
+        .route(api::CompareGeoIp, READ.and_observers(), geoip::lookup::diff);
     let small = cluster_routes(traffic_routes(Routes::new(&control, Some(BODY_MAX))));
-    let small =
-        routes::routes().fold(small, |all, (path, handler)| all.route(path, CHANGE, handler));
+    let small = routes::routes().fold(small, |all, (path, handler)| all.add(path, CHANGE, handler));
     [large, apps, files, small]
         .into_iter()
         .fold(Router::new(), |all, part| all.merge(part.router))
@@ -102,114 +111,97 @@ pub(crate) fn operator_routes(control: Control) -> Router {
 
 fn traffic_routes(routes: Routes<'_>) -> Routes<'_> {
     routes
-        .route("/v1/config/sums", READ, get(apply::sums))
-        .route("/v1/config/probing", READ, get(probe_first::progress::list))
-        .route("/v1/apps", READ, get(apps::list))
-        .route("/v1/history", READ, get(history::list))
-        .route("/v1/history/diff", READ, get(history::compare))
-        .route("/v1/history/{revision}/undo", CHANGE, post(history::undo))
-        .route("/v1/history/{revision}/restore", CHANGE, post(history::restore))
-        .route("/v1/settings", READ, get(settings::runtime_settings))
-        .route("/v1/weights", READ.and_observers(), get(overview::weights))
-        .route("/v1/overrides", READ.and_observers(), get(endpoints::overrides))
-        .route("/v1/emergency-changes", READ.and_observers(), get(emergency::routes::list))
-        .route("/v1/emergency-changes/{id}", READ, get(emergency::routes::nodes))
-        .route("/v1/drills", READ, get(drills::reports::list))
-        .route("/v1/drills", CHANGE, post(drill::start))
-        .route("/v1/drill-schedules", READ, get(drills::schedules::list))
-        .route("/v1/rules", READ, get(safety_rule::list))
-        .route("/v1/anycast", READ, get(anycast::status::sites))
-        .route("/v1/dnssec", READ, get(dnssec::routes::signed_zones))
-        .route("/v1/changes", CHANGE, post(make::make))
-        .route("/v1/plan", CHANGE, post(plan::plan))
-        .route("/v1/status", READ.and_observers(), get(overview::status))
-        .route("/v1/names", READ, get(names::names))
-        .route("/v1/pools", READ, get(names::pools))
-        .route("/v1/policies/{policy}", READ, get(export::policy))
-        .route("/v1/traffic", READ, get(flows::traffic_flows))
-        .route("/v1/load", READ, get(capacity::history::load))
-        .route("/v1/last-hour", READ, get(capacity::last_hour::routes::last_hour))
-        .route("/v1/region-loss", READ, get(capacity::region_loss::report::region_loss))
-        .route("/v1/openapi.json", READ, get(ready::openapi))
-        .route("/v1/node", READ.and_observers().and_witnesses(), get(wait::node))
+        .route(api::GetConfigSums, READ, apply::sums)
+        .route(api::ListProbeRounds, READ, probe_first::progress::list)
+        .route(api::ListApps, READ, apps::list)
+        .route(api::ListHistory, READ, history::list)
+        .route(api::CompareRevisions, READ, history::compare)
+        .route(api::UndoRevision, CHANGE, history::undo)
+        .route(api::RestoreRevision, CHANGE, history::restore)
+        .route(api::ListSettings, READ, settings::runtime_settings)
+        .route(api::ListWeights, READ.and_observers(), overview::weights)
+        .route(api::ListOverrides, READ.and_observers(), endpoints::overrides)
+        .route(api::ListEmergencyChanges, READ.and_observers(), emergency::routes::list)
+        .route(api::GetEmergencyDelivery, READ, emergency::routes::nodes)
+        .route(api::ListDrills, READ, drills::reports::list)
+        .route(api::StartDrill, CHANGE, drill::start)
+        .route(api::ListSchedules, READ, drills::schedules::list)
+        .route(api::ListRules, READ, safety_rule::list)
+        .route(api::GetAnycast, READ, anycast::status::sites)
+        .route(api::GetDnssec, READ, dnssec::routes::signed_zones)
+        .route(api::MakeChange, CHANGE, make::make)
+        .route(api::PlanChange, CHANGE, plan::plan)
+        .route(api::GetStatus, READ.and_observers(), overview::status)
+        .route(api::ListNames, READ, names::names)
+        .route(api::ListPools, READ, names::pools)
+        .route(api::GetPolicy, READ, export::policy)
+        .route(api::GetTraffic, READ, flows::traffic_flows)
+        .route(api::GetLoad, READ, capacity::history::load)
+        .route(api::GetLastHour, READ, capacity::last_hour::routes::last_hour)
+        .route(api::GetRegionLoss, READ, capacity::region_loss::report::region_loss)
+        .route(api::GetOpenApi, READ, ready::openapi)
+        .route(api::GetNode, READ.and_observers().and_witnesses(), wait::node)
+        .route(api::SwitchXdp, Access::to(Action::SwitchXdp).and_observers(), dns::xdp::switch_xdp)
+        .route(api::WaitForRevision, READ.and_observers(), wait::wait)
+        .route(api::GetHealth, READ, endpoints::health)
+        .route(api::ListTransitions, READ, health::routes::transitions)
+        .route(api::SendHeartbeat, Access::to(Action::PushHealth(None)), health::routes::heartbeat)
+        .route(api::ListEvents, READ, incidents::history::routes::events)
+        .route(api::GetAvailability, READ, incidents::history::routes::report)
+        .route(api::ListWebhooks, READ, webhooks::routes::list)
+        .route(api::TestWebhook, Access::to(Action::TestWebhook), webhooks::routes::test)
+        .route(api::ExplainAnswer, READ.and_observers(), explain::explain)
         .route(
-            "/v1/node/xdp",
-            Access::to(Action::SwitchXdp).and_observers(),
-            put(dns::xdp::switch_xdp),
-        )
-        .route("/v1/wait", READ.and_observers(), get(wait::wait))
-        .route("/v1/health", READ, get(endpoints::health))
-        .route("/v1/turns", READ, get(health::routes::transitions))
-        .route(
-            "/v1/pulses/{endpoint}",
-            Access::to(Action::PushHealth(None)),
-            post(health::routes::heartbeat),
-        )
-        .route("/v1/events", READ, get(incidents::history::routes::events))
-        .route("/v1/report", READ, get(incidents::history::routes::report))
-        .route("/v1/webhooks", READ, get(webhooks::routes::list))
-        .route(
-            "/v1/webhooks/{name}/test",
-            Access::to(Action::TestWebhook),
-            post(webhooks::routes::test),
-        )
-        .route("/v1/explain", READ.and_observers(), get(explain::explain))
-        .route(
-            "/v1/queries",
+            api::SearchQueries,
             Access::to(Action::ReadQueries(None)).and_observers(),
-            get(query_log::routes::queries),
+            query_log::routes::queries,
         )
-        .route("/v1/latency", READ, get(latency::routes::latency))
-        .route(
-            "/v1/latency/reports",
-            Access::to(Action::ReportRtts(None)),
-            post(latency::routes::report),
-        )
-        .route("/v1/place-data", READ, get(geoip::routes::place_data))
-        .route("/v1/place-data/lookup", READ, get(geoip::lookup::lookup))
+        .route(api::GetLatency, READ, latency::routes::latency)
+        .route(api::ReportRtts, Access::to(Action::ReportRtts(None)), latency::routes::report)
+        .route(api::GetGeoIp, READ, geoip::routes::place_data)
+        .route(api::LookUpAddress, READ, geoip::lookup::lookup)
 }
 
 fn cluster_routes(routes: Routes<'_>) -> Routes<'_> {
     routes
-        .route("/v1/records", READ, get(zones::routes::records))
-        .route("/v1/keys", READ, get(tsig::routes::keys))
-        .route("/v1/zones", READ, get(zones::routes::zones))
-        .route("/v1/zones/export", READ, get(zones::secondary::export::export_zone))
-        .route("/v1/secondaries", READ, get(zones::routes::secondaries))
-        .route("/v1/nodes", READ.and_observers().and_witnesses(), get(nodes::list))
-        .route("/v1/nodes", CHANGE, post(nodes::add))
-        .route("/v1/nodes/{node}", CHANGE, delete(nodes::remove))
-        .route("/v1/takeovers", READ, get(takeover::routes::list_takeovers))
-        .route("/v1/takeovers", Access::to(Action::TakeOver), post(takeover::routes::take_over))
-        .route(
-            "/v1/takeovers/choice",
-            Access::to(Action::TakeOver),
-            post(takeover::routes::choose_side),
-        )
-        .route("/v1/upgrade/finish", CHANGE, post(upgrade::finish_upgrade))
-        .route("/v1/audit", READ, get(audit::routes::audit))
-        .route("/v1/audit/retention", READ, get(audit::routes::retention))
-        .route("/v1/audit/verify", READ.and_witnesses(), get(audit::routes::verify))
-        .route("/v1/whoami", Access::to(Action::Identify).and_witnesses(), get(access::whoami))
-        .route("/v1/users", READ, get(access::users))
-        .route("/v1/providers", READ, get(sso::settings::list))
-        .route("/v1/tokens", READ, get(access::tokens))
-        .route("/v1/invites", READ, get(joining::list))
-        .route("/v1/invites", CHANGE, post(joining::put))
-        .route("/v1/issuer", CHANGE, put(joining::put_issuer))
-        .route("/metrics", READ.and_observers().and_witnesses(), get(ready::metrics))
-        .route("/v1/snapshot", Access::to(Action::SaveBackup), get(backups::archive::save))
+        .route(api::ListRecords, READ, zones::routes::records)
+        .route(api::ListKeys, READ, tsig::routes::keys)
+        .route(api::ListZones, READ, zones::routes::zones)
+        .route(api::ExportZone, READ, zones::secondary::export::export_zone)
+        .route(api::ListSecondaries, READ, zones::routes::secondaries)
+        .route(api::ListNodes, READ.and_observers().and_witnesses(), nodes::list)
+        .route(api::AddNode, CHANGE, nodes::add)
+        .route(api::RemoveNode, CHANGE, nodes::remove)
+        .route(api::ListTakeovers, READ, takeover::routes::list_takeovers)
+        .route(api::TakeOverCluster, Access::to(Action::TakeOver), takeover::routes::take_over)
+        .route(api::ChooseSplitSide, Access::to(Action::TakeOver), takeover::routes::choose_side)
+        .route(api::FinishClusterUpgrade, CHANGE, upgrade::finish_upgrade)
+        .route(api::ListAudit, READ, audit::routes::audit)
+        .route(api::GetAuditRetention, READ, audit::routes::retention)
+        .route(api::VerifyAudit, READ.and_witnesses(), audit::routes::verify)
+        .route(api::GetIdentity, Access::to(Action::Identify).and_witnesses(), access::whoami)
+        .route(api::ListUsers, READ, access::users)
+        .route(api::ListProviders, READ, sso::settings::list)
+        .route(api::ListTokens, READ, access::tokens)
+        .route(api::ListInvites, READ, joining::list)
+        .route(api::InviteNode, CHANGE, joining::put)
+        .route(api::PutIssuer, CHANGE, joining::put_issuer)
+        .route(api::GetMetrics, READ.and_observers().and_witnesses(), ready::metrics)
+        .route(api::SaveBackup, Access::to(Action::SaveBackup), backups::archive::save)
 }
 
 /// Builds the routes for a node that has a token but no certificate yet, and for people who sign in. They are
 /// unauthenticated and rate-limited.
 fn anonymous_routes(control: Control) -> Router {
     Router::new()
-        .route("/join", post(joining::join))
-        .route("/sign-in", get(sso::sign_in::providers))
-        .route("/sign-in/browser", post(sso::sign_in::browser))
-        .route("/sign-in/device", post(sso::sign_in::device))
-        .route("/sign-in/finish", post(sso::sign_in::finish))
+        .route(api::JoinCluster::PATH, serve(api::JoinCluster, joining::join))
+        .route(
+            api::ListSignInProviders::PATH,
+            serve(api::ListSignInProviders, sso::sign_in::providers),
+        )
+        .route(api::StartBrowserSignIn::PATH, serve(api::StartBrowserSignIn, sso::sign_in::browser))
+        .route(api::StartDeviceSignIn::PATH, serve(api::StartDeviceSignIn, sso::sign_in::device))
+        .route(api::FinishSignIn::PATH, serve(api::FinishSignIn, sso::sign_in::finish))
         .layer(DefaultBodyLimit::max(JOIN_BODY_MAX))
         .layer(from_fn_with_state(control.clone(), limit_anonymous))
         .with_state(control)
@@ -218,15 +210,17 @@ fn anonymous_routes(control: Control) -> Router {
 /// Builds the unauthenticated liveness and readiness routes.
 fn liveness_routes(control: Control) -> Router {
     Router::new()
-        .route("/livez", get(ready::live))
-        .route("/readyz", get(ready::ready))
+        .route(api::GetLiveness::PATH, serve(api::GetLiveness, ready::live))
+        .route(api::GetReadiness::PATH, serve(api::GetReadiness, ready::ready))
         .with_state(control)
 }
 
 /// Builds `/livez`, `/readyz` and `/metrics` for the plain HTTP listener on loopback, which load balancers and
 /// Prometheus use.
 pub(crate) fn probe_routes(control: Control) -> Router {
-    let metrics = Router::new().route("/metrics", get(ready::metrics)).with_state(control.clone());
+    let metrics = Router::new()
+        .route(api::GetMetrics::PATH, serve(api::GetMetrics, ready::metrics))
+        .with_state(control.clone());
     metrics.merge(liveness_routes(control))
 }
 

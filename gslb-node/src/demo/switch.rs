@@ -4,7 +4,8 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::routing::{get, post};
-use gslb_api::{EndpointCause, EndpointHealth, HealthReply, HealthState, WaitParams, WaitReply};
+use gslb_api::operations::{GetHealth, WaitForRevision};
+use gslb_api::{EndpointCause, EndpointHealth, HealthReply, HealthState, WaitParams};
 use hickory_proto::rr::Name;
 use reqwest::{Client, Method};
 use std::io::{self, Write};
@@ -72,12 +73,12 @@ impl ControlState {
         loop {
             ticks.tick().await;
             // Retry after an error, because the user may have killed a node.
-            let health = self.api.get("/v1/health", &()).await;
+            let health = self.api.get(GetHealth).await;
             let Ok(HealthReply { revision, mut endpoints, .. }) = health else { continue };
             endpoints.retain(|endpoint| endpoint.region == region.id);
             if endpoints.iter().all(is_settled) {
                 let params = WaitParams { revision, timeout: "1s".to_owned() };
-                let reply = self.api.get::<WaitReply>("/v1/wait", &params).await;
+                let reply = self.api.get_with(WaitForRevision, &params).await;
                 if reply.is_ok_and(|reply| reply.serving.len() >= self.nodes.len()) {
                     return endpoints;
                 }

@@ -13,8 +13,7 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `PUT /v1/node/xdp`: switches this node between AF_XDP and sockets until it restarts. Requires the operator role,
-/// but no quorum.
+/// Handles the operation `SwitchXdp`.
 pub(crate) async fn switch_xdp(
     context: Arc<Context>,
     dns: Arc<Dns>,

@@ -19,7 +19,7 @@ use std::sync::Arc;
 const DS: u16 = 43;
 const DNSKEY: u16 = 48;
 
-/// `GET /v1/dnssec`: returns the zones with their signing keys.
+/// Handles the operation `GetDnssec`.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
     Read { state, read }: Read,

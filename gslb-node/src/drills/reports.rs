@@ -10,7 +10,7 @@ use gslb_state::drill::plan::FULL_SHARE;
 use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
 use std::sync::Arc;
 
-/// `GET /v1/drills`: lists the running drills and the drills that ended recently.
+/// Handles the operation `ListDrills`.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(params): Params<SettingsParams>,

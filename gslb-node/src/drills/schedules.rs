@@ -10,7 +10,7 @@ use gslb_state::drill::{Schedule, ScheduleOutcome};
 use gslb_state::safety::week::WEEK_MS;
 use std::sync::Arc;
 
-/// `GET /v1/drill-schedules`: lists the weekly drill schedules.
+/// Handles the operation `ListSchedules`.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(params): Params<SettingsParams>,

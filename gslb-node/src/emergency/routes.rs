@@ -11,7 +11,7 @@ use gslb_api::{EmergencyDelivery, EmergencyReply};
 use gslb_state::emergency::EmergencyId;
 use std::sync::Arc;
 
-/// `GET /v1/emergency-changes`: lists the emergency changes that are not committed yet, and those that were dropped.
+/// Handles the operation `ListEmergencyChanges`.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(params): Params<SettingsParams>,
@@ -21,7 +21,7 @@ pub(crate) async fn list(
     Ok(Json(EmergencyReply { revision: state.revision(), read, now_ms: now_ms(&state), changes }))
 }
 
-/// `GET /v1/emergency-changes/{id}`: returns the nodes that serve an uncommitted emergency change.
+/// Handles the operation `GetEmergencyDelivery`.
 pub(crate) async fn nodes(
     context: Arc<Context>,
     Path(text): Path<String>,

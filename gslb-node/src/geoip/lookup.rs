@@ -24,7 +24,7 @@ use tokio::io::AsyncWriteExt;
 
 const FAILED: &str = "cannot read the GeoIP data: see the node's log";
 
-/// `GET /v1/place-data/lookup`: returns the location that this node uses to steer an address.
+/// Handles the operation `LookUpAddress`.
 pub(crate) async fn lookup(
     geoip: Arc<Geoip>,
     Params(params): Params<LookupParams>,
@@ -42,8 +42,7 @@ pub(crate) async fn lookup(
     Ok(Json(run_low_priority(FAILED, locate).await?))
 }
 
-/// `POST /v1/place-data/diff`: returns which of this node's clients would move with the GeoIP files in the
-/// body. The files are not kept.
+/// Handles the operation `CompareGeoIp`.
 ///
 /// The files are sent to the node because client addresses never leave it.
 pub(crate) async fn diff(

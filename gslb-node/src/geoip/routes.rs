@@ -38,7 +38,7 @@ use tokio::time::Instant;
 /// Path at which members fetch GeoIP files from each other, by hash.
 pub(crate) const PEER_PATH: &str = "/v1/place-data/";
 
-/// `PUT /v1/place-data/files/{name}`: stores a GeoIP file for a later rollout.
+/// Handles the operation `UploadGeoIp`.
 pub(crate) async fn upload(
     geoip: Arc<Geoip>,
     operator: Operator,
@@ -120,7 +120,7 @@ pub(crate) fn may_roll_out(geoip: &Geoip, operator: &Operator) -> Result<()> {
     Ok(geoip.context.cluster.state().authorize(&who.name, &who.grant, &roll_out.into())?)
 }
 
-/// `GET /v1/place-data`: returns the GeoIP data that the nodes use, and the pending rollout.
+/// Handles the operation `GetGeoIp`.
 pub(crate) async fn place_data(
     reports: Arc<Reports>,
     Params(params): Params<ReadParams>,

@@ -14,7 +14,7 @@ use gslb_state::{HealthTransition, State};
 use std::sync::Arc;
 use tokio::time::timeout;
 
-/// `GET /v1/turns`: lists the health transitions with their reasons, newest first.
+/// Handles the operation `ListTransitions`.
 pub(crate) async fn transitions(
     context: Arc<Context>,
     Params(params): Params<ReadParams>,
@@ -39,7 +39,7 @@ pub(crate) async fn transitions(
     }))
 }
 
-/// `POST /v1/pulses/{endpoint}`: records a heartbeat of an endpoint that has a `push` monitor. Any node accepts it.
+/// Handles the operation `SendHeartbeat`.
 pub(crate) async fn heartbeat(
     probes: Arc<Probes>,
     operator: Operator,

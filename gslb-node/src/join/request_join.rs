@@ -1,6 +1,7 @@
 //! Sends the join request of a node that has only a token and no certificate yet.
 
 use super::error::JoinError;
+use gslb_api::operations::{JoinCluster, Operation};
 use gslb_api::{ErrorBody, JoinReply, JoinRequest};
 use gslb_consensus::dial::with_causes;
 use gslb_identity::{TlsTrouble, TokenFile, classify_tls_error};
@@ -70,7 +71,12 @@ fn client(token: &TokenFile) -> Result<Client, JoinError> {
 }
 
 async fn try_node(client: &Client, address: &str, request: &JoinRequest) -> JoinOutcome {
-    let answer = match client.post(format!("https://{address}/join")).json(request).send().await {
+    let answer = match client
+        .post(format!("https://{address}{}", JoinCluster::PATH))
+        .json(request)
+        .send()
+        .await
+    {
         Ok(answer) => answer,
         Err(error) => {
             let reason = match classify_tls_error(&error) {

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 /// Maximum number of networks in one report.
 const NETWORKS_MAX: usize = 1_000;
 
-/// `POST /v1/latency/reports`: stores the RTTs that a load balancer has measured. Any node accepts reports.
+/// Handles the operation `ReportRtts`.
 pub(crate) async fn report(
     tables: Arc<LatencyTables>,
     operator: Operator,
@@ -61,8 +61,7 @@ pub(crate) async fn report(
     Ok(Json(taken))
 }
 
-/// `GET /v1/latency`: returns a summary of the measurements, including where the fastest region is not the
-/// nearest.
+/// Handles the operation `GetLatency`.
 pub(crate) async fn latency(
     tables: Arc<LatencyTables>,
     Read { state, read }: Read,

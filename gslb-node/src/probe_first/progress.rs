@@ -47,7 +47,7 @@ impl Rounds {
     }
 }
 
-/// `GET /v1/config/probing`: lists the probes that this node is running for the caller's changes and previews.
+/// Handles the operation `ListProbeRounds`.
 pub(crate) async fn list(
     probe_first: Arc<ProbeFirst>,
     Extension(principal): Extension<Principal>,

@@ -9,8 +9,7 @@ use gslb_state::access::Action;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `GET /v1/queries`: returns the resolvers and client subnets that queried this node for a name. Requires the
-/// operator role.
+/// Handles the operation `SearchQueries`.
 pub(crate) async fn queries(
     context: Arc<Context>,
     logs: Arc<QueryLogs>,

@@ -50,8 +50,7 @@ pub(super) fn secrets(context: &Context, provider: &Provider) -> Result<Secrets,
         .map_err(|error| error.to_string())
 }
 
-/// `GET /v1/providers`: lists the OpenID Connect providers and their rules, without secrets. The node also
-/// checks that it can get the keys of each provider.
+/// Handles the operation `ListProviders`.
 pub(crate) async fn list(sso: Arc<Sso>, Read { state, read }: Read) -> Json<ProvidersReply> {
     let checks = state.providers.values().map(|it| sso.discoveries.refresh(it, Duration::ZERO));
     let problems = join_all(checks).await;

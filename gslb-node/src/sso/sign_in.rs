@@ -35,7 +35,7 @@ const PKCE_PREFIX: &str = "gslbpkce.";
 /// The characters that a form must escape.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// `GET /sign-in`: lists the providers with which people can sign in.
+/// Handles the operation `ListSignInProviders`.
 pub(crate) async fn providers(sso: Arc<Sso>) -> Result<Json<SignInProviders>> {
     sso.check_node()?;
     let state = sso.context.cluster.state();
@@ -44,7 +44,7 @@ pub(crate) async fn providers(sso: Arc<Sso>) -> Result<Json<SignInProviders>> {
     Ok(Json(SignInProviders { providers: for_people.map(|(name, _)| name.clone()).collect() }))
 }
 
-/// `POST /sign-in/browser`: returns the URL at which a sign-in through a browser starts.
+/// Handles the operation `StartBrowserSignIn`.
 pub(crate) async fn browser(
     sso: Arc<Sso>,
     Body(request): Body<BrowserRequest>,
@@ -60,7 +60,7 @@ pub(crate) async fn browser(
     Ok(Json(BrowserStart { url: url.into() }))
 }
 
-/// `POST /sign-in/device`: starts a sign-in with a device code.
+/// Handles the operation `StartDeviceSignIn`.
 pub(crate) async fn device(
     sso: Arc<Sso>,
     Body(request): Body<DeviceRequest>,
@@ -90,7 +90,7 @@ pub(crate) async fn device(
     }))
 }
 
-/// `POST /sign-in/finish`: redeems an authorization code or a device code for a bearer token.
+/// Handles the operation `FinishSignIn`.
 pub(crate) async fn finish(
     sso: Arc<Sso>,
     Extension(connection): Extension<ConnectionInfo>,

@@ -14,7 +14,7 @@ use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::takeover::Takeover;
 use std::sync::Arc;
 
-/// `GET /v1/takeovers`: lists past takeovers, lost nodes, conflicts and discarded changes.
+/// Handles the operation `ListTakeovers`.
 pub(crate) async fn list_takeovers(
     context: Arc<Context>,
     Read { state, read }: Read,
@@ -39,7 +39,7 @@ pub(crate) async fn list_takeovers(
     })
 }
 
-/// `POST /v1/takeovers`: turns the members that this node reaches into a working cluster, if they have no quorum.
+/// Handles the operation `TakeOverCluster`.
 pub(crate) async fn take_over(
     context: Arc<Context>,
     operator: Operator,
@@ -70,8 +70,7 @@ pub(crate) async fn take_over(
     }))
 }
 
-/// `POST /v1/takeovers/choice`: chooses the side of a split cluster that stays. The other nodes save their changes and
-/// rejoin.
+/// Handles the operation `ChooseSplitSide`.
 pub(crate) async fn choose_side(
     context: Arc<Context>,
     operator: Operator,

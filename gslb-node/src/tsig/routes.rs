@@ -7,7 +7,7 @@ use gslb_model::DnsName;
 use gslb_model::zone::type_mnemonic;
 use gslb_state::tsig::TsigKey;
 
-/// `GET /v1/keys`: lists the TSIG keys for DNS updates, without their secrets.
+/// Handles the operation `ListKeys`.
 pub(crate) async fn keys(Read { state, read }: Read) -> Json<KeysReply> {
     let line = |(name, key): (&DnsName, &TsigKey)| KeyLine {
         name: name.to_string(),

@@ -10,7 +10,7 @@ use gslb_model::AppId;
 use gslb_state::State;
 use std::sync::Arc;
 
-/// `GET /v1/webhooks`: lists the webhooks, without their URLs and secrets.
+/// Handles the operation `ListWebhooks`.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<WebhooksReply> {
     Json(WebhooksReply { revision: state.revision(), read, webhooks: lines(&state).collect() })
 }
@@ -31,7 +31,7 @@ fn lines(state: &State) -> impl Iterator<Item = WebhookLine> {
     })
 }
 
-/// `POST /v1/webhooks/{name}/test`: sends one test message from this node.
+/// Handles the operation `TestWebhook`.
 pub(crate) async fn test(
     context: Arc<Context>,
     operator: Operator,

@@ -14,7 +14,7 @@ use gslb_state::records::DynamicRecordRef;
 use gslb_state::secondaries::{Client, Secondary};
 use std::sync::Arc;
 
-/// `GET /v1/zones`: returns every zone with its serial, and the primaries of the secondary zones.
+/// Handles the operation `ListZones`.
 pub(crate) async fn zones(Read { state, read }: Read) -> Json<ZonesReply> {
     let line = |apex: &DnsName| {
         let zone = state.zone(apex);
@@ -52,7 +52,7 @@ fn primary(state: &State, apex: &DnsName) -> Option<PrimaryLine> {
     })
 }
 
-/// `GET /v1/records`: returns the dynamic records, which are stored outside the traffic file.
+/// Handles the operation `ListRecords`.
 pub(crate) async fn records(Read { state, read }: Read) -> Json<RecordsReply> {
     let line = |DynamicRecordRef { zone, record, hidden }: DynamicRecordRef<'_>| {
         let (rtype, data) = presentation(record);
@@ -63,7 +63,7 @@ pub(crate) async fn records(Read { state, read }: Read) -> Json<RecordsReply> {
     Json(RecordsReply { revision: state.revision(), read, records })
 }
 
-/// `GET /v1/secondaries`: returns the secondary servers, their lag, and the last transfer of each zone to each server.
+/// Handles the operation `ListSecondaries`.
 pub(crate) async fn secondaries(
     zones: Arc<Zones>,
     Read { state, read }: Read,

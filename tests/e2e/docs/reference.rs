@@ -3,18 +3,14 @@
 //!
 //! `cargo fixup` regenerates the committed files.
 
-use crate::docs::openapi::doc_summary;
+use crate::docs::openapi::summary;
+use gslb_api::operations::schema::descriptions;
 use gslb_model::document;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::{programs, tree, wait};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::process::Command;
-use syn::parse::ParseStream;
-use syn::{Attribute, Fields, Ident, Item, ItemEnum, LitStr, Token, Type, Variant};
-
-/// The sources of the daemon, which contain the route table and its handlers.
-const DAEMON: &str = "gslb-node/src";
 
 /// The environment variable that makes the tests write the pages instead of checking them.
 const WRITE: &str = "GSLB_WRITE_REFERENCE";
@@ -53,150 +49,16 @@ fn metrics_reference_matches_node() {
     check_or_write("docs/reference/metrics.md", &format!("{head}{}\n", rows.join("\n")));
 }
 
-/// Returns the first paragraph of a function's doc comment as one line.
-fn documentation(source: &str, function: &str) -> Option<String> {
-    let lines: Vec<&str> = source.lines().collect();
-    let index = lines.iter().position(|line| line.contains(&format!(" fn {function}(")))?;
-    let mut above: Vec<&str> = lines[..index]
-        .iter()
-        .rev()
-        .map_while(|line| line.strip_prefix("///"))
-        .map(str::trim)
-        .collect();
-    above.reverse();
-    Some(above.split(|line| line.is_empty()).next().unwrap_or_default().join(" "))
-}
-
-/// Returns the operator routes as tuples of path, method and handler, such as `apply::sums`.
-pub(crate) fn routes() -> Vec<(String, String, String)> {
-    let source =
-        std::fs::read_to_string(tree::root().join(DAEMON).join("control/routes.rs")).unwrap();
-    let source = source.split_once("fn probe_routes(").expect("routes.rs defines probe_routes").0;
-    let mut found = Vec::new();
-    for call in source.split(".route(").skip(1) {
-        let Some((path, rest)) =
-            call.trim_start().strip_prefix('"').and_then(|c| c.split_once('"'))
-        else {
-            continue;
-        };
-        let rest = rest.split("\n        .").next().unwrap_or_default();
-        for method in ["get", "post", "put", "delete"] {
-            for (offset, _) in rest.match_indices(&format!("{method}(")) {
-                let starts =
-                    rest[..offset].chars().next_back().is_none_or(|c| !c.is_alphanumeric());
-                let handler =
-                    rest[offset + method.len() + 1..].split(')').next().unwrap_or_default();
-                if starts {
-                    found.push((path.to_owned(), method.to_uppercase(), handler.trim().to_owned()));
-                }
-            }
-        }
-    }
-    found.extend(change_routes());
-    found
-}
-
-/// One entry of the API's `changes!` macro, which lists the requests that change the cluster.
-struct Change {
-    variant: String,
-    request: String,
-    method: String,
-    path: String,
-    has_own_reply: bool,
-    summary: String,
-}
-
-pub(crate) fn table_of_changes() -> ItemEnum {
-    let file = tree::root().join("gslb-node/api/src/changes/mod.rs");
-    let items = syn::parse_file(&std::fs::read_to_string(file).unwrap()).unwrap().items;
-    let table = items.into_iter().find_map(|item| match item {
-        Item::Macro(call) if call.mac.path.is_ident("changes") => Some(call.mac.tokens),
-        _ => None,
-    });
-    syn::parse2(table.unwrap()).unwrap()
-}
-
-fn changes() -> Vec<Change> {
-    let row = |variant: Variant| {
-        let is_route = |attribute: &&Attribute| {
-            ["at", "own"].iter().any(|name| attribute.path().is_ident(name))
-        };
-        let route = variant.attrs.iter().find(is_route).unwrap();
-        let parse = |input: ParseStream<'_>| {
-            let method: Ident = input.parse()?;
-            input.parse::<Token![,]>()?;
-            Ok((method.to_string(), input.parse::<LitStr>()?.value()))
-        };
-        let (method, path) = route.parse_args_with(parse).unwrap();
-        let Fields::Unnamed(request) = &variant.fields else { panic!("{}", variant.ident) };
-        let Type::Path(request) = &request.unnamed[0].ty else { panic!("{}", variant.ident) };
-        let summary = doc_summary(&variant.attrs).unwrap();
-        Change {
-            variant: variant.ident.to_string(),
-            request: request.path.require_ident().unwrap().to_string(),
-            method,
-            path,
-            has_own_reply: route.path().is_ident("own"),
-            // Start in lower case, like the summaries of the other handlers.
-            summary: summary[..1].to_lowercase() + &summary[1..],
-        }
-    };
-    table_of_changes().variants.into_iter().map(row).collect()
-}
-
-fn change_routes() -> impl Iterator<Item = (String, String, String)> {
-    let common = changes().into_iter().filter(|change| !change.has_own_reply);
-    common.map(|change| (change.path, change.method, format!("{CHANGE_PREFIX}{}", change.variant)))
-}
-
-/// A prefix for handler names, such as `change::Name`. It marks a handler that is generated by the API's `changes!`
-/// macro.
-const CHANGE_PREFIX: &str = "change::";
-
-/// Returns the source of a synthetic handler function for an entry of the API's `changes!` macro.
-fn change_source(variant: &str) -> String {
-    let Change { request, method, path, summary: words, .. } =
-        changes().into_iter().find(|change| change.variant == variant).unwrap();
-    let from = if method == "DELETE" { "Params" } else { "Body" };
-    format!(
-        "/// `{method} {path}`: {words}\nasync fn {variant}(operator: Operator, ask: {from}<{request}>) -> Result<Json<Applied>, ApiError> {{}}\n"
-    )
-}
-
-/// Returns the source text that contains a handler, and the handler's function name.
-pub(crate) fn source_of(handler: &str) -> (String, String) {
-    if let Some(variant) = handler.strip_prefix(CHANGE_PREFIX) {
-        return (change_source(variant), variant.to_owned());
-    }
-    let (module, function) = handler.rsplit_once("::").unwrap();
-    let (suffix, signature) =
-        (format!("{}.rs", module.replace("::", "/")), format!(" fn {function}("));
-    let files = tree::files(DAEMON, ".rs").into_iter().filter(|file| file.ends_with(&suffix));
-    let sources = files.map(|file| std::fs::read_to_string(file).unwrap());
-    let mut sources: Vec<String> = sources.filter(|source| source.contains(&signature)).collect();
-    assert_eq!(sources.len(), 1, "{handler} must name exactly one function");
-    (sources.remove(0), function.to_owned())
-}
-
 #[test]
 fn api_reference_matches_routes() {
     let mut text = "# API\n\nGenerated from the code: every path that operators and programs can call. Requests and responses are JSON, as \
                     `gslbctl --json`\nprints them; `gslbctl api` prints every field with its meaning, as an OpenAPI\n3.1 document; nodes serve it at `/v1/openapi.json`.\n\n\
                     | path | method | what it does |\n|---|---|---|\n"
         .to_owned();
-    let mut all = routes();
-    all.sort();
-    assert!(all.len() > 50, "{all:?}");
-    for (path, method, handler) in all {
-        let (source, function) = source_of(&handler);
-        let summary = documentation(&source, &function);
-        // Remove the method and the path, with which the handler's doc comment starts.
-        let summary =
-            summary.as_deref().and_then(|text| text.split_once("`: ")).map(|(_, rest)| rest);
-        let summary = summary
-            .unwrap_or_else(|| panic!("{handler} needs a doc comment that describes the route"))
-            .trim_end_matches('.');
-        let _ = writeln!(text, "| `{path}` | {method} | {} |", summary.replace('|', "\\|"));
+    for operation in descriptions() {
+        let summary = summary(&operation).trim_end_matches('.').replace('|', "\\|");
+        let _ =
+            writeln!(text, "| `{}` | {} | {summary} |", operation.path, operation.method.as_str());
     }
     check_or_write("docs/reference/api.md", &text);
 }

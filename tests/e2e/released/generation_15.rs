@@ -3,7 +3,6 @@
 use super::generation_14::{Reopened, every_node_serves_the_stored_records};
 use super::{NODES, assert_state_round_trips, column, finish_upgrade, start};
 use gslb_backup::BackupFile;
-use gslb_state::Generation;
 use gslb_tests::client::Query;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};

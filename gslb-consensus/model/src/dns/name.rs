@@ -13,6 +13,7 @@ pub const LABEL_MAX: usize = 63;
 
 /// An absolute domain name, stored in uncompressed wire format with ASCII letters in lower case.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(with = "String", inline))]
 #[serde(try_from = "String", into = "String")]
 pub struct DnsName(Arc<[u8]>);
 

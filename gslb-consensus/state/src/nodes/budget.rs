@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 /// The resources that a node may use to build a large change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Budget {
     /// The peak memory of the whole node during the build, in bytes.
     pub memory_bytes: u64,

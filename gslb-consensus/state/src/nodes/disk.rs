@@ -18,6 +18,7 @@ const HANG_MS: u64 = 5_000;
 
 /// How low a node is on disk space. The variants are ordered by severity.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum SpaceLevel {
     #[default]
@@ -32,6 +33,7 @@ pub enum SpaceLevel {
 
 /// The free disk space that a node reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Space {
     /// Free bytes in the file system of the data directory. `None` if the operating system did not report them.
     pub free_bytes: Option<u64>,
@@ -43,6 +45,7 @@ pub struct Space {
 
 /// Latency statistics of commits to the log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DiskPace {
     /// Number of commits since the node started.
     pub commits: u64,

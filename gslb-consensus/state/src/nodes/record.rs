@@ -32,6 +32,7 @@ impl State {
 
 /// The identity and addresses of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KnownNode {
     /// The node ID.
     pub id: u64,

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// A resource that a node lacks, so that a failed connection shows nothing about the other end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Shortage {
     /// File descriptors.

@@ -49,6 +49,7 @@ pub use zones::retransfer::RetransferRequest;
 pub use zones::secondary::{RemoveSecondaryRequest, SecondaryRequest};
 pub use zones::tsig_key::{KeyRequest, RemoveKeyRequest};
 
+use super::operations::Method;
 use super::{ErrorBody, ErrorCode, ParentLine};
 use gslb_model::PoolId;
 use gslb_model::document::units::parse_ms;
@@ -64,25 +65,28 @@ use std::str::FromStr;
 
 /// Generates the enum of all changes, their routes, and the conversion from request to command.
 ///
-/// The attribute `at` declares the route of a change. The attribute `own` declares a route whose handler returns a
-/// dedicated response type. Path parameters are fields of the request.
+/// The attribute `at` declares the dedicated route of a change. Path parameters are fields of the request.
 macro_rules! changes {
     ($(#[$of:meta])* pub enum $changes:ident {
-        $(#[doc = $doc:literal] #[$kind:ident($method:ident, $path:literal)] $name:ident($request:ty),)+
+        $(#[doc = $doc:literal] $(#[at($method:ident, $path:literal)])? $name:ident($request:ty),)+
     }) => {
         #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
         $(#[$of])*
         pub enum $changes {
             $(#[doc = $doc] $name($request),)+
         }
 
-        /// The dedicated route of each change. `POST /v1/changes` also accepts every change.
-        pub const ROUTES: &[Route] = &[$(Route {
+        /// The dedicated routes that reply with [`Applied`](crate::Applied). `POST /v1/changes` accepts every change.
+        pub const CHANGE_ROUTES: &[ChangeRoute] = &[$($(ChangeRoute {
             change: stringify!($name),
-            method: stringify!($method),
+            method: Method::$method,
             path: $path,
-            has_own_reply: changes!(@$kind),
-        },)+];
+            #[cfg(feature = "schema")]
+            summary: $doc,
+            #[cfg(feature = "schema")]
+            request: <$request as crate::operations::schema::Described>::CONTENT,
+        },)?)+];
 
         impl $changes {
             pub fn proposal(&self, on: &RequestContext<'_>) -> Result<Proposal> {
@@ -92,8 +96,6 @@ macro_rules! changes {
             }
         }
     };
-    (@at) => { false };
-    (@own) => { true };
 }
 
 changes! {
@@ -101,169 +103,164 @@ changes! {
     #[serde(rename_all = "snake_case", deny_unknown_fields)]
     pub enum ChangeRequest {
         /// Sets the weight of a region.
-        #[at(POST, "/v1/weights")]
+        #[at(Post, "/v1/weights")]
         Weight(WeightRequest),
         /// Sets the share of one of a name's pools.
-        #[at(POST, "/v1/shifts")]
+        #[at(Post, "/v1/shifts")]
         Shift(ShiftRequest),
         /// Drains a region, endpoint or address, or forces its state.
-        #[at(POST, "/v1/overrides")]
+        #[at(Post, "/v1/overrides")]
         Override(OverrideRequest),
         /// Ends a drain or a forced state.
-        #[at(DELETE, "/v1/overrides/{target}")]
+        #[at(Delete, "/v1/overrides/{target}")]
         Clear(ClearRequest),
         /// Acknowledges a dropped emergency change, which ends its warning.
-        #[at(POST, "/v1/emergency-changes/{id}/acknowledge")]
+        #[at(Post, "/v1/emergency-changes/{id}/acknowledge")]
         AcknowledgeEmergency(AcknowledgeRequest),
         /// Keeps a configuration that would otherwise be rolled back automatically.
-        #[at(POST, "/v1/history/{revision}/confirm")]
+        #[at(Post, "/v1/history/{revision}/confirm")]
         Confirm(ConfirmRequest),
         /// Fails back to a recovered region.
-        #[at(POST, "/v1/regions/{region}/resume")]
+        #[at(Post, "/v1/regions/{region}/resume")]
         Resume(ResumeRequest),
         /// Changes the active site of a name with manual failback.
-        #[at(POST, "/v1/switchovers")]
+        #[at(Post, "/v1/switchovers")]
         Switchover(SwitchoverRequest),
         /// Applies health check results that the mass-failure brake has frozen.
-        #[at(POST, "/v1/brakes/{pool}")]
+        #[at(Post, "/v1/brakes/{pool}")]
         Accept(AcceptRequest),
         /// Pauses the health checks of a region, or resumes them.
-        #[at(POST, "/v1/regions/{region}/pause-probes")]
+        #[at(Post, "/v1/regions/{region}/pause-probes")]
         PauseProbes(PauseProbesRequest),
         /// Accepts the present response times and errors of a region as normal.
-        #[at(POST, "/v1/regions/{region}/relearn")]
+        #[at(Post, "/v1/regions/{region}/relearn")]
         Relearn(RelearnRequest),
         /// Rolls back the table of measured RTTs, or resumes its updates.
-        #[at(POST, "/v1/latency/rollback")]
+        #[at(Post, "/v1/latency/rollback")]
         HoldLatency(HoldLatencyRequest),
         /// Rolls out GeoIP data to all nodes.
-        #[at(PUT, "/v1/place-data")]
+        #[at(Put, "/v1/place-data")]
         PlaceData(PlaceDataRequest),
         /// Sets the dynamic records of one name and type.
-        #[at(PUT, "/v1/records/{name}")]
+        #[at(Put, "/v1/records/{name}")]
         Record(RecordRequest),
         /// Removes dynamic records.
-        #[at(DELETE, "/v1/records/{name}")]
+        #[at(Delete, "/v1/records/{name}")]
         RemoveRecord(RemoveRecordRequest),
         /// Adds or changes a TSIG key for DNS updates or zone transfers.
-        #[at(PUT, "/v1/keys/{name}")]
+        #[at(Put, "/v1/keys/{name}")]
         Key(KeyRequest),
         /// Removes a TSIG key.
-        #[at(DELETE, "/v1/keys/{name}")]
+        #[at(Delete, "/v1/keys/{name}")]
         RemoveKey(RemoveKeyRequest),
         /// Allows a secondary server to transfer zones, or changes its settings.
-        #[at(PUT, "/v1/secondaries/{name}")]
+        #[at(Put, "/v1/secondaries/{name}")]
         Secondary(SecondaryRequest),
         /// Removes a secondary server.
-        #[at(DELETE, "/v1/secondaries/{name}")]
+        #[at(Delete, "/v1/secondaries/{name}")]
         RemoveSecondary(RemoveSecondaryRequest),
         /// Forces a full transfer of a secondary zone, regardless of the primary's serial.
-        #[at(POST, "/v1/zones/{zone}/retransfer")]
+        #[at(Post, "/v1/zones/{zone}/retransfer")]
         Retransfer(RetransferRequest),
         /// Serves the held version of a secondary zone or catalog.
-        #[at(POST, "/v1/zones/{zone}/accept")]
+        #[at(Post, "/v1/zones/{zone}/accept")]
         AcceptTransfer(AcceptTransferRequest),
         /// Starts a drill.
-        #[own(POST, "/v1/drills")]
         Drill(DrillRequest),
         /// Stops a drill; by default, traffic returns immediately.
-        #[at(POST, "/v1/drills/{id}/stop")]
+        #[at(Post, "/v1/drills/{id}/stop")]
         StopDrill(StopRequest),
         /// Schedules a weekly drill.
-        #[at(PUT, "/v1/drill-schedules/{name}")]
+        #[at(Put, "/v1/drill-schedules/{name}")]
         Schedule(ScheduleRequest),
         /// Removes a weekly drill schedule.
-        #[at(DELETE, "/v1/drill-schedules/{name}")]
+        #[at(Delete, "/v1/drill-schedules/{name}")]
         RemoveSchedule(RemoveScheduleRequest),
         /// Sets a safety rule.
-        #[at(PUT, "/v1/rules/{name}")]
+        #[at(Put, "/v1/rules/{name}")]
         Rule(RuleRequest),
         /// Removes a safety rule.
-        #[at(DELETE, "/v1/rules/{name}")]
+        #[at(Delete, "/v1/rules/{name}")]
         RemoveRule(RemoveRuleRequest),
         /// Adds the safety rules that every new cluster has.
-        #[at(POST, "/v1/default-rules")]
+        #[at(Post, "/v1/default-rules")]
         DefaultRules(DefaultRulesRequest),
         /// Assigns a role to a user, or changes the user's role.
-        #[at(PUT, "/v1/users/{name}")]
+        #[at(Put, "/v1/users/{name}")]
         User(UserRequest),
         /// Revokes all permissions of a user.
-        #[at(DELETE, "/v1/users/{name}")]
+        #[at(Delete, "/v1/users/{name}")]
         RemoveUser(RemoveUserRequest),
         /// Lets a removed identity of a provider sign in again.
-        #[at(POST, "/v1/users/{name}/restore")]
+        #[at(Post, "/v1/users/{name}/restore")]
         RestoreUser(RestoreUserRequest),
         /// Adds or replaces an OpenID Connect provider.
-        #[at(PUT, "/v1/providers/{name}")]
+        #[at(Put, "/v1/providers/{name}")]
         Provider(ProviderRequest),
         /// Removes an OpenID Connect provider, which ends its sign-ins.
-        #[at(DELETE, "/v1/providers/{name}")]
+        #[at(Delete, "/v1/providers/{name}")]
         RemoveProvider(RemoveProviderRequest),
         /// Gives a role to the holders of certain claims.
-        #[at(PUT, "/v1/provider-rules/{name}")]
+        #[at(Put, "/v1/provider-rules/{name}")]
         ProviderRule(ProviderRuleRequest),
         /// Removes a rule of a provider.
-        #[at(DELETE, "/v1/provider-rules/{name}")]
+        #[at(Delete, "/v1/provider-rules/{name}")]
         RemoveProviderRule(RemoveProviderRuleRequest),
         /// Creates a bearer token; only its hash is sent.
-        #[at(POST, "/v1/tokens")]
+        #[at(Post, "/v1/tokens")]
         Token(NewToken),
         /// Revokes a bearer token.
-        #[at(DELETE, "/v1/tokens/{name}")]
+        #[at(Delete, "/v1/tokens/{name}")]
         RemoveToken(RemoveTokenRequest),
         /// Adds or replaces a webhook that announces incidents.
-        #[at(PUT, "/v1/webhooks/{name}")]
+        #[at(Put, "/v1/webhooks/{name}")]
         Webhook(WebhookRequest),
         /// Removes a webhook.
-        #[at(DELETE, "/v1/webhooks/{name}")]
+        #[at(Delete, "/v1/webhooks/{name}")]
         RemoveWebhook(RemoveWebhookRequest),
         /// Sets how long the nodes keep audit records.
-        #[at(PUT, "/v1/audit/retention")]
+        #[at(Put, "/v1/audit/retention")]
         AuditRetention(AuditRetentionRequest),
         /// Adds a node and assigns its ID; the node joins once it is running.
-        #[own(POST, "/v1/nodes")]
         Node(NewNode),
         /// Removes a node permanently, by ID or name.
-        #[own(DELETE, "/v1/nodes/{node}")]
         RemoveNode(RemoveNodeRequest),
         /// Readmits a member that has lost its data directory.
-        #[at(POST, "/v1/nodes/{node}/readmit")]
+        #[at(Post, "/v1/nodes/{node}/readmit")]
         ReadmitNode(ReadmitNodeRequest),
         /// Promotes, demotes, drains or replaces a node.
-        #[at(POST, "/v1/nodes/{node}/seat")]
+        #[at(Post, "/v1/nodes/{node}/seat")]
         NodeRole(SeatRequest),
         /// Enables or disables autopilot, which replaces a dead voter with a learner.
-        #[at(POST, "/v1/autopilot")]
+        #[at(Post, "/v1/autopilot")]
         Autopilot(AutopilotRequest),
         /// Invites a new node; only the hash of its token is sent.
-        #[own(POST, "/v1/invites")]
         Invite(InviteRequest),
         /// Revokes an invite.
-        #[at(DELETE, "/v1/invites/{node}")]
+        #[at(Delete, "/v1/invites/{node}")]
         RemoveInvite(RemoveInviteRequest),
         /// Drains, withdraws or announces an anycast site, or starts a site drill.
-        #[at(POST, "/v1/anycast/{site}")]
+        #[at(Post, "/v1/anycast/{site}")]
         SiteRoute(SiteRouteRequest),
         /// Sets the minimum number of announced anycast sites.
-        #[at(PUT, "/v1/anycast")]
+        #[at(Put, "/v1/anycast")]
         MinSites(MinSitesRequest),
         /// Starts signing a zone with a new or imported key.
-        #[at(POST, "/v1/dnssec/{zone}")]
+        #[at(Post, "/v1/dnssec/{zone}")]
         SignZone(SignZoneRequest),
         /// Starts, continues or abandons a KSK rollover.
-        #[at(POST, "/v1/dnssec/{zone}/rollover")]
+        #[at(Post, "/v1/dnssec/{zone}/rollover")]
         Rollover(RolloverRequest),
         /// Switches a signed zone between NSEC3, which hides its names, and NSEC.
-        #[at(PUT, "/v1/dnssec/{zone}/names")]
+        #[at(Put, "/v1/dnssec/{zone}/names")]
         HideNames(HideNamesRequest),
         /// Signs a zone's records with a new ZSK, or with the KSK again.
-        #[at(PUT, "/v1/dnssec/{zone}/zone-key")]
+        #[at(Put, "/v1/dnssec/{zone}/zone-key")]
         ZoneSigning(ZoneSigningRequest),
         /// Stops signing a zone once its DS record has expired from caches, or immediately with `force`.
-        #[at(DELETE, "/v1/dnssec/{zone}")]
+        #[at(Delete, "/v1/dnssec/{zone}")]
         DisableZone(DisableZoneRequest),
         /// Stops signing a zone immediately. This is the same as `disable_zone` with `force`.
-        #[own(POST, "/v1/changes")]
         UnsignZone(UnsignZoneRequest),
     }
 }
@@ -295,17 +292,21 @@ impl ChangeRequest {
     }
 }
 
+/// The dedicated route of a change. `DELETE` has the fields of the request in the query, other methods in the body.
 #[derive(Clone, Copy, Debug)]
-pub struct Route {
+pub struct ChangeRoute {
     /// The name of the variant in [`ChangeRequest`].
-    pub change: &'static str,
-    pub method: &'static str,
+    change: &'static str,
+    pub method: Method,
     /// The URL path. `{field}` is a placeholder for a field of the request.
     pub path: &'static str,
-    pub has_own_reply: bool,
+    #[cfg(feature = "schema")]
+    pub(crate) summary: &'static str,
+    #[cfg(feature = "schema")]
+    pub(crate) request: crate::operations::schema::Content,
 }
 
-impl Route {
+impl ChangeRoute {
     /// Returns the name of the change in JSON, which is the variant name in snake case.
     pub fn json_name(&self) -> String {
         let mut name = String::new();

@@ -1,12 +1,13 @@
 //! Users, tokens and roles.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_model::DnsName;
 use gslb_state::{Grant, Revision, Role};
 use serde::{Deserialize, Serialize};
 
 /// A role, and the zones, regions and apps that it is limited to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GrantShape {
     /// The role: `viewer`, `operator`, `admin` or `reporter`. A reporter may only submit RTT reports.
@@ -78,6 +79,7 @@ impl TryFrom<GrantShape> for Grant {
 
 /// The response to `GET /v1/whoami`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WhoReply {
     /// The caller's name.
     pub name: String,
@@ -91,9 +93,10 @@ pub struct WhoReply {
 
 /// The response to `GET /v1/users`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct UsersReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -106,6 +109,7 @@ pub struct UsersReply {
 
 /// A user of the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct UserLine {
     /// The user's name, as it appears in the user's certificate.
     pub name: String,
@@ -121,9 +125,10 @@ pub struct UserLine {
 
 /// The response to `GET /v1/tokens`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TokensReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -135,6 +140,7 @@ pub struct TokensReply {
 
 /// A bearer token, without its hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TokenLine {
     /// The name of the token.
     pub name: String,

@@ -1,6 +1,6 @@
 //! The status of anycast sites and their routes.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use gslb_state::anycast::Route;
 use serde::{Deserialize, Serialize};
@@ -10,9 +10,10 @@ pub const STAYS_PATH: &str = "/v1/anycast/stays/";
 
 /// The response to `GET /v1/anycast`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnycastReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -28,6 +29,7 @@ pub struct AnycastReply {
 
 /// An anycast site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SiteLine {
     /// The name of the site.
     pub site: String,
@@ -47,6 +49,7 @@ pub struct SiteLine {
 
 /// A node of an anycast site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SiteNode {
     /// The name of the node.
     pub node: String,
@@ -60,6 +63,7 @@ pub struct SiteNode {
 
 /// A node's report on the anycast routes that it announces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnycastReport {
     /// The name of the node's site.
     pub site: String,
@@ -83,6 +87,7 @@ pub struct AnycastReport {
 
 /// The state of a node's IPv4 or IPv6 routes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FamilyLine {
     /// The address family: `ipv4` or `ipv6`.
     pub family: AddressFamily,
@@ -94,6 +99,7 @@ pub struct FamilyLine {
 
 /// Whether an anycast node can serve clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum SiteCondition {
     #[default]
@@ -105,6 +111,7 @@ pub enum SiteCondition {
 
 /// A BGP router to which a node announces its routes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RouterLine {
     /// The address of the router.
     pub address: String,

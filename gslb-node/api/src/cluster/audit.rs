@@ -1,12 +1,13 @@
 //! The audit trail, which records every accepted change.
 
-use crate::{Consistency, ReadLabel, TrailVerification, revision};
+use crate::{Consistency, ReadLabel, RevisionText, TrailVerification};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/audit`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AuditParams {
     /// Returns only changes within this period before now, such as `2h`.
@@ -28,9 +29,10 @@ pub struct AuditParams {
 
 /// The response to `GET /v1/audit`: audit records, oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -50,11 +52,12 @@ pub struct AuditReply {
 
 /// The audit record of an accepted change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditLine {
     /// The record's position in the hash chain; 0 if the record predates the chain.
     pub number: u64,
     /// The revision of the change.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time of the change, in ms since 1970.
     pub at_ms: u64,
@@ -87,6 +90,7 @@ pub struct AuditLine {
 
 /// The origin of an audited emergency change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EmergencyOrigin {
     /// The ID of the emergency change.
     pub id: String,
@@ -96,11 +100,12 @@ pub struct EmergencyOrigin {
 
 /// The response to `GET /v1/audit/verify`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditVerdict {
     /// The node whose audit files were checked.
     pub node: String,
     /// The revision of the replicated state that the files were compared with.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub verdict: TrailVerification,
@@ -115,9 +120,10 @@ pub struct AuditVerdict {
 
 /// The response to `GET /v1/audit/retention`. Without limits, all records are kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AuditRetentionReply {
     /// The revision that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -129,6 +135,7 @@ pub struct AuditRetentionReply {
 
 /// The parameters of `GET /v1/audit/records`, with which nodes fetch audit records from each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RecordsParams {
     pub first: u64,

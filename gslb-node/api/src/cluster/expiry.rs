@@ -22,6 +22,7 @@ string_enum! {
 
 /// A certificate or token that a person must renew.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Expiry {
     /// `ca`, `issuer`, `node`, `user`, `token`, `dns` (DNS over TLS), `probe` (a client certificate) or `trusted_ca`.
     pub kind: ExpiryKind,

@@ -1,15 +1,16 @@
 //! Invites, and the requests and responses with which a node joins the cluster.
 
-use crate::{ReadLabel, TimerProfile, revision};
+use crate::{ReadLabel, RevisionText, TimerProfile};
 use gslb_state::KnownNode;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `POST /v1/invites`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Invited {
     /// The revision at which the invite was committed.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The cluster's name.
     pub cluster: String,
@@ -23,9 +24,10 @@ pub struct Invited {
 
 /// The response to `GET /v1/invites`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InvitesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -40,6 +42,7 @@ pub struct InvitesReply {
 
 /// An invite, without the hash of its token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct InviteLine {
     /// The name of the invited node.
     pub name: String,
@@ -57,6 +60,7 @@ pub struct InviteLine {
 
 /// The body of `PUT /v1/issuer`, which installs the key with which the nodes sign node certificates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct IssuerRequest {
     /// The issuing key, encrypted with the cluster key, in hexadecimal.
@@ -74,6 +78,7 @@ pub struct IssuerRequest {
 
 /// The body of `POST /join`, sent by a new node whose only credential is its invite token.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct JoinRequest {
     /// The full text of the invite token.
@@ -84,6 +89,7 @@ pub struct JoinRequest {
 
 /// The response to `POST /join`. It contains the cluster key, so it must be kept secret.
 #[derive(Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct JoinReply {
     /// The cluster's name.
     pub cluster: String,
@@ -114,6 +120,7 @@ pub struct JoinReply {
 
 /// The body of `POST /v1/certificate`, with which a node requests a new certificate from another node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct CertificateRequest {
     /// The certificate signing request, in PEM format.
@@ -122,6 +129,7 @@ pub struct CertificateRequest {
 
 /// The response to `POST /v1/certificate`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CertificateReply {
     /// The new certificate chain, in PEM format.
     pub certificate: String,

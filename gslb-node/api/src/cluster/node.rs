@@ -2,7 +2,7 @@
 
 use crate::{
     AnycastReport, Budget, CertificateReport, DiskPace, FeedLine, NodeStatus, PendingChange,
-    ProbeTiming, ReadLabel, ServfailLine, Space, XdpLine, revision,
+    ProbeTiming, ReadLabel, RevisionText, ServfailLine, Space, XdpLine,
 };
 use gslb_model::DnsName;
 use gslb_state::{Generation, Revision};
@@ -12,6 +12,7 @@ use std::net::SocketAddr;
 
 /// The response to `GET /v1/node`: a node's report on its own state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeReport {
     /// The ID of the node.
     pub id: u64,
@@ -78,10 +79,10 @@ pub struct NodeReport {
     /// The newest format generation that the node's version can read.
     pub reads_generation: Generation,
     /// The revision of the node's replicated state.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The revision from which the node answers DNS queries. A witness reports the revision that it has applied.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub served: Revision,
     /// The progress of a large change. Present while the node is building its serving data, or after it has given up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -134,6 +135,7 @@ pub struct NodeReport {
 
 /// A summary of a node's `node.toml`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeSettings {
     /// The node's site. Empty if `site` is not set.
     pub site: String,
@@ -156,6 +158,7 @@ pub struct NodeSettings {
 
 /// The unfinished builds that delay the activation of a latency table or of GeoIP data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PendingBuilds {
     /// How long the node has been building a latency table, in ms. Absent if it has none to build.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -174,6 +177,7 @@ impl NodeReport {
 
 /// The state of a node's connection to a peer.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Way {
     /// Whether the peer responded within the last 5 s.
     pub heard: bool,
@@ -203,6 +207,7 @@ string_enum! {
 
 /// The way in which a request to a peer failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Miss {
     /// The host is reachable, but refused the connection.
@@ -217,6 +222,7 @@ pub enum Miss {
 
 /// A network that exceeds the response rate limit, so that some of its responses are truncated or dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CutNetworkLine {
     /// The network prefix, such as `192.0.2.0/24`.
     pub network: String,
@@ -226,6 +232,7 @@ pub struct CutNetworkLine {
 
 /// The number of steered answers that pointed to one region.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Answers {
     /// The number of answers since the node started.
     pub total: u64,
@@ -244,6 +251,7 @@ impl Answers {
 
 /// The GeoIP data that a node uses. `status` warns if it differs between nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PlaceEdition {
     /// A human-readable description of the data.
     pub label: String,
@@ -267,6 +275,7 @@ pub struct PlaceEdition {
 
 /// The role settings that an operator has requested for a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SeatLine {
     /// Whether the node is a standby learner.
     pub standby: bool,
@@ -279,19 +288,21 @@ pub struct SeatLine {
 
 /// The response to `POST /v1/nodes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeAdded {
     /// The ID of the new node. IDs are never reused.
     pub id: u64,
     /// The revision at which the node was added.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
 }
 
 /// The response to `GET /v1/nodes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -301,6 +312,7 @@ pub struct NodesReply {
 
 /// A node's entry in the cluster's list of nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeLine {
     /// The ID of the node.
     pub id: u64,
@@ -357,6 +369,7 @@ impl NodeLine {
 
 /// A node's report on the DNSSEC signatures that it serves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SigningReport {
     /// A fingerprint of the signed zones and their keys. Nodes with the same fingerprint have the same zones and keys.
     pub keys: String,
@@ -376,6 +389,7 @@ pub struct SigningReport {
 
 /// How long a node has served the current keys of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ServedZone {
     /// The name of the zone.
     pub zone: String,

@@ -1,15 +1,16 @@
 //! Parts of a node's report: pending large changes, certificates and the observer feed.
 
-use crate::{NodeReport, revision};
+use crate::{NodeReport, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The progress of a node that has not activated a large change yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PendingChange {
     /// The latest revision whose health states, drains and weights the node already uses in its answers.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub traffic_served: Revision,
     /// The parts of the state, such as the traffic file or the DNSSEC keys, that the node has given up building. The
     /// latest version of each has crashed the node twice, so the node serves the last working version.
@@ -19,6 +20,7 @@ pub struct PendingChange {
 
 /// A part of the state that a node builds in the background.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum ServingPart {
     /// The traffic file.
@@ -35,6 +37,7 @@ pub enum ServingPart {
 
 /// The expiry times and reload errors of a node's certificates. A time of 0 means unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CertificateReport {
     /// The expiry time of the node's certificate, in seconds since 1970.
     pub ends_s: i64,
@@ -58,6 +61,7 @@ pub struct CertificateReport {
 
 /// The expiry time and reload error of the certificate for DNS over TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DnsCertificateReport {
     /// The expiry time of the certificate, in seconds since 1970.
     pub ends_s: i64,
@@ -68,6 +72,7 @@ pub struct DnsCertificateReport {
 
 /// An observer's report on the feed from which it receives the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FeedLine {
     /// The address of the upstream node; null if the observer is not connected.
     pub upstream: Option<String>,
@@ -85,6 +90,7 @@ pub struct FeedLine {
 
 /// An entry in the response to `GET /v1/observers`, with which members exchange the reports of observers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ObserverLine {
     pub heard_ms_ago: u64,
     pub report: NodeReport,

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// The pools and limits that existed before format generation 15 and have not been edited since.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OldMeaning {
     /// The pools in which `partial_weight` acts only between regions that the policy ranks equally.
     pub partial_weight: Vec<String>,

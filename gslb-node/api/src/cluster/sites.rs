@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 /// A site that has so many voters that the other voters are not a majority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CriticalSite {
     /// The name of the site.
     pub site: String,

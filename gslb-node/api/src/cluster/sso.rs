@@ -1,6 +1,6 @@
 //! OpenID Connect providers, and the steps of a sign-in.
 
-use crate::{GrantShape, ReadLabel, WhoReply, revision};
+use crate::{GrantShape, ReadLabel, RevisionText, WhoReply};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -10,9 +10,10 @@ pub const SIGN_IN_PREFIX: &str = "gslbsso_";
 
 /// The response to `GET /v1/providers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProvidersReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -22,6 +23,7 @@ pub struct ProvidersReply {
 
 /// An OpenID Connect provider, without its secrets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProviderLine {
     /// The name of the provider.
     pub name: String,
@@ -43,6 +45,7 @@ pub struct ProviderLine {
 
 /// A rule that gives a role to the holders of certain claims.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProviderRuleLine {
     /// The name of the rule.
     pub name: String,
@@ -54,6 +57,7 @@ pub struct ProviderRuleLine {
 
 /// A person who has signed in with a provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PersonLine {
     /// The provider and the stable ID, as `PROVIDER:ID`.
     pub identity: String,
@@ -65,6 +69,7 @@ pub struct PersonLine {
 
 /// The response to `GET /sign-in`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SignInProviders {
     /// The names of the providers with which people can sign in.
     pub providers: Vec<String>,
@@ -72,6 +77,7 @@ pub struct SignInProviders {
 
 /// The body of `POST /sign-in/browser`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct BrowserRequest {
     /// The name of the provider.
@@ -83,6 +89,7 @@ pub struct BrowserRequest {
 
 /// The response to `POST /sign-in/browser`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BrowserStart {
     /// The authorization URL. The caller adds `redirect_uri`, `state`, `nonce` and the PKCE challenge.
     pub url: String,
@@ -90,6 +97,7 @@ pub struct BrowserStart {
 
 /// The body of `POST /sign-in/device`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DeviceRequest {
     /// The name of the provider.
@@ -98,6 +106,7 @@ pub struct DeviceRequest {
 
 /// The response to `POST /sign-in/device` (RFC 8628 3.2).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DeviceStart {
     /// The code with which the caller polls.
     pub device_code: String,
@@ -114,6 +123,7 @@ pub struct DeviceStart {
 
 /// The body of `POST /sign-in/finish`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FinishRequest {
     /// The name of the provider.
@@ -126,6 +136,7 @@ pub struct FinishRequest {
 
 /// The values with which a sign-in through a browser was started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct BrowserProof {
     /// Whether the client of the team console was used.
@@ -140,6 +151,7 @@ pub struct BrowserProof {
 
 /// The response to `POST /sign-in/finish`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FinishReply {
     /// The sign-in; null while the person has not confirmed the device code.
     pub signed_in: Option<SignedIn>,
@@ -149,6 +161,7 @@ pub struct FinishReply {
 
 /// A completed sign-in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SignedIn {
     /// The bearer token, which every member accepts.
     pub token: String,

@@ -3,7 +3,7 @@
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
-    NodeReport, OldMeaning, OverrideLine, ReadLabel, RollbackLine, StayingNames, revision,
+    NodeReport, OldMeaning, OverrideLine, ReadLabel, RevisionText, RollbackLine, StayingNames,
 };
 use gslb_model::AppId;
 use gslb_state::{Generation, Revision};
@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/status`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StatusParams {
     /// The consistency level of the read.
@@ -23,6 +24,7 @@ pub struct StatusParams {
 
 /// The response to `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StatusReply {
     /// A one-sentence summary, which states either that all is well or how clients are affected.
     pub summary: String,
@@ -43,7 +45,7 @@ pub struct StatusReply {
     /// The ID of the queried node.
     pub asked: u64,
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -55,7 +57,7 @@ pub struct StatusReply {
     /// The ID of the leader; null if the leader is unknown.
     pub leader: Option<u64>,
     /// The revision of the last configuration change. Pass this value to `apply --expect`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub config: Revision,
     /// The format generation that the cluster writes. Features of later generations are refused.
     pub generation: Generation,
@@ -106,6 +108,7 @@ pub struct StatusReply {
 
 /// A warning or a note in the status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StatusFinding {
     /// The subject of the finding.
     pub code: WarningCode,
@@ -206,6 +209,7 @@ impl StatusReply {
 
 /// A node, with the last report that the queried node received from it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodeStatus {
     #[serde(flatten)]
     pub node: NodeLine,
@@ -219,6 +223,7 @@ pub struct NodeStatus {
 
 /// The status of a region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionStatus {
     /// The ID of the region.
     pub id: String,
@@ -276,6 +281,7 @@ impl RegionStatus {
 
 /// The status of a region within one pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionPool {
     /// The ID of the pool.
     pub pool: String,
@@ -305,6 +311,7 @@ pub struct RegionPool {
 
 /// A weight set at run time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RuntimeWeightLine {
     /// The value of the weight.
     pub weight: u16,
@@ -313,7 +320,7 @@ pub struct RuntimeWeightLine {
     /// The time at which the weight was set, in ms since 1970.
     pub at_ms: u64,
     /// The revision at which the weight was set. Pass this value to `set-weight --expect`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
     /// The time at which a temporary weight expires, in ms since 1970. Observers do not report this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]

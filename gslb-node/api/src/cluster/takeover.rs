@@ -1,11 +1,12 @@
 //! Takeovers after a lost quorum, and the choice between the sides of a split cluster.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The body of `POST /v1/takeovers`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct TakeOverRequest {
     /// The cluster's name. Required unless `plan` is set.
@@ -21,13 +22,14 @@ pub struct TakeOverRequest {
 
 /// The response to `POST /v1/takeovers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TakeOverReply {
     /// The cluster's name.
     pub cluster: String,
     /// Whether the takeover was carried out. False for a plan.
     pub done: bool,
     /// The first revision of the new history.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The reachable members, which form the cluster after the takeover.
     pub survivors: Vec<SurvivorLine>,
@@ -45,6 +47,7 @@ pub struct TakeOverReply {
 
 /// A member that takes part in a takeover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SurvivorLine {
     /// The name of the node.
     pub name: String,
@@ -58,6 +61,7 @@ pub struct SurvivorLine {
 
 /// The body of `POST /v1/takeovers/choice`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ChooseSideRequest {
     /// The name or ID of a member of the side that stays.
@@ -75,13 +79,14 @@ pub struct ChooseSideRequest {
 
 /// The response to `POST /v1/takeovers/choice`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ChooseSideReply {
     /// The cluster's name.
     pub cluster: String,
     /// Whether the choice was carried out. False for a plan.
     pub done: bool,
     /// The first revision of the new history.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The names of the reachable members of the chosen side.
     pub stays: Vec<String>,
@@ -98,6 +103,7 @@ pub struct ChooseSideReply {
 
 /// The changes that a node holds and the chosen side lacks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DiscardedLine {
     /// The name of the node.
     pub node: String,
@@ -114,9 +120,10 @@ pub struct DiscardedLine {
 
 /// A change that is discarded together with its side.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DiscardedChangeLine {
     /// The revision of the change on its own side.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time of the change, in ms since 1970.
     pub at_ms: u64,
@@ -130,9 +137,10 @@ pub struct DiscardedChangeLine {
 
 /// The response to `GET /v1/takeovers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TakeoversReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -150,11 +158,12 @@ pub struct TakeoversReply {
 
 /// A past takeover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TakeoverLine {
     /// The history number that the takeover started, such as the 1 in revision `1.42`.
     pub history: u32,
     /// The last revision before the takeover.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub from: Revision,
     /// The time of the takeover, in ms since 1970.
     pub at_ms: u64,
@@ -168,6 +177,7 @@ pub struct TakeoverLine {
 
 /// Another side of the cluster, which cannot rejoin the queried node's side by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConflictLine {
     /// The names of the other side's members.
     pub nodes: Vec<String>,

@@ -1,11 +1,12 @@
 //! The end of an upgrade, and the parameters of a backup.
 
-use crate::{AnswerChanges, Consistency, MemberKind, SafetyFinding, revision};
+use crate::{AnswerChanges, Consistency, MemberKind, RevisionText, SafetyFinding};
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
 
 /// The body of `POST /v1/upgrade/finish`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FinishUpgradeRequest {
     /// Whether to preview the change instead of making it.
@@ -21,11 +22,12 @@ pub struct FinishUpgradeRequest {
 
 /// The response to `POST /v1/upgrade/finish`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FinishUpgradeReply {
     /// Whether the upgrade is finished now.
     pub done: bool,
     /// The revision of the change, or the current revision if nothing was changed.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The release whose formats and steering rules apply afterwards, such as `0.5`.
     pub release: String,
@@ -51,6 +53,7 @@ pub struct FinishUpgradeReply {
 
 /// A node that may be too old for the cluster once the upgrade is finished.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LeftBehind {
     /// The name of the node.
     pub name: String,
@@ -72,6 +75,7 @@ impl LeftBehind {
 
 /// The query parameters of `GET /v1/snapshot`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SnapshotParams {
     /// The consistency level of the read.
@@ -84,6 +88,7 @@ pub struct SnapshotParams {
 
 /// The format in which a client requests a backup. Both values return the format that the cluster writes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum BackupFormat {
     Compatible,

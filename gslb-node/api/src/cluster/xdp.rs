@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 /// The path that the UDP queries of one network interface take.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct XdpLine {
     /// The name of the interface, from `xdp` in `node.toml`.
     pub interface: String,
@@ -31,6 +32,7 @@ string_enum! {
 
 /// The body of `PUT /v1/node/xdp`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct XdpRequest {
     /// Whether the node uses AF_XDP. The setting lasts until the node restarts.
@@ -42,6 +44,7 @@ pub struct XdpRequest {
 
 /// The response to `PUT /v1/node/xdp`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct XdpReply {
     /// The name of the node.
     pub node: String,

@@ -45,6 +45,7 @@ impl AnswerEffect {
 
 /// One effect of a change on the answers of one name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnswerChange {
     /// The query name. A wildcard stands for the names that it matches.
     pub name: String,
@@ -164,6 +165,7 @@ fn without_final_dot(name: &str) -> &str {
 
 /// The differences between the answers before and after a change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnswerChanges {
     /// The worst changes, worst first. Losses of answers in use come before all other changes.
     pub worst: Vec<AnswerChange>,

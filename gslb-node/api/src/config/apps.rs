@@ -1,12 +1,13 @@
 //! Apps: the traffic files of single teams.
 
-use crate::{AppliedLine, Consistency, ReadLabel, RollbackLine, revision};
+use crate::{AppliedLine, Consistency, ReadLabel, RevisionText, RollbackLine};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/config`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ExportParams {
     /// The consistency level of the read.
@@ -22,9 +23,10 @@ pub struct ExportParams {
 
 /// The response to `GET /v1/apps`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AppsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -34,6 +36,7 @@ pub struct AppsReply {
 
 /// An app and its objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AppLine {
     /// The name of the app.
     pub app: String,

@@ -1,8 +1,8 @@
 //! Types for uploading and reading the declared configuration.
 
 use crate::{
-    AnswerChanges, PlanReply, ProbeSummary, Removal, RollbackLine, SafetyFinding, StayingNames,
-    revision,
+    AnswerChanges, PlanReply, ProbeSummary, Removal, RevisionText, RollbackLine, SafetyFinding,
+    StayingNames,
 };
 use gslb_model::AppId;
 use gslb_state::Revision;
@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 /// The parameters of `PUT /v1/config`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConfigParams {
     /// If set, the request is refused unless the configuration last changed at this log index or revision.
@@ -75,6 +76,7 @@ pub struct ConfigParams {
 
 /// The response to `GET /v1/config/sums`. Callers use the hashes to find the parts of a large document that differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConfigSums {
     /// The revision of the last configuration change.
     pub config: String,
@@ -85,12 +87,13 @@ pub struct ConfigSums {
 
 /// The response to `PUT /v1/config`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ConfigApplied {
     /// True if this was a dry run, so nothing was changed.
     pub dry_run: bool,
     /// The revision from which the configuration is in effect. For a dry run, the revision that the file was compared
     /// with.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// All objects that differ from the previous configuration.
     pub changes: Vec<ObjectChange>,
@@ -134,13 +137,14 @@ pub struct ConfigApplied {
 
 /// A change by another user that an outdated traffic file reverts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TakenBack {
     /// The path of the object, such as `pools[web]`.
     pub path: String,
     /// The user who last changed the object.
     pub actor: String,
     /// The revision of the reverted change.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time of the reverted change, in ms since 1970.
     pub at_ms: u64,
@@ -150,6 +154,7 @@ pub struct TakenBack {
 
 /// An object that differs between two configurations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ObjectChange {
     /// Whether the object was added, changed or removed.
     pub change: ChangeKind,
@@ -162,6 +167,7 @@ pub struct ObjectChange {
 
 /// The way in which a configuration object changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
     Added,

@@ -1,13 +1,14 @@
 //! The history of recent changes, which can be undone.
 
 use crate::Consistency;
-use crate::{ObjectChange, ReadLabel, revision};
+use crate::{ObjectChange, ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/history`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HistoryParams {
     /// The consistency level of the read.
@@ -20,9 +21,10 @@ pub struct HistoryParams {
 
 /// The response to `GET /v1/history`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HistoryReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -31,7 +33,7 @@ pub struct HistoryReply {
     pub now_ms: u64,
     /// The oldest revision whose configuration is known. This is the configuration before the oldest entry of
     /// `applied`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub since: Revision,
     /// The retained configuration changes, newest first.
     pub applied: Vec<AppliedLine>,
@@ -48,9 +50,10 @@ impl HistoryReply {
 
 /// A change to a weight, override, rule, schedule or user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ChangeLine {
     /// The revision of the change.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time of the change, in ms since 1970.
     pub at_ms: u64,
@@ -68,9 +71,10 @@ pub struct ChangeLine {
 
 /// A configuration change in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AppliedLine {
     /// The revision of the change.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The time of the change, in ms since 1970.
     pub at_ms: u64,
@@ -96,6 +100,7 @@ pub struct AppliedLine {
 
 /// The parameters of `GET /v1/history/diff`: two revisions, such as `1.42` or `42`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HistoryDiffParams {
     /// The revision whose configuration is the base of the comparison.
@@ -109,12 +114,13 @@ pub struct HistoryDiffParams {
 
 /// The response to `GET /v1/history/diff`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HistoryDiff {
     /// The base revision of the comparison.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub from: Revision,
     /// The revision that was compared with the base.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub to: Revision,
     /// All objects that differ between the two configurations.
     pub changes: Vec<ObjectChange>,

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 /// A human-readable description of the settings that a change affects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Settings {
     /// The current settings.
     pub now: String,
@@ -17,11 +18,12 @@ pub struct Settings {
 
 /// The preview of a change. The change has not been applied.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PlanReply {
     /// A human-readable description of the change.
     pub change: String,
     /// The revision of the replicated state on which the change was simulated.
-    #[serde(with = "crate::revision")]
+    #[serde(with = "crate::RevisionText")]
     pub revision: Revision,
     /// The traffic forecast, based on the queries that the nodes have observed. It counts answers, not clients.
     pub forecast: Forecast,
@@ -70,6 +72,7 @@ pub struct PlanReply {
 
 /// A forecast of how a change would redistribute queries.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Forecast {
     /// The period of observed queries that the forecast is based on, in seconds.
     pub covers_s: u64,
@@ -91,6 +94,7 @@ pub struct Forecast {
 
 /// The load of a region before and after a change, in queries per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionLoad {
     /// The current queries per second.
     pub now: f64,
@@ -100,6 +104,7 @@ pub struct RegionLoad {
 
 /// The share of one pool in the queries for a name, before and after a change.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PoolForecast {
     /// The steered name.
     pub name: String,

@@ -5,6 +5,7 @@ use std::fmt;
 
 /// The results of probing the new and changed endpoints and fallback addresses of a configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeSummary {
     /// The number of endpoints and fallback addresses whose probes are new or changed.
     pub changed: usize,
@@ -26,6 +27,7 @@ pub struct ProbeSummary {
 
 /// An endpoint or a fallback address that failed its probes, or has no result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeResult {
     /// The ID of the pool.
     pub pool: String,
@@ -41,6 +43,7 @@ pub struct ProbeResult {
 
 /// The probes that a node is running for one change or preview.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeProgress {
     /// The number of endpoints and fallback addresses that are being probed.
     pub endpoints: usize,

@@ -12,6 +12,7 @@ const SIGNIFICANT_NAMES: usize = 10;
 
 /// The names that would no longer be answered after a configuration change.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Removal {
     /// The number of removed names, including static names.
     pub names: usize,
@@ -27,6 +28,7 @@ pub struct Removal {
 
 /// A zone or name that would no longer be answered.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RemovedName {
     /// The domain name.
     pub name: String,

@@ -1,6 +1,6 @@
 //! The automatic rollback of a configuration that is not confirmed.
 
-use crate::revision;
+use crate::RevisionText;
 use gslb_model::AppId;
 use gslb_model::moment::utc;
 use gslb_state::{Revision, State};
@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 /// A configuration change that is rolled back unless it is confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RollbackLine {
     /// The revision of the change. Pass this value to `confirm` or `undo`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The user who applied the change.
     pub actor: String,

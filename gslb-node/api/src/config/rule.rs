@@ -1,14 +1,15 @@
 //! Safety rules.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/rules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RulesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -18,6 +19,7 @@ pub struct RulesReply {
 
 /// A safety rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RuleLine {
     /// The name of the rule.
     pub name: String,
@@ -31,6 +33,6 @@ pub struct RuleLine {
     /// The reason given for the rule.
     pub reason: String,
     /// The revision at which the rule was set.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
 }

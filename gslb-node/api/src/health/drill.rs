@@ -1,6 +1,6 @@
 //! The status and reports of drills.
 
-use crate::{ReadLabel, StayingNames, revision};
+use crate::{ReadLabel, RevisionText, StayingNames};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use gslb_state::drill::End;
@@ -9,12 +9,13 @@ use std::collections::BTreeMap;
 
 /// The response to `POST /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillStarted {
     /// The ID of the drill.
     pub id: u64,
     /// The revision at which the drill started. The drill is in effect on nodes that serve this revision or a later
     /// one.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// A human-readable description of the change.
     pub change: String,
@@ -37,9 +38,10 @@ pub struct DrillStarted {
 
 /// The response to `GET /v1/drills`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -54,6 +56,7 @@ pub struct DrillsReply {
 
 /// The report of a running or ended drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillReport {
     /// The ID of the drill.
     pub id: u64,
@@ -86,7 +89,7 @@ pub struct DrillReport {
     /// The start time of the drill, in ms since 1970.
     pub started_ms: u64,
     /// The revision at which the drill started.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub started: Revision,
     /// The time of the drill's next step, in ms since 1970; null if the drill has ended.
     pub next_ms: Option<u64>,
@@ -108,13 +111,14 @@ pub struct DrillReport {
 
 /// A completed step of a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillStep {
     /// The share of its answers that the region keeps after this step, per mille.
     pub kept_per_mille: u16,
     /// The time of the step, in ms since 1970.
     pub at_ms: u64,
     /// The revision at which the step was committed.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The delay until each node served the step, in ms, by node name. Nodes that were unreachable are omitted.
     pub served_ms: BTreeMap<String, u32>,
@@ -124,6 +128,7 @@ pub struct DrillStep {
 
 /// A change that was refused while a drill ran.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillRefusal {
     /// The time of the refusal, in ms since 1970.
     pub at_ms: u64,
@@ -137,6 +142,7 @@ pub struct DrillRefusal {
 
 /// The outcome of a drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DrillEnd {
     /// The way in which the drill ended.
     pub how: End,
@@ -146,6 +152,6 @@ pub struct DrillEnd {
     pub at_ms: u64,
     /// The revision at which the drill ended. The drill no longer affects nodes that serve this revision or a later
     /// one.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
 }

@@ -1,14 +1,17 @@
 //! The health of endpoints, with the verdict of each probing node.
 
-use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, revision};
+use crate::{
+    FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, RevisionText,
+};
 use gslb_state::{Degradation, Revision, StateSource};
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/health`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HealthReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -34,6 +37,7 @@ pub struct HealthReply {
 
 /// An endpoint that is neither probed nor served.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DisabledEndpoint {
     /// The ID of the endpoint.
     pub id: String,
@@ -47,6 +51,7 @@ pub struct DisabledEndpoint {
 
 /// A node that runs probes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct VantageLine {
     /// The ID of the node.
     pub node: u64,
@@ -58,6 +63,7 @@ pub struct VantageLine {
 
 /// The health of an endpoint, with the vote of each probing node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EndpointHealth {
     /// The ID of the endpoint.
     pub id: String,
@@ -107,6 +113,7 @@ impl EndpointHealth {
 
 /// A partial failure of an endpoint that is up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DegradedLine {
     /// The cause: `failed_probes`, `slow_probes`, `failed_requests`, `cooldown` or `no_verdict`.
     pub cause: DegradedCause,
@@ -147,6 +154,7 @@ impl From<Degradation> for DegradedCause {
 
 /// The health of one address behind the host name of an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AddressHealthLine {
     /// The IP address.
     pub address: String,
@@ -177,6 +185,7 @@ impl AddressHealthLine {
 
 /// An endpoint that fails its health checks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DownEndpoint {
     /// The ID of the endpoint.
     pub id: String,
@@ -200,6 +209,7 @@ pub struct DownEndpoint {
 
 /// One probing node's verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct VoteLine {
     /// The ID of the probing node.
     pub node: u64,
@@ -216,6 +226,7 @@ pub struct VoteLine {
 
 /// A drain or forced health state set by an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct OverrideLine {
     /// The scope of the override: `region`, `pool` (one pool within a region) or `endpoint`.
     pub scope: OverrideScope,
@@ -235,7 +246,7 @@ pub struct OverrideLine {
     /// The expiry time, in ms since 1970; null if the override lasts until it is cleared.
     pub expires_ms: Option<u64>,
     /// The revision at which the override was set. Pass this value to `--expect`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
     /// The overrides that other users have set on the same target. None of them outlasts this one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -244,6 +255,7 @@ pub struct OverrideLine {
 
 /// A drain or forced-down state on a target that has another one in force.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StackedOverride {
     /// The kind of override.
     pub kind: OverrideWord,
@@ -256,7 +268,7 @@ pub struct StackedOverride {
     /// The expiry time, in ms since 1970; null if the override lasts until it is cleared.
     pub expires_ms: Option<u64>,
     /// The revision at which the override was set. Pass this value to `clear --expect`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
 }
 

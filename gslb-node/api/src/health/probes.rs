@@ -1,6 +1,6 @@
 //! Probe measurements, health transitions, frozen verdicts and heartbeats.
 
-use crate::{Consistency, DegradedCause, HealthState, ReadLabel, revision};
+use crate::{Consistency, DegradedCause, HealthState, ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 /// The recent timing of a node's probes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeTiming {
     /// The time by which probes exceed their interval, in ms.
     pub delay_ms: u64,
@@ -17,6 +18,7 @@ pub struct ProbeTiming {
 
 /// The parameters of `GET /v1/health`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HealthParams {
     /// The consistency level of the read.
@@ -51,6 +53,7 @@ impl HealthParams {
 /// One node's probe measurements for one endpoint and monitor.
 #[expect(clippy::use_self, reason = "the OpenAPI generator reads the type names")]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeLine {
     /// The ID of the probing node.
     pub node: u64,
@@ -103,6 +106,7 @@ pub struct ProbeLine {
 /// The load that a load balancer reports. Metrics that it does not report are null. For a region, the values cover all
 /// of its load balancers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct BalancerLoad {
     /// The number of backend servers that are up.
     pub servers_up: Option<u64>,
@@ -131,6 +135,7 @@ pub struct BalancerLoad {
 /// The error rate of a load balancer's latest requests. It follows a clear change at once, and stays while there are no
 /// requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LatestErrors {
     /// The share of the requests that ended with a server error, per mille; null if there were too few requests.
     pub permille: Option<u16>,
@@ -151,6 +156,7 @@ pub struct LatestErrors {
 
 /// The requests that a load balancer has counted in a period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RequestTotals {
     /// The number of requests.
     pub requests: u64,
@@ -162,6 +168,7 @@ pub struct RequestTotals {
 
 /// A pool whose verdicts are frozen by the mass-failure brake.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FrozenPool {
     /// The ID of the pool.
     pub pool: String,
@@ -173,9 +180,10 @@ pub struct FrozenPool {
 
 /// The response to `GET /v1/turns`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TurnsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -188,6 +196,7 @@ pub struct TurnsReply {
 
 /// A change in the combined health verdict on an endpoint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TurnLine {
     /// The log index of the command that caused the transition.
     pub index: u64,
@@ -225,6 +234,7 @@ impl TurnLine {
 
 /// The response to `POST /v1/pulses/{endpoint}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PulseReply {
     /// The IDs of the nodes that recorded the heartbeat.
     pub heard_by: Vec<u64>,

@@ -1,15 +1,16 @@
 //! Weekly drill schedules.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/drill-schedules`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SchedulesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -22,6 +23,7 @@ pub struct SchedulesReply {
 
 /// The schedule of a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ScheduleLine {
     /// The name of the schedule.
     pub name: String,

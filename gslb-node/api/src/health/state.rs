@@ -5,6 +5,7 @@ use std::fmt;
 
 /// The health state of a region or endpoint.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum HealthState {
     /// The target passes its health checks, or has none, and receives clients. A region must be up in every pool.

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 /// Failures that have a common cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct IncidentLine {
     /// An ID that follows from the oldest failure. Webhooks and the history keep the first ID of an incident.
     pub id: String,
@@ -41,6 +42,7 @@ pub struct IncidentLine {
 
 /// The next step in an incident.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NextStep {
     /// The advice, for people. It leads up to the command, if there is one.
     pub advice: String,

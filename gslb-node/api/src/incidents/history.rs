@@ -9,6 +9,7 @@ pub const EVENTS_MAX: usize = 10_000;
 
 /// The parameters of `GET /v1/events` and `GET /v1/report`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PeriodParams {
     /// The start of the period: a duration before now such as `2h`, or a time such as `2026-12-30T04:15Z`. The default
@@ -31,6 +32,7 @@ pub struct PeriodParams {
 
 /// The response to `GET /v1/events`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EventsReply {
     /// The events, oldest first.
     pub events: Vec<PastEvent>,
@@ -43,6 +45,7 @@ pub struct EventsReply {
 
 /// The answers of a name during one period.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PastAnswers {
     /// The start of the period, in ms since 1970.
     pub from_ms: u64,
@@ -56,6 +59,7 @@ pub struct PastAnswers {
 
 /// One entry of the timeline.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PastEvent {
     /// The time of the event, in ms since 1970.
     pub at_ms: u64,
@@ -84,6 +88,7 @@ string_enum! {
 
 /// The response to `GET /v1/report`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AvailabilityReply {
     /// The start of the period, in ms since 1970.
     pub from_ms: u64,
@@ -103,6 +108,7 @@ pub struct AvailabilityReply {
 
 /// The availability of an app or a steered name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Availability {
     /// The app; null for a name of the main file.
     pub app: Option<AppId>,

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The overall quality of the answers that clients get, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ClientsState {
     /// All clients get their usual region, with endpoints that pass their health checks or have none.
@@ -19,6 +20,7 @@ pub enum ClientsState {
 
 /// A breakdown of the answers for steered names, in percent of the queries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ClientsNow {
     /// The state of the worst-affected clients.
     pub state: ClientsState,

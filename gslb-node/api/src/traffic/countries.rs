@@ -1,15 +1,16 @@
 //! Query rates by client country and destination region.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/traffic`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TrafficReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -30,6 +31,7 @@ pub struct TrafficReply {
 
 /// The coordinates of a region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionPosition {
     /// The ID of the region.
     pub region: RegionId,
@@ -41,6 +43,7 @@ pub struct RegionPosition {
 
 /// The queries from one country that are routed to one region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TrafficFlow {
     /// The country code of the clients, such as `DE`, or `--` if unknown.
     pub country: String,

@@ -9,6 +9,7 @@ use std::net::IpAddr;
 
 /// The step-by-step trace of the steering decision for one client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Explanation {
     /// The queried name.
     pub name: DnsName,
@@ -69,6 +70,7 @@ pub struct Explanation {
 
 /// The pools that can answer a client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedPools {
     /// The source address of the query, which `sources` matches.
     pub resolver: IpAddr,
@@ -89,6 +91,7 @@ impl ExplainedPools {
 
 /// One of the pools that can answer a client.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedPool {
     /// The ID of the pool.
     pub pool: String,
@@ -105,6 +108,7 @@ pub struct ExplainedPool {
 
 /// The region and endpoint that a sticky client gets for the queried type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StickyAssignment {
     /// The prefix whose addresses count as one client: the client's subnet, or the network of its resolver.
     pub network: String,
@@ -118,6 +122,7 @@ pub struct StickyAssignment {
 
 /// The restriction of a client by `fence` filters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedFence {
     /// The IDs of the pool's regions that the client may get. May be empty.
     pub regions: Vec<String>,
@@ -127,6 +132,7 @@ pub struct ExplainedFence {
 
 /// The fallback that is returned instead of a pool that is down.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedFallback {
     /// The ID of the fallback pool; null if the fallback is a list of addresses.
     pub pool: Option<String>,
@@ -138,6 +144,7 @@ pub struct ExplainedFallback {
 
 /// The result of one filter.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedStep {
     /// The name of the filter.
     pub filter: StepFilter,
@@ -149,6 +156,7 @@ pub struct ExplainedStep {
 
 /// The state of a region in a steering decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedRegion {
     /// The ID of the region.
     pub id: String,
@@ -177,6 +185,7 @@ pub struct ExplainedRegion {
 
 /// The state of an endpoint in a steering decision.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainedEndpoint {
     /// The ID of the endpoint.
     pub id: String,

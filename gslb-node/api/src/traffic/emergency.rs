@@ -1,6 +1,6 @@
 //! Emergency changes: drains, forced states and weights that nodes serve although no quorum has committed them.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_model::moment::utc;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 
 /// The response to `GET /v1/emergency-changes`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EmergencyReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -22,6 +23,7 @@ pub struct EmergencyReply {
 
 /// An emergency change that is not committed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EmergencyLine {
     /// The ID of the change.
     pub id: String,
@@ -67,6 +69,7 @@ impl EmergencyLine {
 
 /// The nodes that serve an emergency change. This is also the response to `GET /v1/emergency-changes/{id}`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct EmergencyDelivery {
     /// The ID of the change.
     pub id: String,

@@ -1,12 +1,13 @@
 //! The explanation of the answer that a given client gets.
 
-use crate::{Explanation, PlaceEdition, StepFilter, revision};
+use crate::{Explanation, PlaceEdition, RevisionText, StepFilter};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The parameters of `GET /v1/explain`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ExplainParams {
     /// The name to query.
@@ -28,6 +29,7 @@ pub struct ExplainParams {
 
 /// The response to `GET /v1/explain`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ExplainReply {
     /// The queried name.
     pub name: String,
@@ -50,7 +52,7 @@ pub struct ExplainReply {
     /// The name of the node that produced the explanation.
     pub node: String,
     /// The revision of the replicated state that the explanation is based on.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     /// The zone that contains the name; null if the nodes refuse queries for the name.
     pub zone: Option<String>,
@@ -80,6 +82,7 @@ pub struct ExplainReply {
 
 /// An anycast site's share of the queries.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SiteShare {
     /// The name of the site.
     pub site: String,
@@ -100,6 +103,7 @@ impl ExplainReply {
 
 /// The address that determines an answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum DecidedBy {
     /// The client's subnet, which the resolver sends with ECS.
@@ -113,6 +117,7 @@ pub enum DecidedBy {
 
 /// The source of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum AnswerKind {
     /// A policy chooses the answer for each client.
@@ -125,6 +130,7 @@ pub enum AnswerKind {
 
 /// The reasons for the ranks of the regions after one filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StepReasons {
     /// The name of the filter.
     pub filter: StepFilter,
@@ -134,6 +140,7 @@ pub struct StepReasons {
 
 /// The reason for one region's rank after a filter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionReason {
     /// The ID of the region.
     pub region: String,

@@ -1,17 +1,15 @@
 //! GeoIP rollouts, lookups and comparisons.
 
-use crate::{Forecast, PlaceEdition, ReadLabel, revision};
+use crate::{Forecast, PlaceEdition, ReadLabel, RevisionText};
 use geo::{Place, Prefix};
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
-/// The path to which GeoIP files are uploaded, with one `PUT` per file. The file name is appended.
-pub const GEOIP_FILES_PATH: &str = "/v1/place-data/files/";
-
 /// A GeoIP file stored on a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PlaceFileLine {
     /// The display name of the file.
@@ -24,9 +22,10 @@ pub struct PlaceFileLine {
 
 /// The response to `GET /v1/place-data`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PlaceDataReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -46,6 +45,7 @@ pub struct PlaceDataReply {
 
 /// A rollout of GeoIP data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RolloutLine {
     /// The files of the rollout, highest priority first. If empty, each node uses the files from its own configuration.
     pub files: Vec<PlaceFileLine>,
@@ -61,6 +61,7 @@ pub struct RolloutLine {
 
 /// The GeoIP data that one node uses.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NodePlaces {
     /// The name of the node.
     pub node: String,
@@ -70,6 +71,7 @@ pub struct NodePlaces {
 
 /// The parameters of `GET /v1/place-data/lookup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LookupParams {
     /// The client address to look up.
@@ -78,6 +80,7 @@ pub struct LookupParams {
 
 /// The response to `GET /v1/place-data/lookup`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LookupReply {
     /// The address that was looked up.
     pub address: IpAddr,
@@ -93,6 +96,7 @@ pub struct LookupReply {
 
 /// The parameters of `POST /v1/place-data/diff`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PlaceDiffParams {
     /// The size in bytes of each file in the body, separated by commas, highest priority first.
@@ -101,6 +105,7 @@ pub struct PlaceDiffParams {
 
 /// The response to `POST /v1/place-data/diff`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PlaceDiff {
     /// A human-readable description of the active GeoIP data.
     pub data: String,
@@ -116,6 +121,7 @@ pub struct PlaceDiff {
 
 /// The queries that would move from one region to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionMove {
     /// The region that currently receives the queries.
     pub from: RegionId,
@@ -127,6 +133,7 @@ pub struct RegionMove {
 
 /// The addresses that the new GeoIP data would assign to a different country.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct CountryMove {
     /// The current country code, such as `DE`, or `--` if unknown.
     pub from: String,

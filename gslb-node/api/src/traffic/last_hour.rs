@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 /// The parameters of `GET /v1/last-hour`. At most one is allowed. Without any, the response has the queries of all
 /// steered names, and no probes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LastHourParams {
     /// A steered name.
@@ -19,6 +20,7 @@ pub struct LastHourParams {
 
 /// The response to `GET /v1/last-hour`. Its lists have one entry for each of 60 minutes, and end with the current one.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LastHourReply {
     /// The start of the first minute, in seconds since 1970.
     pub from_s: u64,
@@ -32,6 +34,7 @@ pub struct LastHourReply {
 
 /// The last hour of a name or an app in one region.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionHour {
     /// The queries per second whose clients ended up in the region at the end of each minute, estimated from samples.
     pub queries: Vec<f32>,
@@ -41,6 +44,7 @@ pub struct RegionHour {
 
 /// Summarises several probes by the successful one that came closest to its limit, or else by the slowest one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ProbeDigest {
     /// The response time of that probe, in µs; 0 if no probe succeeded.
     pub rtt_us: u32,

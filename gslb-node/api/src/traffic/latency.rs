@@ -1,17 +1,15 @@
 //! RTTs measured by load balancers.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use geo::Prefix;
 use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
-/// The path to which load balancers send RTT reports. It is the only path that the role `reporter` may use.
-pub const REPORTS_PATH: &str = "/v1/latency/reports";
-
 /// The body of `POST /v1/latency/reports`: the RTTs that one load balancer measured. A new measurement of a network
 /// replaces that load balancer's previous one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LatencyReport {
     /// The region of the load balancer.
@@ -25,6 +23,7 @@ pub struct LatencyReport {
 
 /// The RTT measurement for one client network.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MeasuredNetwork {
     /// The client network: an IPv4 /24 or an IPv6 /48.
@@ -37,6 +36,7 @@ pub struct MeasuredNetwork {
 
 /// The response to `POST /v1/latency/reports`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LatencyTaken {
     /// The number of networks whose measurements were accepted.
     pub taken: u32,
@@ -47,9 +47,10 @@ pub struct LatencyTaken {
 
 /// The response to `GET /v1/latency`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LatencyReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -67,6 +68,7 @@ pub struct LatencyReply {
 
 /// The recent RTT reports of one region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionReports {
     /// The ID of the region.
     pub region: String,
@@ -78,6 +80,7 @@ pub struct RegionReports {
 
 /// A rollback of the latency table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RolledBack {
     /// The user who rolled the table back.
     pub by: String,
@@ -87,6 +90,7 @@ pub struct RolledBack {
 
 /// A summary of the RTTs that load balancers measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct MeasuredLatency {
     /// The regions whose load balancers reported within the last hour or two.
     pub reporting: Vec<String>,
@@ -105,6 +109,7 @@ pub struct MeasuredLatency {
 
 /// A group of clients whose fastest region is not the nearest one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DetourLine {
     /// The clients' country; null if unknown.
     pub country: Option<String>,

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The parameters of `GET /v1/load`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct LoadParams {
     /// The length of the history in hours, at most 192.
@@ -35,6 +36,7 @@ impl Default for LoadParams {
 /// The response to `GET /v1/load`. It covers only the time in which the queried node was running, and the nodes that it
 /// could reach.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LoadReply {
     /// The start of the first step, in seconds since 1970.
     pub from_s: u64,
@@ -49,6 +51,7 @@ pub struct LoadReply {
 
 /// The load history of one pool within a region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PoolHistory {
     /// The ID of the pool.
     pub pool: String,
@@ -58,6 +61,7 @@ pub struct PoolHistory {
 
 /// The load history of a region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionHistory {
     /// The ID of the region.
     pub region: String,

@@ -1,6 +1,6 @@
 //! The status of each steered name and pool, and the names that answer SERVFAIL.
 
-use crate::{Consistency, ReadLabel, revision};
+use crate::{Consistency, ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::Revision;
@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 /// The parameters of `GET /v1/names` and `GET /v1/pools`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NamesParams {
     /// The consistency level of the read.
@@ -30,9 +31,10 @@ pub struct NamesParams {
 
 /// The response to `GET /v1/names`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NamesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -44,9 +46,10 @@ pub struct NamesReply {
 
 /// The response to `GET /v1/pools`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PoolsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -58,9 +61,10 @@ pub struct PoolsReply {
 
 /// The response to `GET /v1/policies/{policy}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PolicyReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -74,6 +78,7 @@ pub struct PolicyReply {
 
 /// The status of a steered name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NameLine {
     /// The steered name.
     pub name: DnsName,
@@ -114,6 +119,7 @@ impl NameLine {
 
 /// The active site of a name with manual failback.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ActiveLine {
     /// The active regions. A drain, drill or weight can divert their clients, unless `single_site` is set.
     pub regions: Vec<String>,
@@ -140,6 +146,7 @@ string_enum! {
 
 /// One of the pools of a steered name.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct NamePool {
     /// The ID of the pool.
     pub pool: String,
@@ -158,6 +165,7 @@ pub struct NamePool {
 
 /// The status of a pool, combined from its endpoints and its steered names.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PoolLine {
     /// The ID of the pool.
     pub pool: String,
@@ -173,6 +181,7 @@ pub struct PoolLine {
 
 /// The current answers and the recent queries of a steered name or pool.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct AnswerStatus {
     /// The worst answer that clients get: `servfail`, `nodata`, `failing` (endpoints that fail their health checks),
     /// `fallback`, `degraded` (healthy endpoints while others are down or out of service, or a name that its secondary
@@ -225,6 +234,7 @@ impl AnswerState {
 
 /// A zone or name for which a node answers real queries with SERVFAIL.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ServfailLine {
     /// The failing name, or the apex if the whole zone fails.
     pub name: DnsName,

@@ -7,6 +7,7 @@ pub const QUERY_SOURCES_MAX: usize = 1_000;
 
 /// The parameters of `GET /v1/queries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct QueriesParams {
     /// The queried name to search for.
@@ -21,6 +22,7 @@ pub struct QueriesParams {
 
 /// The response to `GET /v1/queries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct QueriesReply {
     /// The name of the queried node. Each node logs only the queries that it received.
     pub node: String,
@@ -30,6 +32,7 @@ pub struct QueriesReply {
 
 /// The queries for a name in one query log. Counts are scaled up by the sampling rate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LoggedQueries {
     /// The number of matching queries.
     pub queries: u64,
@@ -47,6 +50,7 @@ pub struct LoggedQueries {
 
 /// The resolvers or client subnets that sent the most queries.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Askers {
     /// The top sources, most queries first, at most 1000.
     pub listed: Vec<Asker>,
@@ -56,6 +60,7 @@ pub struct Askers {
 
 /// A resolver or a client subnet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Asker {
     /// The address of the resolver, or the prefix of the client subnet.
     pub address: String,
@@ -67,6 +72,7 @@ pub struct Asker {
 
 /// A period for which a query log may be incomplete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LogGap {
     /// The end of the gap, in ms since 1970.
     pub until_ms: u64,

@@ -7,6 +7,7 @@ use std::fmt;
 
 /// The response to `GET /v1/region-loss`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionLossReply {
     /// The weakest case, as `GET /v1/status` reports it.
     pub summary: LossSummary,
@@ -29,6 +30,7 @@ impl RegionLossReply {
 
 /// Whether the cluster can lose any one region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LossSummary {
     /// `yes` for the next 24 hours, `until` a predicted overload, `no` or `unknown`.
     pub verdict: LossVerdict,
@@ -52,6 +54,7 @@ pub struct LossSummary {
 
 /// The predicted effect of losing one region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RegionLoss {
     /// The ID of the lost region.
     pub region: String,
@@ -75,6 +78,7 @@ pub struct RegionLoss {
 
 /// The load of a region after the loss of another region.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LoadAfterLoss {
     /// The ID of the remaining region.
     pub region: String,
@@ -96,6 +100,7 @@ pub struct LoadAfterLoss {
 
 /// A steered name that would lose its last healthy endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct UnservedName {
     /// The steered name.
     pub name: String,
@@ -123,6 +128,7 @@ impl fmt::Display for UnservedName {
 
 /// A pool whose endpoints are all in one region.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SingleRegionPool {
     /// The ID of the pool.
     pub pool: String,
@@ -132,6 +138,7 @@ pub struct SingleRegionPool {
 
 /// The loss of a region that a planned change would make worse.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LossChange {
     /// The effect of losing that region now.
     pub now: LossSummary,

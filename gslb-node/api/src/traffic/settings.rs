@@ -1,12 +1,13 @@
 //! All runtime settings in one list.
 
-use crate::{Consistency, ReadLabel, revision};
+use crate::{Consistency, ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The parameters of a list of runtime settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SettingsParams {
     /// The consistency level of the read.
@@ -19,9 +20,10 @@ pub struct SettingsParams {
 
 /// The response to `GET /v1/settings`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SettingsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -46,6 +48,7 @@ string_enum! {
 
 /// One runtime setting. An override or weight of an app has one entry for each pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SettingLine {
     /// The kind of the setting.
     pub kind: SettingKind,
@@ -68,7 +71,7 @@ pub struct SettingLine {
     /// The time at which the setting ends, in ms since 1970; null if it lasts until it is cleared.
     pub expires_ms: Option<u64>,
     /// The revision at which the setting was made.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
     /// Whether the caller has the rights to end the setting.
     pub may_end: bool,

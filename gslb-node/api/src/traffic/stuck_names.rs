@@ -9,6 +9,7 @@ const SENTENCE_ITEMS_MAX: usize = 3;
 
 /// The answer that clients receive when no other region can serve them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum StillGet {
     /// The addresses of the region that was taken out.
@@ -25,6 +26,7 @@ pub enum StillGet {
 
 /// The names in one pool that no other region can serve while their region is out of service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StayingNames {
     /// The region that is out of service.
     pub region: RegionId,

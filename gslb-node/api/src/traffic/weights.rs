@@ -1,14 +1,15 @@
 //! Weights that are set at run time.
 
-use crate::{ReadLabel, RuntimeWeightLine, revision};
+use crate::{ReadLabel, RevisionText, RuntimeWeightLine};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/weights`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WeightsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -24,6 +25,7 @@ pub struct WeightsReply {
 
 /// The share of one of a name's pools, set at run time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ShiftLine {
     /// The steered name.
     pub name: String,
@@ -36,7 +38,7 @@ pub struct ShiftLine {
     /// The time at which the share was set, in ms since 1970.
     pub at_ms: u64,
     /// The revision at which the share was set. Pass this value to `shift --expect`.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub changed: Revision,
     /// The time at which the share expires, in ms since 1970; null if it stays.
     pub expires_ms: Option<u64>,
@@ -44,6 +46,7 @@ pub struct ShiftLine {
 
 /// The weight of a region, set at run time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct WeightLine {
     /// The ID of the region.
     pub region: String,

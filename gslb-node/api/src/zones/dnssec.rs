@@ -1,6 +1,6 @@
 //! The DNSSEC status of zones.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
@@ -12,9 +12,10 @@ pub const DS_TTL_S: u32 = 2 * 86_400;
 
 /// The response to `GET /v1/dnssec`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DnssecReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -29,6 +30,7 @@ pub struct DnssecReply {
 
 /// The DNSSEC status of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SignedZoneLine {
     /// The name of the zone.
     pub zone: String,
@@ -44,6 +46,7 @@ pub struct SignedZoneLine {
 
 /// The DS records observed in the parent of a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ParentLine {
     /// The key tags of the DS records.
     pub keys: Vec<u16>,
@@ -58,6 +61,7 @@ pub struct ParentLine {
 
 /// The KSK of a signed zone. It also signs the records, unless the zone has a separate ZSK.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ZoneKeyLine {
     /// The key tag, by which signatures and DS records identify the key.
     pub tag: u16,
@@ -101,6 +105,7 @@ pub struct ZoneKeyLine {
 
 /// The key tags and rollover schedule of a zone's ZSKs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ZoneSigningLine {
     /// The tag of the active ZSK; null if the KSK signs the records.
     pub tag: Option<u16>,
@@ -120,6 +125,7 @@ pub struct ZoneSigningLine {
 
 /// The second KSK, which exists next to the active KSK during a rollover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RolloverLine {
     /// The key tag of the second KSK.
     pub tag: u16,
@@ -136,6 +142,7 @@ pub struct RolloverLine {
 
 /// The progress of disabling DNSSEC for a zone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct DisablingLine {
     /// The time since which a CDS record has requested that the parent remove the DS record, in ms since 1970.
     pub since_ms: u64,

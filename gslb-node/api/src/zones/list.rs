@@ -1,6 +1,6 @@
 //! The list of zones that the nodes serve, and the export of a secondary zone.
 
-use crate::{Consistency, ReadLabel, revision};
+use crate::{Consistency, ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -8,9 +8,10 @@ use std::net::{IpAddr, SocketAddr};
 
 /// The response to `GET /v1/zones`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ZonesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -19,6 +20,7 @@ pub struct ZonesReply {
 
 /// The status of a zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ZoneLine {
     pub zone: String,
     /// The SOA serial that the nodes serve; null if the zone is not served.
@@ -32,6 +34,7 @@ pub struct ZoneLine {
 
 /// The primary servers and transfer status of a secondary zone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct PrimaryLine {
     pub addresses: Vec<SocketAddr>,
     pub is_catalog: bool,
@@ -51,6 +54,7 @@ pub struct PrimaryLine {
 
 /// A held zone transfer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct HeldLine {
     /// The primary's serial of the held version.
     pub serial: u32,
@@ -62,6 +66,7 @@ pub struct HeldLine {
 
 /// The parameters of `GET /v1/zones/export`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ZoneExportParams {
     /// The secondary zone or catalog.
@@ -73,9 +78,10 @@ pub struct ZoneExportParams {
 
 /// The response to `GET /v1/zones/export`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ZoneExport {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,

@@ -1,14 +1,15 @@
 //! Dynamic records, and the TSIG keys that sign DNS updates.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/records`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RecordsReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -18,6 +19,7 @@ pub struct RecordsReply {
 
 /// A dynamic record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct RecordLine {
     /// The zone that contains the record.
     pub zone: String,
@@ -36,9 +38,10 @@ pub struct RecordLine {
 
 /// The response to `GET /v1/keys`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeysReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -48,6 +51,7 @@ pub struct KeysReply {
 
 /// A TSIG key, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct KeyLine {
     /// The name of the key.
     pub name: String,

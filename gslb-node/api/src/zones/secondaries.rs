@@ -1,6 +1,6 @@
 //! Secondary servers that transfer zones from the nodes.
 
-use crate::{ReadLabel, revision};
+use crate::{ReadLabel, RevisionText};
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -8,9 +8,10 @@ use std::net::{IpAddr, SocketAddr};
 
 /// The response to `GET /v1/secondaries`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SecondariesReply {
     /// The revision of the replicated state that was read.
-    #[serde(with = "revision")]
+    #[serde(with = "RevisionText")]
     pub revision: Revision,
     #[serde(flatten)]
     pub read: ReadLabel,
@@ -26,6 +27,7 @@ pub struct SecondariesReply {
 
 /// A secondary server, with the settings that it was added with.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct SecondaryLine {
     pub name: String,
     pub zones: Vec<String>,
@@ -40,6 +42,7 @@ pub struct SecondaryLine {
 
 /// A zone transfer that a node sent to a secondary server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TransferLine {
     pub secondary: String,
     pub zone: String,
@@ -51,6 +54,7 @@ pub struct TransferLine {
 
 /// A zone that a secondary server does not follow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct LagLine {
     /// The name of the secondary.
     pub secondary: String,

@@ -7,6 +7,7 @@ use crate::context::FILE_NAME;
 use crate::print::{Output, Tone};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListUsers;
 use gslb_api::{Applied, ChangeRequest, GrantShape, UserRequest, UsersReply};
 use std::path::{Path, PathBuf};
 
@@ -57,7 +58,7 @@ impl Add {
             }
             None => None,
         };
-        let users: UsersReply = client.get("/v1/users", &()).await?;
+        let users: UsersReply = client.get(ListUsers).await?;
         let was_removed = users.users.iter().any(|user| user.name == name && user.grant.is_none());
         let applied: Applied = client.change(&change).await?;
         if let Some((identity, out)) = &issued {

@@ -5,7 +5,8 @@ use super::grant::describe_grant;
 use crate::cluster::{copy_context, issue_user};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{UsersReply, WhoReply};
+use gslb_api::UsersReply;
+use gslb_api::operations::{GetIdentity, ListUsers};
 use std::path::PathBuf;
 
 /// Create a new certificate for a user; the role stays the same.
@@ -34,7 +35,7 @@ impl Renew {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, out, dir } = self;
         let (context, client) = session.connect()?;
-        let reply: UsersReply = client.get("/v1/users", &()).await?;
+        let reply: UsersReply = client.get(ListUsers).await?;
         let existing = reply.users.iter().find(|user| user.name == name).ok_or_else(|| {
             let hint = "see gslbctl user list, and cluster add-admin --help";
             CtlError::File(format!("there is no user {name}: {hint}"))
@@ -48,7 +49,7 @@ impl Renew {
         identity.save(&out)?;
         copy_context(&context, &out)?;
         // The cluster learns the new expiry from the first use of the certificate.
-        let _ = session.in_dir(&out).client()?.get::<WhoReply>("/v1/whoami", &()).await;
+        let _ = session.in_dir(&out).client()?.get(GetIdentity).await;
         session.output.show(&serde_json::json!({ "name": name, "out": out }), |o| {
             o.line(&format!("new certificate for {name}, who is {}", describe_grant(grant)));
             print_directory_hint(&out, o);

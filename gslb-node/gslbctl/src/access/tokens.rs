@@ -8,6 +8,7 @@ use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::ListTokens;
 use gslb_api::{Applied, ChangeRequest, NewToken, RemoveTokenRequest, TokensReply};
 use gslb_identity::token;
 use gslb_model::digest::hex;
@@ -119,7 +120,8 @@ pub struct List {
 
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
-        let reply: TokensReply = session.client()?.get("/v1/tokens", &self.read.params()).await?;
+        let reply: TokensReply =
+            session.client()?.get_with(ListTokens, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let heads = ["TOKEN", "ROLE", "ENDS", "MADE", "BY"];
             let mut table = Table::new(&heads).if_empty("no tokens");

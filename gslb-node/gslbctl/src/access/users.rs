@@ -6,6 +6,7 @@ use crate::print::{Cell, Output, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListUsers;
 use gslb_api::{ChangeRequest, RemoveUserRequest, RestoreUserRequest, UserRequest, UsersReply};
 use gslb_model::document::input::closest;
 
@@ -59,7 +60,7 @@ pub struct Remove {
 impl Remove {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { name, with_tokens, expect, setting: SettingArgs { reason, preview } } = self;
-        let users: UsersReply = session.client()?.get("/v1/users", &()).await?;
+        let users: UsersReply = session.client()?.get(ListUsers).await?;
         let remove = RemoveUserRequest { name: name.clone(), expect, reason, with_tokens };
         let change = ChangeRequest::RemoveUser(remove);
         set_rights(session, &change, preview).await?;
@@ -135,7 +136,7 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: UsersReply = session.client()?.get("/v1/users", &self.read.params()).await?;
+        let reply: UsersReply = session.client()?.get_with(ListUsers, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table = Table::new(&["USER", "ROLE", "CHANGED", "WHEN", "BY"])
                 .optional(&["BY", "CHANGED"])

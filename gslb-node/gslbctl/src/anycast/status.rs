@@ -4,6 +4,7 @@ use crate::print::{Cell, Table, Tone, ago, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetAnycast;
 use gslb_api::{AnycastReply, FamilyLine, RouteState, RouterLine, SiteLine, SiteNode};
 use std::collections::BTreeSet;
 
@@ -29,7 +30,8 @@ pub struct Status {
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: AnycastReply = session.client()?.get("/v1/anycast", &self.read.params()).await?;
+        let reply: AnycastReply =
+            session.client()?.get_with(GetAnycast, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             if reply.sites.is_empty() {
                 o.line("no node announces anycast routes: add [anycast] to node.toml");

@@ -5,6 +5,7 @@ use super::{ChangeOutput, print_outcome};
 use crate::client::Client;
 use crate::print::{Tone, format_timestamps};
 use crate::{CtlError, Result, Session};
+use gslb_api::operations::{GetEmergencyDelivery, Operation};
 use gslb_api::{Applied, EmergencyDelivery, NodeBehind, WaitReply};
 use gslb_model::document::units::parse_ms;
 use std::time::Duration;
@@ -26,8 +27,8 @@ impl Session {
             sleep(RETRY_DELAY).await;
             // The change is stored, so a failed request must not be reported as a failed change.
             let left = timeout.saturating_sub(began.elapsed()).max(RETRY_DELAY);
-            let path = format!("/v1/emergency-changes/{}", delivery.id);
-            delivery = client.get_with_timeout(&path, &(), left).await.unwrap_or(delivery);
+            let target = GetEmergencyDelivery.at(&delivery.id);
+            delivery = client.call_within(target, &(), left).await.unwrap_or(delivery);
         }
         let waited = wait.wait.then(|| wait_reply(&applied, &delivery, began.elapsed()));
         let applied = Applied { emergency: Some(delivery.clone()), ..applied };

@@ -6,6 +6,7 @@ use crate::print::{Output, Tone};
 use crate::values::duration;
 use crate::{CtlError, Result};
 use clap::Args;
+use gslb_api::operations::WaitForRevision;
 use gslb_api::{NodeBehind, WAIT_MS_MAX, WaitParams, WaitReply};
 use gslb_model::document::units::parse_ms;
 use gslb_state::Revision;
@@ -45,7 +46,7 @@ impl Wait {
             let params = WaitParams { revision, timeout: format!("{left_ms}ms") };
             let request_timeout = Duration::from_millis(left_ms) + Duration::from_secs(10);
             let reply: Result<WaitReply> =
-                client.get_with_timeout("/v1/wait", &params, request_timeout).await;
+                client.call_within(WaitForRevision, &params, request_timeout).await;
             reply.map(|reply| WaitReply { waited_ms: reply.waited_ms + before_ms, ..reply })
         };
         // Nodes limit the duration of one request, so a long wait takes several requests.

@@ -5,7 +5,8 @@ use crate::change::quoted;
 use crate::client::STATUS_TIMEOUT;
 use crate::{CtlError, Session};
 use clap::ArgMatches;
-use gslb_api::{ErrorCode, HealthParams, HealthReply, WhoReply};
+use gslb_api::operations::{GetHealth, GetIdentity};
+use gslb_api::{ErrorCode, HealthParams, WhoReply};
 use gslb_state::AddressRange;
 
 /// A change that `--app` would narrow, but that lacks the option.
@@ -62,7 +63,7 @@ impl MissingApp {
     async fn advice(&self, session: &Session) -> Option<String> {
         let client = session.client().ok()?;
         let WhoReply { name, grant, .. } =
-            client.get_with_timeout("/v1/whoami", &(), STATUS_TIMEOUT).await.ok()?;
+            client.call_within(GetIdentity, &(), STATUS_TIMEOUT).await.ok()?;
         let [app] = grant.apps.as_slice() else { return None };
         let would_help = match self {
             Self::File => grant.zones.is_empty() && grant.regions.is_empty(),
@@ -73,7 +74,7 @@ impl MissingApp {
                     app: app.parse().ok(),
                     ..HealthParams::default()
                 };
-                !client.get::<HealthReply>("/v1/health", &params).await.ok()?.endpoints.is_empty()
+                !client.get_with(GetHealth, &params).await.ok()?.endpoints.is_empty()
             }
         };
         let mut words =

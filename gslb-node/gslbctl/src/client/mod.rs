@@ -1,25 +1,23 @@
 //! The HTTP client for the cluster's API. Any node can handle a request; if a node does not respond, the client tries
-//! the next node. `race` selects the node to try first.
+//! the next node. `requests` has a method for each form of operation, and `race` selects the node to try first.
 
 mod own_clock;
 mod race;
+mod requests;
 
 pub(crate) use own_clock::judge_signatures;
+pub(crate) use requests::LARGE_CHANGE_TIMEOUT;
 
 use crate::busy::{RetryBudget, retry_after};
 use crate::context::Context;
 use crate::print::Output;
 use crate::{ConnectError, CtlError, Result};
-use gslb_api::{
-    ACCEPT_HEADER, Accepted, ChangeRequest, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER,
-    StatusReply,
-};
+use gslb_api::operations::{Method, Operation, Target};
+use gslb_api::{ACCEPT_HEADER, Accepted, ErrorBody, ErrorCode, PERSON_HEADER, REMOVED_HEADER};
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
-use gslb_model::limits::TIMEOUT_MS_MAX;
-use jiff::fmt::rfc2822::DateTimeParser;
 use parking_lot::Mutex;
-use reqwest::{Method, RequestBuilder, Response, Url};
+use reqwest::{RequestBuilder, Response, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -30,17 +28,6 @@ use std::time::Duration;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Default request timeout. It is longer than the time for which the cluster retries internally.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// The request timeout for a large change. It includes the time in which the cluster test-compiles the change before
-/// committing it.
-const LARGE_CHANGE_TIMEOUT: Duration = Duration::from_secs(180);
-/// The request timeout for a traffic file. It adds one probe and one retry with the longest timeout of a monitor.
-const APPLY_TIMEOUT: Duration =
-    LARGE_CHANGE_TIMEOUT.saturating_add(Duration::from_millis(2 * TIMEOUT_MS_MAX));
-
-/// The timeout for transferring a file of up to a gigabyte.
-const FILE_TIMEOUT: Duration = Duration::from_secs(1_800);
-/// A download fails if no data arrives for this long.
-const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The timeout of a status request to one node. It is short, so that a console page has time to try another node before
 /// it reports that no node responds.
@@ -69,15 +56,6 @@ pub struct Client {
 
 /// The content type and bytes of a request body, if there is a body.
 type Payload = Option<(&'static str, Vec<u8>)>;
-
-fn json_payload(body: &impl Serialize) -> Result<Payload> {
-    let body = serde_json::to_vec(body).map_err(|error| CtlError::Response(error.to_string()))?;
-    Ok(Some(("application/json", body)))
-}
-
-fn change_timeout(change: &ChangeRequest) -> Duration {
-    if change.overrides_budget().is_some() { LARGE_CHANGE_TIMEOUT } else { REQUEST_TIMEOUT }
-}
 
 impl Client {
     pub fn new(context: &Context) -> Result<Self> {
@@ -152,148 +130,30 @@ impl Client {
         Arc::clone(&self.user_address)
     }
 
-    /// Fetches the cluster status, skipping nodes that respond slowly.
-    pub(super) async fn status(&self) -> Result<StatusReply> {
-        self.get_with_timeout("/v1/status", &(), STATUS_TIMEOUT).await.map(judge_signatures)
-    }
-
-    /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`
-    /// header.
-    pub(super) async fn clock_s(&self) -> Result<Option<i64>> {
-        let response = self.send(Method::GET, "/v1/whoami", &(), &None, REQUEST_TIMEOUT).await?;
-        let date = response.headers().get("date").and_then(|date| date.to_str().ok());
-        let time = date.and_then(|date| DateTimeParser::new().parse_timestamp(date).ok());
-        Ok(time.map(|time| time.as_second()))
-    }
-
-    pub async fn get<T: DeserializeOwned>(&self, path: &str, params: &impl Serialize) -> Result<T> {
-        self.get_with_timeout(path, params, REQUEST_TIMEOUT).await
-    }
-
-    /// Like `get`, but with a custom timeout.
-    pub async fn get_with_timeout<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-        timeout: Duration,
-    ) -> Result<T> {
-        let response = self.send(Method::GET, path, params, &None, timeout).await?;
-        json(response).await
-    }
-
-    pub async fn get_text(&self, path: &str, params: &impl Serialize) -> Result<String> {
-        let response = self.send(Method::GET, path, params, &None, REQUEST_TIMEOUT).await?;
-        response.text().await.map_err(|error| CtlError::Response(root_cause(&error)))
-    }
-
-    /// Passes a response of any size to `write`, chunk by chunk.
-    pub async fn download(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-        mut write: impl FnMut(&[u8]) -> Result<()>,
-    ) -> Result<()> {
-        let failed = |reason| CtlError::Response(format!("the download was interrupted: {reason}"));
-        let mut response = self.send(Method::GET, path, params, &None, FILE_TIMEOUT).await?;
-        loop {
-            let chunk = tokio::time::timeout(CHUNK_TIMEOUT, response.chunk()).await;
-            let chunk = chunk.map_err(|_| failed(ConnectError::TimedOut))?;
-            match chunk.map_err(|error| failed(connect_error(&error)))? {
-                Some(chunk) => write(&chunk)?,
-                None => return Ok(()),
-            }
-        }
-    }
-
-    pub async fn change<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
-        self.prefer_quorum(change).await;
-        let (body, timeout) = (json_payload(change)?, change_timeout(change));
-        json(self.send(Method::POST, "/v1/changes", &(), &body, timeout).await?).await
-    }
-
-    pub(crate) async fn plan<T: DeserializeOwned>(&self, change: &ChangeRequest) -> Result<T> {
-        self.prefer_quorum(change).await;
-        let (body, timeout) = (json_payload(change)?, change_timeout(change));
-        json(self.send(Method::POST, "/v1/plan", &(), &body, timeout).await?).await
-    }
-
-    pub async fn post<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
-        json(self.send(Method::POST, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
-    }
-
-    /// Like `post`, but with the long timeout, for a request that copies the whole state between nodes.
-    pub(crate) async fn post_slow<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T> {
-        let payload = json_payload(body)?;
-        json(self.send(Method::POST, path, &(), &payload, LARGE_CHANGE_TIMEOUT).await?).await
-    }
-
-    /// Sends a POST request without a body. Uses the long timeout, because the request activates a stored configuration
-    /// that may be large.
-    pub async fn post_params<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-    ) -> Result<T> {
-        json(self.send(Method::POST, path, params, &None, LARGE_CHANGE_TIMEOUT).await?).await
-    }
-
-    /// Sends a DELETE request for a part of the configuration.
-    pub async fn delete_params<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-    ) -> Result<T> {
-        json(self.send(Method::DELETE, path, params, &None, APPLY_TIMEOUT).await?).await
-    }
-
-    pub async fn put<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T> {
-        json(self.send(Method::PUT, path, &(), &json_payload(body)?, REQUEST_TIMEOUT).await?).await
-    }
-
-    /// Sends file contents in a POST request, with the timeout for large files.
-    pub async fn post_files<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-        bytes: Vec<u8>,
-    ) -> Result<T> {
-        let payload = Some(("application/octet-stream", bytes));
-        json(self.send(Method::POST, path, params, &payload, FILE_TIMEOUT).await?).await
-    }
-
-    /// Sends file contents in a PUT request, with the timeout for large files.
-    pub async fn put_file<T: DeserializeOwned>(&self, path: &str, bytes: Vec<u8>) -> Result<T> {
-        let payload = Some(("application/octet-stream", bytes));
-        json(self.send(Method::PUT, path, &(), &payload, FILE_TIMEOUT).await?).await
-    }
-
-    pub async fn put_toml<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        params: &impl Serialize,
-        text: String,
-    ) -> Result<T> {
-        let payload = Some(("application/toml", text.into_bytes()));
-        json(self.send(Method::PUT, path, params, &payload, APPLY_TIMEOUT).await?).await
-    }
-
     /// Sends a request to the first node that accepts it, and retries while nodes are busy. All attempts carry the same
     /// change ID, so a change is applied at most once.
-    async fn send(
+    async fn send<O: Operation<Query: Serialize>>(
         &self,
-        method: Method,
-        path: &str,
-        params: &impl Serialize,
+        target: Target<O>,
+        params: &O::Query,
         payload: &Payload,
         timeout: Duration,
     ) -> Result<Response> {
-        let is_change = method != Method::GET;
+        let segments: Vec<&str> = target.segments().collect();
+        self.send_to_any(O::METHOD, &segments, &query(params)?, payload, timeout).await
+    }
+
+    /// Implements [`Self::send`]. It has no type parameter, so that it is compiled once for all operations.
+    async fn send_to_any(
+        &self,
+        method: Method,
+        path: &[&str],
+        query: &[(String, String)],
+        payload: &Payload,
+        timeout: Duration,
+    ) -> Result<Response> {
+        let is_change = method != Method::Get;
         let id = is_change.then(change_id).transpose()?;
-        let query = query(params)?;
         self.select_server(timeout.min(REQUEST_TIMEOUT)).await?;
         let (mut failed, budget) = (Failures::default(), RetryBudget::new());
         // A node that was removed from the cluster has stale state. Its response is used only if no other node
@@ -303,7 +163,7 @@ impl Client {
         loop {
             let mut busy: Option<(&str, Duration)> = None;
             for server in std::mem::take(&mut servers) {
-                let request = self.http.request(method.clone(), url(server, path, &query)?);
+                let request = self.http.request(http_method(method), url(server, path, query)?);
                 let request = self.add_headers_and_body(request.timeout(timeout), id, payload);
                 let response = match request.send().await {
                     Ok(response) if is_from_removed_node(&response) && !is_last_resort => {
@@ -424,6 +284,21 @@ impl Failures {
     }
 }
 
+fn http_method(method: Method) -> reqwest::Method {
+    match method {
+        Method::Get => reqwest::Method::GET,
+        Method::Post => reqwest::Method::POST,
+        Method::Put => reqwest::Method::PUT,
+        Method::Delete => reqwest::Method::DELETE,
+    }
+}
+
+/// Returns the URL of an operation without inputs on one server.
+fn url_of<O: Operation<PathValue = ()>>(server: &str, operation: O) -> Result<Url> {
+    let target = Target::from(operation);
+    url(server, &Vec::from_iter(target.segments()), &[])
+}
+
 fn is_from_removed_node(response: &Response) -> bool {
     response.headers().contains_key(REMOVED_HEADER)
 }
@@ -455,15 +330,15 @@ fn query(params: &impl Serialize) -> Result<Vec<(String, String)>> {
     })
 }
 
-/// Builds the URL of `path` on `server`, escaping each path segment.
-fn url(server: &str, path: &str, query: &[(String, String)]) -> Result<Url> {
+/// Builds a URL on `server`, and escapes each segment of `path`.
+fn url(server: &str, path: &[&str], query: &[(String, String)]) -> Result<Url> {
     // The URL parser drops these characters, so the request would act on an object with another name.
-    if path.contains(['\n', '\r', '\t']) {
+    if path.iter().any(|segment| segment.contains(['\n', '\r', '\t'])) {
         return Err(CtlError::Usage("a name cannot contain a line break or a tab".to_owned()));
     }
     let mut url = Url::parse(server).map_err(|e| CtlError::Context(format!("{server}: {e}")))?;
     if let Ok(mut segments) = url.path_segments_mut() {
-        segments.clear().extend(path.split('/').skip(1));
+        segments.clear().extend(path);
     }
     if !query.is_empty() {
         url.query_pairs_mut().extend_pairs(query);
@@ -516,7 +391,10 @@ mod tests {
 
     #[test]
     fn name_with_a_line_break_is_refused() {
-        assert!(matches!(url("https://h:1", "/v1/keys/n\nl", &[]), Err(CtlError::Usage(_))));
+        assert!(matches!(
+            url("https://h:1", &["v1", "keys", "n\nl"], &[]),
+            Err(CtlError::Usage(_))
+        ));
     }
 
     #[test]
@@ -527,7 +405,7 @@ mod tests {
             ..ConfigParams::default()
         };
         let query = query(&params).unwrap();
-        let url = url("https://h:1", "/v1/overrides/a b", &query).unwrap();
-        assert_eq!(url.as_str(), "https://h:1/v1/overrides/a%20b?dry_run=true&expect=1.42+%26");
+        let url = url("https://h:1", &["v1", "nodes", "a b/c"], &query).unwrap();
+        assert_eq!(url.as_str(), "https://h:1/v1/nodes/a%20b%2Fc?dry_run=true&expect=1.42+%26");
     }
 }

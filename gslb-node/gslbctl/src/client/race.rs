@@ -1,11 +1,12 @@
 //! Selects the server that gets a request first. The servers are checked by staggered attempts, like the connection
 //! attempts of RFC 8305.
 
-use super::{Client, connect_error, is_from_removed_node, json, url};
+use super::{Client, connect_error, is_from_removed_node, json, url, url_of};
 use crate::{ConnectError, CtlError, Result};
 use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
+use gslb_api::operations::{GetLiveness, GetNode};
 use gslb_api::{ChangeRequest, NodeReport, NodeRole, QUORUM_HEADER};
 use reqwest::RequestBuilder;
 use std::collections::BTreeMap;
@@ -37,7 +38,7 @@ impl Client {
         }
         let near =
             nearest(self.servers.iter().map(|server| accepts_connections(server)).collect()).await;
-        let liveness = |server| Ok(self.http.get(url(server, "/livez", &[])?).timeout(timeout));
+        let liveness = |server| Ok(self.http.get(url_of(server, GetLiveness)?).timeout(timeout));
         // An observer or a node without a quorum would respond differently, so it keeps its place in the order.
         let index = match self.servers.get(near).filter(|_| near > 0) {
             Some(server) if has_quorum(liveness(server)?).await => near,
@@ -73,7 +74,7 @@ impl Client {
 
     /// Returns the report of one server. Returns `None` if the server does not respond in time or was removed.
     async fn report_of(&self, server: &str) -> Option<NodeReport> {
-        let request = self.http.get(url(server, "/v1/node", &[]).ok()?).timeout(SURVEY_TIMEOUT);
+        let request = self.http.get(url_of(server, GetNode).ok()?).timeout(SURVEY_TIMEOUT);
         let response = self.add_headers_and_body(request, None, &None).send().await.ok()?;
         if is_from_removed_node(&response) {
             return None;
@@ -89,7 +90,7 @@ impl Client {
 }
 
 async fn accepts_connections(server: &str) -> bool {
-    let Ok(url) = url(server, "/", &[]) else { return false };
+    let Ok(url) = url(server, &[], &[]) else { return false };
     let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default());
     TcpStream::connect(format!("{host}:{}", port.unwrap_or_default())).await.is_ok()
 }

@@ -4,6 +4,7 @@ use crate::change::{PlanOrWait, print_answers};
 use crate::print::{Output, Tone};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::FinishClusterUpgrade;
 use gslb_api::{FinishUpgradeReply, FinishUpgradeRequest};
 
 /// Switch an upgraded cluster to the formats and steering rules of the new version.
@@ -33,7 +34,7 @@ impl FinishUpgrade {
         let Self { leave_behind, reason, how: PlanOrWait { plan, wait } } = self;
         let (client, request) =
             (session.client()?, FinishUpgradeRequest { plan, leave_behind, reason });
-        let reply: FinishUpgradeReply = client.post("/v1/upgrade/finish", &request).await?;
+        let reply: FinishUpgradeReply = client.submit(FinishClusterUpgrade, &request).await?;
         if !session.output.json {
             print(&reply, session.output);
         }

@@ -4,6 +4,7 @@ use super::authority;
 use crate::client::Client;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::PutIssuer;
 use gslb_api::{Applied, IssuerRequest};
 use gslb_identity::{Authority, ClusterKey};
 use gslb_model::digest::hex;
@@ -64,5 +65,5 @@ pub(super) async fn seal_issuer(
     let ends_s = u64::try_from(issuing.expires_at_s()?).unwrap_or(0);
     let next_cluster_key = next.map(|bytes| hex(&bytes));
     let issuer = IssuerRequest { sealed, ends_s, next_cluster_key, reason };
-    client.put("/v1/issuer", &issuer).await
+    client.submit(PutIssuer, &issuer).await
 }

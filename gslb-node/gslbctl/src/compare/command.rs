@@ -14,6 +14,7 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::{StreamExt, stream};
 use gslb_api::RecordsReply;
+use gslb_api::operations::ListRecords;
 use gslb_model::{DnsName, Share};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -78,7 +79,7 @@ impl Compare {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
         let (config, _) = fetch_config(&client).await?;
-        let dynamic: RecordsReply = client.get("/v1/records", &()).await?;
+        let dynamic: RecordsReply = client.get(ListRecords).await?;
         let mut names = questions::declared(&config, &dynamic.records);
         if let Some(file) = &self.names {
             names.add_file(file, &config)?;

@@ -7,6 +7,7 @@ use super::apply::fetch_main_file;
 use super::traffic_file::{exported_revision, parse, read_text, shown_name};
 use crate::client::Client;
 use crate::{CtlError, Result};
+use gslb_api::operations::{Operation, PutApp};
 use gslb_api::{ConfigApplied, ConfigParams};
 use gslb_model::document::{self, Extent, write_portable};
 use gslb_model::{AppId, Fault};
@@ -48,9 +49,8 @@ impl AppFile {
         params: &ConfigParams,
     ) -> Result<ConfigApplied> {
         let exported = exported_revision(&self.text);
-        let (path, params) =
-            (format!("/v1/apps/{}", self.app), ConfigParams { exported, ..params.clone() });
-        match client.put_toml(&path, &params, self.text.clone()).await {
+        let params = ConfigParams { exported, ..params.clone() };
+        match client.put_traffic_file(PutApp.at(&self.app), &params, self.text.clone()).await {
             Err(CtlError::Refused { body, .. }) if !body.faults.is_empty() => {
                 Err(CtlError::InvalidConfig(self.locate(body.faults.clone())))
             }

@@ -9,6 +9,7 @@ use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::ExportParams;
+use gslb_api::operations::ExportConfig;
 use gslb_model::AppId;
 use gslb_model::document::Extent;
 use gslb_model::{Config, document};
@@ -101,12 +102,12 @@ impl Apply {
 /// Fetches the whole configuration with all apps, and the revision at which it last changed.
 pub(crate) async fn fetch_config(client: &Client) -> Result<(Config, Option<String>)> {
     let params = ExportParams { all: true, ..ExportParams::default() };
-    parse_export(&client.get_text("/v1/config", &params).await?)
+    parse_export(&client.get_traffic_file(ExportConfig, &params).await?)
 }
 
 /// Fetches the main file, and the revision at which the configuration last changed.
 pub(super) async fn fetch_main_file(client: &Client) -> Result<(Config, Option<String>)> {
-    parse_export(&client.get_text("/v1/config", &()).await?)
+    parse_export(&client.get_traffic_file(ExportConfig, &ExportParams::default()).await?)
 }
 
 fn parse_export(text: &str) -> Result<(Config, Option<String>)> {

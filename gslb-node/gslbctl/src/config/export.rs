@@ -4,6 +4,7 @@ use crate::read::Read;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::ExportParams;
+use gslb_api::operations::ExportConfig;
 use gslb_model::AppId;
 
 /// Print the current configuration as a traffic file.
@@ -34,7 +35,7 @@ impl Export {
             app: self.app,
             all: self.all,
         };
-        let text = session.client()?.get_text("/v1/config", &params).await?;
+        let text = session.client()?.get_traffic_file(ExportConfig, &params).await?;
         session.output.show(&serde_json::json!({ "toml": text }), |o| o.file(&text))
     }
 }

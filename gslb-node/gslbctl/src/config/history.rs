@@ -6,6 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::HistoryParams;
+use gslb_api::operations::{CompareRevisions, ListHistory};
 use gslb_api::{AppliedLine, ChangeLine, HistoryDiff, HistoryDiffParams, HistoryReply};
 use gslb_model::AppId;
 use std::cmp::Reverse;
@@ -62,7 +63,7 @@ impl History {
             return command.run(session).await;
         }
         let params = HistoryParams { consistency: self.read.params().consistency, app: self.app };
-        let reply: HistoryReply = session.client()?.get("/v1/history", &params).await?;
+        let reply: HistoryReply = session.client()?.get_with(ListHistory, &params).await?;
         session.output.show(&reply, |o| print_history(&reply, o))
     }
 }
@@ -70,7 +71,7 @@ impl History {
 impl Diff {
     async fn run(self, session: &Session) -> Result<()> {
         let params = HistoryDiffParams { from: self.from, to: self.to, app: self.app };
-        let diff: HistoryDiff = session.client()?.get("/v1/history/diff", &params).await?;
+        let diff: HistoryDiff = session.client()?.get_with(CompareRevisions, &params).await?;
         session.output.show(&diff, |o| {
             print_changes(&diff.changes, o);
             if diff.changes.is_empty() {

@@ -3,7 +3,7 @@
 use crate::client::{Client, STATUS_TIMEOUT};
 use crate::print::Output;
 use clap::Args;
-use gslb_api::ProbeProgress;
+use gslb_api::operations::ListProbeRounds;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -39,11 +39,7 @@ async fn print_progress(client: &Client, output: Output) {
     let mut printed = None;
     loop {
         sleep(POLL_INTERVAL).await;
-        let rounds = client.get_with_timeout::<Vec<ProbeProgress>>(
-            "/v1/config/probing",
-            &(),
-            STATUS_TIMEOUT,
-        );
+        let rounds = client.call_within(ListProbeRounds, &(), STATUS_TIMEOUT);
         let Ok(mut rounds) = rounds.await else { return };
         if let Some(round) = rounds.pop().filter(|round| printed.as_ref() != Some(round)) {
             output.logged_progress(&round.to_string());

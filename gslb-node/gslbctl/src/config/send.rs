@@ -9,6 +9,7 @@ use crate::client::Client;
 use crate::confirm;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::{Operation, RemoveApp, RestoreRevision, UndoRevision};
 use gslb_api::{AnswerChanges, ConfigApplied, ConfigParams};
 use gslb_model::AppId;
 use gslb_state::safety::Risk;
@@ -28,18 +29,16 @@ pub(crate) enum Source {
 impl Source {
     /// Sends the configuration, or previews it if `params` requests a dry run.
     async fn send(&self, client: &Client, params: &ConfigParams) -> Result<ConfigApplied> {
-        let path = match self {
-            Self::File(file) => return file.send(client, params).await,
-            Self::App(file) => return file.send(client, params).await,
-            Self::Removal(app) => {
-                return client.delete_params(&format!("/v1/apps/{app}"), params).await;
-            }
-            Self::At(revision) => format!("/v1/history/{revision}/restore"),
+        match self {
+            Self::File(file) => file.send(client, params).await,
+            Self::App(file) => file.send(client, params).await,
+            Self::Removal(app) => client.change_config(RemoveApp.at(app), params).await,
+            Self::At(revision) => client.change_config(RestoreRevision.at(revision), params).await,
             Self::Undo(revision) => {
-                format!("/v1/history/{}/undo", revision.as_deref().unwrap_or("newest"))
+                let revision = revision.as_deref().unwrap_or("newest");
+                client.change_config(UndoRevision.at(revision), params).await
             }
-        };
-        client.post_params(&path, params).await
+        }
     }
 
     /// Returns whether lost answers need confirmation. The way back to an earlier configuration needs none.

@@ -4,6 +4,7 @@ use super::traffic_parts::{SentParts, differing_parts, is_large};
 use crate::client::Client;
 use crate::input::{read_file, read_stream};
 use crate::{CtlError, Result};
+use gslb_api::operations::{GetConfigSums, PutConfig};
 use gslb_api::{ConfigApplied, ConfigParams, EXPORT_HEADER_PREFIX, ErrorCode};
 use gslb_model::apps::Owners;
 use gslb_model::document::{self, Document, write_portable};
@@ -110,18 +111,18 @@ impl TrafficFile {
                 own.names.insert(name.name.clone(), Arc::clone(name));
             }
             let params = ConfigParams { zone: Some(apex.to_string()), ..params };
-            return client.put_toml("/v1/config", &params, write_portable(&own)).await;
+            return client.put_traffic_file(PutConfig, &params, write_portable(&own)).await;
         }
 
         if let Some(SentParts { text, parts, parts_of }) = self.parts_for(client).await {
             let params = ConfigParams { parts, parts_of: Some(parts_of), ..params.clone() };
-            match client.put_toml("/v1/config", &params, text).await {
+            match client.put_traffic_file(PutConfig, &params, text).await {
                 // The other parts have changed meanwhile, so send them too.
                 Err(CtlError::Refused { body, .. }) if body.code == ErrorCode::Conflict => {}
                 reply => return reply,
             }
         }
-        client.put_toml("/v1/config", &params, write_portable(&self.config)).await
+        client.put_traffic_file(PutConfig, &params, write_portable(&self.config)).await
     }
 
     /// Returns the parts of a large configuration that differ from the node's configuration. Returns `None` if the
@@ -130,7 +131,7 @@ impl TrafficFile {
         if !is_large(&self.config) {
             return None;
         }
-        differing_parts(&self.config, &client.get("/v1/config/sums", &()).await.ok()?)
+        differing_parts(&self.config, &client.get(GetConfigSums).await.ok()?)
     }
 }
 

@@ -6,9 +6,8 @@ use crate::client::Client;
 use crate::print::{ago, format_timestamps};
 use crate::{Result, Session, confirm};
 use clap::Args;
-use gslb_api::{
-    AppliedLine, AuditLine, AuditParams, AuditReply, Consistency, HistoryParams, HistoryReply,
-};
+use gslb_api::operations::{ListAudit, ListHistory};
+use gslb_api::{AppliedLine, AuditLine, AuditParams, Consistency, HistoryParams, HistoryReply};
 use gslb_model::AppId;
 use gslb_model::text::sanitize;
 use gslb_state::Revision;
@@ -70,11 +69,11 @@ async fn confirm_older(client: &Client, app: Option<AppId>) -> Result<Option<Str
     // A node that lags behind could miss the change that the user has just made.
     let consistency = Consistency::Linearizable;
     let history: HistoryReply =
-        client.get("/v1/history", &HistoryParams { consistency, app: app.clone() }).await?;
+        client.get_with(ListHistory, &HistoryParams { consistency, app: app.clone() }).await?;
     let newest =
         AuditParams { limit: Some(AUDIT_SEARCHED), consistency, since: None, app, actor: None };
     // The audit trail only adds the changes that cannot be undone, so continue if it is unavailable.
-    let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
+    let audit = client.get_with(ListAudit, &newest).await;
     let records = audit.map(|audit| audit.entries).unwrap_or_default();
     let Some(target) = history.newest_in_effect() else { return Ok(None) };
     let Some(text) = prompt(target, &history, &records) else { return Ok(None) };

@@ -16,10 +16,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
-use gslb_api::{
-    EmergencyDelivery, HealthParams, HealthReply, LastHourParams, LastHourReply, LoadParams,
-    LoadReply, WhoReply,
-};
+use gslb_api::operations::{GetHealth, GetIdentity, GetLastHour, GetLoad};
+use gslb_api::{EmergencyDelivery, WhoReply};
 use gslb_state::Role;
 use parking_lot::Mutex;
 use std::net::SocketAddr;
@@ -31,9 +29,9 @@ use tokio::net::TcpListener;
 pub(super) struct Console {
     pub(super) client: Client,
     pub(super) who: WhoReply,
-    pub(super) last_loads: Cache<LoadParams, LoadReply>,
-    pub(super) last_probes: Cache<HealthParams, HealthReply>,
-    pub(super) last_hours: Cache<LastHourParams, LastHourReply>,
+    pub(super) last_loads: Cache<GetLoad>,
+    pub(super) last_probes: Cache<GetHealth>,
+    pub(super) last_hours: Cache<GetLastHour>,
     pub(super) polled: live::PolledStatus,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
@@ -73,7 +71,7 @@ pub struct ConsoleSite {
 impl ConsoleSite {
     /// Binds the console to `address`, with any free port if its port is 0. The console uses the identity of `client`.
     pub async fn open(client: Client, address: SocketAddr) -> Result<Self> {
-        let who: WhoReply = client.get("/v1/whoami", &()).await?;
+        let who: WhoReply = client.get(GetIdentity).await?;
         let failed = |error: std::io::Error| {
             let (port, ip) = (address.port(), address.ip());
             CtlError::File(format!("cannot listen on port {port} of {ip}: {error}"))

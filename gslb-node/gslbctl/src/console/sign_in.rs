@@ -15,6 +15,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use axum::{Extension, Form};
 use data_encoding::BASE64URL_NOPAD;
+use gslb_api::operations::{GetIdentity, ListSignInProviders};
 use gslb_api::{ErrorCode, SignInProviders, WhoReply};
 use gslb_listener::source_of;
 use serde::Deserialize;
@@ -62,7 +63,7 @@ pub(super) async fn page(State(team): State<Arc<Team>>, Query(next): Query<Next>
 
 async fn render_page(team: &Team, next: &Next, wrong: Option<String>) -> Page {
     // An unreachable node lists no providers, and a token still works.
-    let listed = team.anonymous.get_with_timeout("/sign-in", &(), STATUS_TIMEOUT).await;
+    let listed = team.anonymous.call_within(ListSignInProviders, &(), STATUS_TIMEOUT).await;
     let SignInProviders { providers } = listed.unwrap_or_default();
     render(&SignInPage { next: next.path(), providers, wrong })
 }
@@ -112,7 +113,7 @@ pub(super) async fn with_token(
 ) -> Result<Response, Failure> {
     let client = client_for(&team, given.token.trim(), from, &headers)?;
     let attempt = team.attempts.turn(source_of(from)).await;
-    let who = match client.get::<WhoReply>("/v1/whoami", &()).await {
+    let who = match client.get(GetIdentity).await {
         Ok(who) => who,
         Err(error) if error.body().code == ErrorCode::Unreachable => return Err(error.into()),
         Err(error) => {

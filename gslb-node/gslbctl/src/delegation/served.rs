@@ -3,9 +3,8 @@
 use crate::client::{Client, judge_signatures};
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
-use gslb_api::{
-    DnssecReply, RecordLine, RecordsReply, StatusReply, ZoneKeyLine, ZoneLine, ZonesReply,
-};
+use gslb_api::operations::{GetDnssec, GetStatus, ListRecords, ListZones};
+use gslb_api::{DnssecReply, RecordLine, StatusReply, ZoneKeyLine, ZoneLine};
 use gslb_model::Zone;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
@@ -26,11 +25,11 @@ impl Served {
     pub(crate) async fn read(client: &Client) -> Result<Self> {
         let (config, _) = fetch_config(client).await?;
         let listed = match config.zones.values().any(|zone| zone.is_secondary()) {
-            true => Some(client.get::<ZonesReply>("/v1/zones", &()).await?.zones),
+            true => Some(client.get(ListZones).await?.zones),
             false => None,
         };
-        let status = judge_signatures(client.get("/v1/status", &()).await?);
-        Ok(Self { config, status, signed: client.get("/v1/dnssec", &()).await?, listed })
+        let status = judge_signatures(client.get(GetStatus).await?);
+        Ok(Self { config, status, signed: client.get(GetDnssec).await?, listed })
     }
 
     /// Returns the zones that should be delegated, which excludes catalog zones.
@@ -54,7 +53,7 @@ impl Served {
     pub(super) async fn delegates(&self, client: &Client, name: &DnsName) -> bool {
         let has_cut = |zone: &Arc<Zone>| zone.rrset(name, rtype::NS).next().is_some();
         let is_dynamic = async || {
-            let reply = client.get::<RecordsReply>("/v1/records", &()).await;
+            let reply = client.get(ListRecords).await;
             let is_cut =
                 |it: &RecordLine| it.rtype == "NS" && it.name.parse().ok().as_ref() == Some(name);
             reply.is_ok_and(|it| it.records.iter().any(is_cut))

@@ -7,7 +7,7 @@ use crate::delegation::server_address;
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{Applied, ChangeRequest, DisableZoneRequest, DisablingLine};
+use gslb_api::{ChangeRequest, DisableZoneRequest, DisablingLine};
 use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
 
@@ -105,6 +105,6 @@ async fn report_missing_ds(session: &Session, request: DisableZoneRequest, paren
         ds_at_parent(&request.zone, parent).await.is_ok_and(|(tags, _)| tags.is_empty());
     if let (true, Ok(client)) = (is_missing, session.client()) {
         let change = ChangeRequest::DisableZone(DisableZoneRequest { ds_removed: true, ..request });
-        let _ = client.change::<Applied>(&change).await;
+        let _ = client.change(&change).await;
     }
 }

@@ -7,7 +7,7 @@ use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{
-    Applied, ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStage, RolloverStep, ZoneKeyLine,
+    ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStage, RolloverStep, ZoneKeyLine,
 };
 use gslb_dns_client::parent::ds_at_parent;
 use std::net::SocketAddr;
@@ -107,7 +107,7 @@ impl Roll {
                 // just checked, so send the step that ends this wait. Ignore errors, because a cluster in an
                 // older format generation does not wait, and refuses the step.
                 let change = ChangeRequest::Rollover(proceed);
-                let _ = session.client()?.change::<Applied>(&change).await;
+                let _ = session.client()?.change(&change).await;
                 Ok(())
             }
             (true, true, _) => Err(CtlError::Usage(format!(

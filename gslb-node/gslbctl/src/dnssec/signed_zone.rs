@@ -1,6 +1,7 @@
 //! Fetches the DNSSEC state of one zone from the cluster.
 
 use crate::{CtlError, Result, Session};
+use gslb_api::operations::GetDnssec;
 use gslb_api::{DnssecReply, RolloverLine, RolloverStage, SignedZoneLine, ZoneKeyLine};
 
 /// Returns the key of a signed zone. Fails if the zone is not signed.
@@ -15,7 +16,7 @@ pub(super) async fn signed_zone(session: &Session, zone: &str) -> Result<ZoneKey
 
 /// Returns the key of a zone, or `None` if the zone is unsigned.
 pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<Option<ZoneKeyLine>> {
-    let reply: DnssecReply = session.client()?.get("/v1/dnssec", &()).await?;
+    let reply: DnssecReply = session.client()?.get(GetDnssec).await?;
     let name = zone.trim().trim_end_matches('.');
     let is_match =
         |line: &&SignedZoneLine| line.zone.trim_end_matches('.').eq_ignore_ascii_case(name);

@@ -5,6 +5,7 @@ use crate::print::{Cell, Table, Tone, ago, now_ms, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetDnssec;
 use gslb_api::{DnssecReply, SignedZoneLine, WarningCode, ZoneKeyLine};
 
 /// Show which zones are signed, and which DS records their parents should have.
@@ -22,7 +23,7 @@ impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.read.params());
         let status = async { if session.output.json { None } else { client.status().await.ok() } };
-        let (reply, status) = tokio::join!(client.get("/v1/dnssec", &params), status);
+        let (reply, status) = tokio::join!(client.get_with(GetDnssec, &params), status);
         let reply: DnssecReply = reply?;
         session.output.show(&reply, |o| {
             let has_plans = reply

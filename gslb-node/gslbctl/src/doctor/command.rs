@@ -5,7 +5,7 @@ use crate::delegation::{Finding, Findings, Level, Served, server_address, table}
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{RulesReply, SecondariesReply};
+use gslb_api::operations::{ListRules, ListSecondaries};
 use gslb_model::DnsName;
 use serde::Serialize;
 use std::net::SocketAddr;
@@ -63,9 +63,9 @@ impl Doctor {
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => {
                 // An observer refuses these requests, and the other checks do not need them.
-                let reply = client.get::<SecondariesReply>("/v1/secondaries", &()).await;
+                let reply = client.get(ListSecondaries).await;
                 secondaries.extend(reply.into_iter().flat_map(|it| it.secondaries));
-                let reply = client.get::<RulesReply>("/v1/rules", &()).await;
+                let reply = client.get(ListRules).await;
                 rules.extend(reply.into_iter().flat_map(|it| it.rules).map(|it| it.rule));
                 Served::read(&client).await
             }

@@ -4,6 +4,7 @@ use crate::print::{Cell, Output, Table, Tone, ago, span, utc};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::ListDrills;
 use gslb_api::{DrillReport, DrillStep, DrillsReply};
 use gslb_model::percent::format_per_mille;
 use gslb_state::drill::End;
@@ -30,7 +31,8 @@ pub struct Report {
 
 impl Report {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: DrillsReply = session.client()?.get("/v1/drills", &self.read.params()).await?;
+        let reply: DrillsReply =
+            session.client()?.get_with(ListDrills, &self.read.params()).await?;
         let Some(id) = self.id else {
             return session.output.show(&reply.ended, |o| print_list(&reply, o));
         };

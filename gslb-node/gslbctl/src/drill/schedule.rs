@@ -6,6 +6,7 @@ use crate::read::{ReadSettings, print_staleness};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListSchedules;
 use gslb_api::{
     ChangeRequest, RemoveScheduleRequest, ScheduleLine, ScheduleRequest, SchedulesReply,
 };
@@ -130,7 +131,7 @@ pub struct List {
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
         let params = self.read.params();
-        let reply: SchedulesReply = session.client()?.get("/v1/drill-schedules", &params).await?;
+        let reply: SchedulesReply = session.client()?.get_with(ListSchedules, &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply));
             print_staleness(o, reply.revision, &reply.read);

@@ -6,6 +6,7 @@ use crate::change::{PlanOrWait, check_served, print_wait};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::StartDrill;
 use gslb_api::{ChangeRequest, DrillRequest, DrillStarted};
 use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
@@ -73,21 +74,13 @@ pub struct Start {
 impl Start {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let Self { region, pool, app, lasts, ramp, abort_if, reason, override_safety, how } = self;
-        let change = ChangeRequest::Drill(DrillRequest {
-            region,
-            pool,
-            app,
-            lasts,
-            ramp,
-            abort_if,
-            reason,
-            override_safety,
-        });
+        let request =
+            DrillRequest { region, pool, app, lasts, ramp, abort_if, reason, override_safety };
         if how.plan {
-            return session.plan(&change).await;
+            return session.plan(&ChangeRequest::Drill(request)).await;
         }
         let (client, output) = (session.client()?, session.output);
-        let started: DrillStarted = client.change(&change).await?;
+        let started: DrillStarted = client.submit(StartDrill, &request).await?;
         if !output.json {
             let notes = crate::change::print_harm(started.harm.as_ref(), &started.notes, output);
             let (id, at) = (started.id, started.revision);
@@ -98,8 +91,7 @@ impl Start {
                 " (too few queries to measure: assumes equal traffic from everywhere)"
             };
             if !started.projected.is_empty() {
-                let is_of_app = matches!(&change, ChangeRequest::Drill(it) if it.app.is_some());
-                let whose = if is_of_app { " of all apps" } else { "" };
+                let whose = if request.app.is_some() { " of all apps" } else { "" };
                 output.line(&format!(
                     "traffic{whose} while it is out: {}{caveat}",
                     shares(&started.projected)

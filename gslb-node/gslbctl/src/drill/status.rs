@@ -6,6 +6,7 @@ use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::DrillsReply;
+use gslb_api::operations::ListDrills;
 use gslb_model::percent::format_per_mille;
 
 /// Show running drills and their progress.
@@ -20,7 +21,8 @@ pub struct Status {
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: DrillsReply = session.client()?.get("/v1/drills", &self.read.params()).await?;
+        let reply: DrillsReply =
+            session.client()?.get_with(ListDrills, &self.read.params()).await?;
         session.output.show(&reply, |o| print_status(&reply, o))
     }
 }

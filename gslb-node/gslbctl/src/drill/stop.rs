@@ -5,6 +5,7 @@ use crate::traffic::active_settings;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::SettingsParams;
+use gslb_api::operations::ListDrills;
 use gslb_api::{ChangeRequest, DrillReport, DrillsReply, StopRequest};
 use gslb_model::AppId;
 
@@ -51,7 +52,7 @@ async fn find_drill(session: &Session, selector: Option<&str>, app: Option<AppId
     }
     let client = session.client()?;
     let params = SettingsParams { app, ..SettingsParams::default() };
-    let mut reply: DrillsReply = client.get("/v1/drills", &params).await?;
+    let mut reply: DrillsReply = client.get_with(ListDrills, &params).await?;
     reply
         .running
         .retain(|drill| params.app.is_none() || drill.app.is_some() || drill.pool.is_some());

@@ -4,6 +4,7 @@ use crate::print::{Cell, Output, Table, Tone, ago, format_timestamps, span};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListEmergencyChanges;
 use gslb_api::{EmergencyLine, EmergencyReply, EmergencyState};
 
 /// List the emergency changes that are not committed yet, and those that were dropped.
@@ -23,7 +24,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: EmergencyReply =
-            session.client()?.get("/v1/emergency-changes", &self.read.params()).await?;
+            session.client()?.get_with(ListEmergencyChanges, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             print(&reply.changes, reply.now_ms, o);
             print_staleness(o, reply.revision, &reply.read);

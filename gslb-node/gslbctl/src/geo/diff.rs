@@ -7,6 +7,7 @@ use crate::print::{Output, Table, Tone, count, span};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::load::MAX_FILE_BYTES;
+use gslb_api::operations::{CompareGeoIp, GetNode, ListNodes};
 use gslb_api::{ErrorCode, MemberKind, NodeLine, NodesReply, PlaceDiff, PlaceDiffParams};
 use gslb_model::share::per_mille;
 use serde::Serialize;
@@ -58,7 +59,7 @@ impl Diff {
         let files = self.files.iter().map(|path| read(path)).collect::<Result<Vec<_>>>()?;
         let lengths: Vec<String> = files.iter().map(|file| file.len().to_string()).collect();
         let params = PlaceDiffParams { lengths: lengths.join(",") };
-        let NodesReply { mut nodes, .. } = client.get("/v1/nodes", &()).await?;
+        let NodesReply { mut nodes, .. } = client.get(ListNodes).await?;
         nodes.retain(NodeLine::serves);
         if let Some(name) =
             self.node.iter().find(|name| nodes.iter().all(|node| node.name != **name))
@@ -110,7 +111,7 @@ async fn compare_at(
 ) -> Result<PlaceDiff> {
     if node.member == MemberKind::Observer {
         // Check the credentials first, because a refusal during a large upload arrives as a closed connection.
-        match client.get::<serde_json::Value>("/v1/node", &()).await {
+        match client.get(GetNode).await {
             Err(CtlError::Refused { status, mut body }) if body.code == ErrorCode::Observer => {
                 body.message = format!(
                     "observer {} needs an admin certificate (from cluster init or cluster add-admin) to compare \
@@ -122,7 +123,7 @@ async fn compare_at(
             reply => drop(reply?),
         }
     }
-    client.post_files("/v1/place-data/diff", params, files).await
+    client.upload(CompareGeoIp, params, files).await
 }
 
 /// Returns an error if the files exceed the size limit of the nodes, alone or together. Does not read the files.

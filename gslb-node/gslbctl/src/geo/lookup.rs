@@ -5,6 +5,7 @@ use crate::print::{Table, Tone};
 use crate::show::explain::describe_location;
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::LookUpAddress;
 use gslb_api::{LookupParams, LookupReply};
 use gslb_model::document::input::Address;
 use serde_json::json;
@@ -39,7 +40,7 @@ impl Lookup {
         if self.places.is_empty() {
             let client = session.client()?;
             for address in self.addresses {
-                found.push(client.get("/v1/place-data/lookup", &LookupParams { address }).await?);
+                found.push(client.get_with(LookUpAddress, &LookupParams { address }).await?);
             }
         } else {
             let table = place_table(&self.places)?;

@@ -3,6 +3,7 @@
 use super::rollout::WaitForNodes;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::GetGeoIp;
 use gslb_api::{PlaceDataReply, PlaceDataRequest};
 
 /// Roll back all nodes to the previous GeoIP databases.
@@ -23,7 +24,7 @@ pub struct Rollback {
 impl Rollback {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let client = session.client()?;
-        let current: PlaceDataReply = client.get("/v1/place-data", &()).await?;
+        let current: PlaceDataReply = client.get(GetGeoIp).await?;
         let files = match (&current.next, current.before) {
             (Some(_), _) => current.active.files,
             (None, Some(before)) => before,

@@ -10,9 +10,8 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::LoadFault;
 use geo::load::MAX_FILE_BYTES;
-use gslb_api::{
-    Applied, ChangeRequest, GEOIP_FILES_PATH, PlaceDataReply, PlaceDataRequest, PlaceFileLine,
-};
+use gslb_api::operations::{GetGeoIp, Operation, UploadGeoIp};
+use gslb_api::{Applied, ChangeRequest, PlaceDataReply, PlaceDataRequest, PlaceFileLine};
 use gslb_model::document::units::parse_ms;
 use gslb_state::Revision;
 use std::fs;
@@ -61,7 +60,7 @@ impl Rollout {
             files.push(send(&client, path).await?);
         }
         if self.if_changed {
-            let now: PlaceDataReply = client.get("/v1/place-data", &()).await?;
+            let now: PlaceDataReply = client.get(GetGeoIp).await?;
             if is_served(&now, &files) {
                 return session
                     .output
@@ -123,7 +122,7 @@ async fn send(client: &Client, path: &Path) -> Result<PlaceFileLine> {
     let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
     let name = name.trim_start_matches('.').replace(|letter| !is_plain(letter), "_");
-    client.put_file(&format!("{GEOIP_FILES_PATH}{name}"), bytes).await
+    client.upload(UploadGeoIp.at(name), &(), bytes).await
 }
 
 /// Options for waiting until all nodes use the new GeoIP files.
@@ -182,7 +181,7 @@ impl WaitForNodes {
         let timeout = Duration::from_millis(parse_ms(&self.timeout).unwrap_or_default());
         let began = Instant::now();
         loop {
-            let request = || client.get::<PlaceDataReply>("/v1/place-data", &());
+            let request = || client.get(GetGeoIp);
             let now =
                 retry_until(revision, timeout.saturating_sub(began.elapsed()), request).await?;
             if is_served(&now, files) {

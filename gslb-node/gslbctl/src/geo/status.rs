@@ -4,6 +4,7 @@ use crate::print::{Output, Table, Tone, ago, now_ms};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetGeoIp;
 use gslb_api::{PlaceDataReply, RolloutLine};
 
 /// Show which GeoIP databases the nodes use, and the progress of a rollout.
@@ -17,7 +18,7 @@ pub struct Status {
 impl Status {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
         let reply: PlaceDataReply =
-            session.client()?.get("/v1/place-data", &self.read.params()).await?;
+            session.client()?.get_with(GetGeoIp, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             print_status(&reply, o);
             print_staleness(o, reply.revision, &reply.read);

@@ -5,6 +5,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::KeysReply;
+use gslb_api::operations::ListKeys;
 
 /// List the TSIG keys, without their secrets.
 #[derive(Debug, Args)]
@@ -18,7 +19,7 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: KeysReply = session.client()?.get("/v1/keys", &self.read.params()).await?;
+        let reply: KeysReply = session.client()?.get_with(ListKeys, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings =
                 ["KEY", "ALGORITHM", "ZONES", "NAMES", "TYPES", "TRANSFERS", "ADDED", "BY"];

@@ -7,7 +7,8 @@ use crate::client::Client;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{LatencyReport, LatencyTaken, MeasuredNetwork, REPORTS_PATH};
+use gslb_api::operations::ReportRtts;
+use gslb_api::{LatencyReport, LatencyTaken, MeasuredNetwork};
 use gslb_model::RegionId;
 use gslb_model::document::units::parse_ms;
 use std::path::PathBuf;
@@ -106,7 +107,7 @@ impl Report {
         for batch in batches {
             let (region, reporter) = (self.region.clone(), self.name.clone());
             let report = LatencyReport { region, reporter, networks: batch.to_vec() };
-            let taken: LatencyTaken = client.post(REPORTS_PATH, &report).await?;
+            let taken: LatencyTaken = client.submit(ReportRtts, &report).await?;
             sum.taken += taken.taken;
             sum.impossible += taken.impossible;
         }

@@ -4,6 +4,7 @@ use crate::print::{Table, Tone, ago, now_ms, plural};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetLatency;
 use gslb_api::{LatencyReply, MeasuredLatency, RegionReports};
 
 /// Show which regions report RTTs, and where the fastest region is not the nearest.
@@ -22,7 +23,8 @@ pub struct Status {
 
 impl Status {
     pub(super) async fn run(self, session: &Session) -> Result<()> {
-        let reply: LatencyReply = session.client()?.get("/v1/latency", &self.read.params()).await?;
+        let reply: LatencyReply =
+            session.client()?.get_with(GetLatency, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let measured = &reply.measured;
             o.line(&headline(&reply));

@@ -6,6 +6,7 @@ use crate::context::{Context, FILE_NAME};
 use crate::values::host_port;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::ChangeRequest;
 use gslb_identity::DNS_PORT;
 use std::net::IpAddr;
 use std::path::PathBuf;
@@ -87,7 +88,7 @@ impl Add {
         if preview.plan {
             let in_dir = session.in_dir(&dir);
             let session = if context.is_some() { session } else { &in_dir };
-            return session.plan(&new.to_request()).await;
+            return session.plan(&ChangeRequest::Node(new.to_request())).await;
         }
         let is_founder = Context::load(&dir.join(FILE_NAME))?.servers().is_empty();
         if is_founder && kind != NodeKind::Member {

@@ -7,6 +7,7 @@ use crate::print::utc;
 use crate::values::{duration, host_port};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::{InviteNode, ListInvites, ListNodes};
 use gslb_api::{ChangeRequest, InviteRequest, Invited, InvitesReply, NodesReply};
 use gslb_identity::{TokenFile, token};
 use gslb_model::digest::hex;
@@ -63,9 +64,9 @@ impl Invite {
             let message = "already exists: choose another --out";
             return Err(CtlError::File(format!("{} {message}", out.display())));
         }
-        let listed: NodesReply = client.get("/v1/nodes", &()).await?;
+        let listed: NodesReply = client.get(ListNodes).await?;
         refuse_taken_name(&listed.nodes, &name)?;
-        let invites: InvitesReply = client.get("/v1/invites", &()).await?;
+        let invites: InvitesReply = client.get(ListInvites).await?;
         let is_first = invites.issuer_ends_s.is_none() && dir.join("ca.key").exists();
         if is_first {
             install_issuer(&client, &dir, reason.clone()).await?;
@@ -76,7 +77,7 @@ impl Invite {
         let sha256 = hex(&token::sha256(&secret));
         let request =
             InviteRequest { name: name.clone(), raft, api, witness, sha256, lasts, reason };
-        let invited: Invited = client.change(&ChangeRequest::Invite(request)).await?;
+        let invited: Invited = client.submit(InviteNode, &request).await?;
         let file = TokenFile {
             cluster: invited.cluster.clone(),
             cluster_uuid: invited.cluster_uuid.clone(),

@@ -6,6 +6,7 @@ use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListInvites;
 use gslb_api::{ChangeRequest, InvitesReply, RemoveInviteRequest};
 
 /// List the invites of new nodes, or revoke one.
@@ -69,7 +70,8 @@ struct List {
 
 impl List {
     async fn run(self, session: &Session) -> Result<()> {
-        let reply: InvitesReply = session.client()?.get("/v1/invites", &self.read.params()).await?;
+        let reply: InvitesReply =
+            session.client()?.get_with(ListInvites, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table = Table::new(&["NODE", "STATE", "ENDS", "RAFT", "API", "BY"])
                 .optional(&["RAFT", "API"])

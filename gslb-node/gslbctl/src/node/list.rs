@@ -5,6 +5,7 @@ use crate::print::{Cell, Table, Tone, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListNodes;
 use gslb_api::{MemberKind, NodeLine, NodesReply, SeatLine};
 
 /// List the nodes, with their roles and versions.
@@ -20,7 +21,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, client) = session.connect()?;
-        let reply: NodesReply = client.get("/v1/nodes", &self.read.params()).await?;
+        let reply: NodesReply = client.get_with(ListNodes, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.nodes));
             let voters = reply.nodes.iter().filter(|node| node.member == MemberKind::Voter);

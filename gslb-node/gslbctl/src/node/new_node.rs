@@ -5,9 +5,10 @@ use crate::cluster::load_authority;
 use crate::context::{Context, FILE_NAME};
 use crate::{CtlError, Result};
 use geo::Continent;
+use gslb_api::operations::{AddNode, GetNode, ListNodes};
 use gslb_api::{
-    ChangeRequest, MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodeReport,
-    NodesReply, TimerProfile,
+    MemberKind, NewNode as NewNodeRequest, NodeAdded, NodeLine, NodeReport, NodesReply,
+    TimerProfile,
 };
 use gslb_identity::{Authority, ClusterKey, save_founders, save_members};
 use gslb_identity::{Starter, host_of, hosts_of, starter_file};
@@ -90,9 +91,9 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
     // Run the local steps that can fail first, because a node ID is never reused once it is assigned.
     let authority = load_authority(dir, &new.invite_hint())?;
     let client = Client::new(&Context::load(context.unwrap_or(&dir.join(FILE_NAME)))?)?;
-    let listed: NodesReply = client.get("/v1/nodes", &()).await?;
+    let listed: NodesReply = client.get(ListNodes).await?;
     refuse_taken_name(&listed.nodes, &new.name)?;
-    let report: NodeReport = client.get("/v1/node", &()).await?;
+    let report: NodeReport = client.get(GetNode).await?;
     let timers = Some(report.settings.timers);
     prepare_dir(&authority, new)?;
     let members = listed.nodes.into_iter().filter(|node| node.member != MemberKind::Observer);
@@ -101,7 +102,7 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
     let members =
         members.map(|NodeLine { id, name, raft, api, .. }| KnownNode { id, name, raft, api });
     let mut members: Vec<KnownNode> = members.collect();
-    let added: NodeAdded = client.change(&new.to_request()).await?;
+    let added: NodeAdded = client.submit(AddNode, &new.to_request()).await?;
     if new.kind == NodeKind::Observer {
         return issue_observer(&authority, new, added.id, &members, timers.as_ref());
     }
@@ -112,14 +113,14 @@ pub async fn add(dir: &Path, context: Option<&Path>, new: &NewNode) -> Result<u6
 
 impl NewNode {
     /// Returns the request that registers the node with the cluster.
-    pub(super) fn to_request(&self) -> ChangeRequest {
-        ChangeRequest::Node(NewNodeRequest {
+    pub(super) fn to_request(&self) -> NewNodeRequest {
+        NewNodeRequest {
             name: self.name.clone(),
             raft: self.raft.clone(),
             api: self.api.clone(),
             observer: self.kind == NodeKind::Observer,
             witness: self.kind == NodeKind::Witness,
-        })
+        }
     }
 
     /// Checks that `authority` can issue a certificate with the node's name and addresses.

@@ -5,6 +5,7 @@ use crate::client::Client;
 use crate::context::Context;
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListNodes;
 use gslb_api::{ChangeRequest, MemberKind, NodeLine, NodesReply, RemoveNodeRequest};
 
 /// Remove a node permanently.
@@ -39,7 +40,7 @@ impl Remove {
 /// Returns the API address of `node` and the API addresses of the other serving members. Returns `None` if the node is
 /// unknown or a witness, which no context file lists, or if the request fails.
 pub(super) async fn api_addresses(client: &Client, node: &str) -> Option<(String, Vec<String>)> {
-    let reply: NodesReply = client.get("/v1/nodes", &()).await.ok()?;
+    let reply: NodesReply = client.get(ListNodes).await.ok()?;
     let is_target = |line: &NodeLine| line.name == node || line.id.to_string() == node;
     let (target, others): (Vec<NodeLine>, Vec<NodeLine>) =
         reply.nodes.into_iter().partition(is_target);

@@ -4,6 +4,7 @@ use crate::cluster::load_authority;
 use crate::input::read_text;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::ListNodes;
 use gslb_api::{MemberKind, NodesReply};
 use gslb_identity::{Authority, NodeFiles, NodeName, hosts_of};
 use std::path::{Path, PathBuf};
@@ -84,7 +85,7 @@ async fn from_cluster(
     node: &str,
     session: &Session,
 ) -> Result<(NodeName, NodeFiles)> {
-    let reply: NodesReply = session.client()?.get("/v1/nodes", &()).await?;
+    let reply: NodesReply = session.client()?.get(ListNodes).await?;
     let found = reply.nodes.into_iter().find(|n| n.name == node || n.id.to_string() == node);
     let line = found
         .ok_or_else(|| CtlError::File(format!("there is no node {node}: see gslbctl node list")))?;

@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::print::{Table, Tone, count};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::{ListNodes, SwitchXdp};
 use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
 
 /// Switch a running node between AF_XDP and sockets.
@@ -39,7 +40,7 @@ enum Switch {
 impl Xdp {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, client) = session.connect()?;
-        let NodesReply { nodes, .. } = client.get("/v1/nodes", &()).await?;
+        let NodesReply { nodes, .. } = client.get(ListNodes).await?;
         let named = nodes.iter().find(|node| node.name.eq_ignore_ascii_case(&self.node));
         let node = named.or_else(|| nodes.iter().find(|node| self.node.parse() == Ok(node.id)));
         let node = node.filter(|node| !node.witness).ok_or_else(|| {
@@ -51,7 +52,7 @@ impl Xdp {
         let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
         let request =
             XdpRequest { on: self.state == Switch::On, reason: self.reason.unwrap_or_default() };
-        let reply = client.put("/v1/node/xdp", &request).await;
+        let reply = client.submit(SwitchXdp, &request).await;
         let reply = reply.map_err(|error| error.for_node(&node.name, &node.api))?;
         let XdpReply { node, interfaces } = &reply;
         session.output.show(&reply, |o| {

@@ -5,6 +5,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::RecordsReply;
+use gslb_api::operations::ListRecords;
 
 /// List the dynamic records, which are not part of the traffic file.
 #[derive(Debug, Args)]
@@ -19,7 +20,8 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: RecordsReply = session.client()?.get("/v1/records", &self.read.params()).await?;
+        let reply: RecordsReply =
+            session.client()?.get_with(ListRecords, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings = ["NAME", "TTL", "TYPE", "DATA", "NOT SERVED"];
             let mut table = Table::new(&headings).if_empty("no dynamic records");

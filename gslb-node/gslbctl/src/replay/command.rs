@@ -13,6 +13,7 @@ use crate::{CtlError, Result, Session};
 use clap::Args;
 use geo::PlaceTable;
 use gslb_api::PlaceDataReply;
+use gslb_api::operations::GetGeoIp;
 use gslb_model::Config;
 use gslb_state::Revision;
 use std::path::PathBuf;
@@ -149,7 +150,7 @@ impl Replay {
         })?;
         let (config, revision) = fetch_config(&client).await?;
         let revision: Revision = revision.and_then(|text| text.parse().ok()).unwrap_or_default();
-        let data: PlaceDataReply = client.get("/v1/place-data", &()).await?;
+        let data: PlaceDataReply = client.get(GetGeoIp).await?;
         let other = data.nodes.iter().find(|node| node.places.label != places.edition().label);
         let is_same =
             data.nodes.iter().any(|node| node.places.id == places.edition().id.to_string());

@@ -6,6 +6,7 @@ use crate::config::read_text;
 use crate::print::count;
 use crate::zone::export;
 use crate::{CtlError, Result};
+use gslb_api::operations::ListZones;
 use gslb_api::{Consistency, ZonesReply};
 use gslb_model::record::rtype;
 use gslb_model::zone::read::{self, GenerateBudget, ZoneText};
@@ -66,7 +67,7 @@ impl Copies {
 
     /// Adds the cluster's copy of each secondary zone that has no file. Returns a warning if a download fails.
     pub(super) async fn fetch(&mut self, client: &Client) -> Result<Option<String>> {
-        let reply: ZonesReply = client.get("/v1/zones", &()).await?;
+        let reply: ZonesReply = client.get(ListZones).await?;
         let mut warning = None;
         for line in reply.zones.iter().filter(|line| line.primary.is_some()) {
             let apex = line.zone.parse::<DnsName>().ok().filter(|apex| !self.0.contains_key(apex));

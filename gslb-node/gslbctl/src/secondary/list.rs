@@ -6,6 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::SecondariesReply;
+use gslb_api::operations::ListSecondaries;
 
 /// List the secondary servers, and the serials that they last transferred.
 #[derive(Debug, Args)]
@@ -22,7 +23,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: SecondariesReply =
-            session.client()?.get("/v1/secondaries", &self.read.params()).await?;
+            session.client()?.get_with(ListSecondaries, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             o.table(&settings(&reply));
             if !reply.secondaries.is_empty() {

@@ -7,6 +7,7 @@ use crate::read::{Read, print_staleness};
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListAudit;
 use gslb_api::{AuditLine, AuditParams, AuditReply};
 use gslb_model::AppId;
 
@@ -69,7 +70,7 @@ impl Audit {
             app: self.app,
             actor: self.actor,
         };
-        let reply: AuditReply = session.client()?.get("/v1/audit", &params).await?;
+        let reply: AuditReply = session.client()?.get_with(ListAudit, &params).await?;
         session.output.show(&reply, |o| {
             o.table(&table(&reply.entries));
             if let Some(missing) = &reply.missing {

@@ -5,6 +5,7 @@ use crate::read::print_staleness;
 use crate::values::duration;
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetAuditRetention;
 use gslb_api::{AuditRetentionReply, AuditRetentionRequest, ChangeRequest};
 use gslb_state::audit_retention::Limits;
 
@@ -42,7 +43,7 @@ impl Retention {
             let request = AuditRetentionRequest { max_records, max_age, reason: setting.reason };
             return session.set(&ChangeRequest::AuditRetention(request), setting.preview, "").await;
         }
-        let reply: AuditRetentionReply = session.client()?.get("/v1/audit/retention", &()).await?;
+        let reply: AuditRetentionReply = session.client()?.get(GetAuditRetention).await?;
         session.output.show(&reply, |o| {
             let limits = Limits { max_records: reply.max_records, max_age_ms: reply.max_age_ms };
             o.line(&format!("audit retention: {limits}"));

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::print::{Cell, Table, Tone};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::{ListNodes, VerifyAudit};
 use gslb_api::{AuditVerdict, MemberKind, NodesReply, TrailVerification};
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ impl Verify {
         let (context, output) = (session.context()?, session.output);
         let verify = async |server: &str| {
             let client = Client::new(&context.with_only_server(server))?.with_progress(output);
-            client.get_with_timeout("/v1/audit/verify", &(), VERIFY_TIMEOUT).await
+            client.call_within(VerifyAudit, &(), VERIFY_TIMEOUT).await
         };
         let (mut verdicts, mut errors): (Vec<AuditVerdict>, Vec<(String, CtlError)>) =
             (Vec::new(), Vec::new());
@@ -101,7 +102,7 @@ impl Verify {
 /// Returns the URL and name of each member. The context file may lack some, such as nodes that joined with a token.
 async fn members(context: &Context) -> Vec<(String, String)> {
     let Ok(client) = Client::new(context) else { return Vec::new() };
-    let reply: Result<NodesReply> = client.get("/v1/nodes", &()).await;
+    let reply: Result<NodesReply> = client.get(ListNodes).await;
     let nodes = reply.map_or_else(|_| Vec::new(), |reply| reply.nodes);
     // Observers have no audit trail.
     let members = nodes.into_iter().filter(|node| node.member != MemberKind::Observer);

@@ -7,9 +7,10 @@ use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::StatusParams;
+use gslb_api::operations::{GetStatus, ListAudit, ListEvents, ListTransitions};
 use gslb_api::{
-    AuditLine, AuditParams, AuditReply, EventsReply, HealthState, PastEventKind, ReadParams,
-    StatusReply, TurnLine, TurnsReply,
+    AuditLine, AuditParams, EventsReply, HealthState, PastEventKind, ReadParams, StatusReply,
+    TurnLine,
 };
 use gslb_model::AppId;
 use serde::Serialize;
@@ -100,8 +101,7 @@ impl Events {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output) = (session.client()?, session.output);
         if self.period.is_set() {
-            let reply =
-                self.period.fetch(&client, "/v1/events", self.limit.map(usize::from)).await?;
+            let reply = self.period.fetch(&client, ListEvents, self.limit.map(usize::from)).await?;
             return print_stored(&reply, output);
         }
         let (read, limit) = (self.read.params(), self.limit.map_or(DEFAULT_LIMIT, usize::from));
@@ -157,9 +157,9 @@ pub(crate) async fn observe(
     };
     let of_app = StatusParams { consistency: read.consistency, app };
     let (transitions, audit, status) = tokio::join!(
-        client.get_with_timeout::<TurnsReply>("/v1/turns", read, timeout),
-        client.get_with_timeout::<AuditReply>("/v1/audit", &newest, timeout),
-        client.get_with_timeout::<StatusReply>("/v1/status", &of_app, timeout),
+        client.call_within(ListTransitions, read, timeout),
+        client.call_within(ListAudit, &newest, timeout),
+        client.call_within(GetStatus, &of_app, timeout),
     );
     let transitions = transitions?.turns.into_iter().map(|transition| Event {
         at_ms: transition.at_ms,

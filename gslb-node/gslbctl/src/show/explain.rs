@@ -5,6 +5,7 @@ use crate::print::{Cell, Output, Table, Tone};
 use crate::{Result, Session};
 use clap::Args;
 use geo::Place;
+use gslb_api::operations::ExplainAnswer;
 use gslb_api::{
     AllDownAction, DecidedBy, ExplainParams, ExplainReply, Explanation, StepFilter, StepReasons,
     released_text,
@@ -49,7 +50,7 @@ impl Explain {
         // Without `--client`, use the resolver's address as the client address.
         let address = address.or_else(|| resolver.clone()).unwrap_or_default();
         let params = ExplainParams { name, client: address, resolver, rtype, without };
-        let reply: ExplainReply = session.client()?.get("/v1/explain", &params).await?;
+        let reply: ExplainReply = session.client()?.get_with(ExplainAnswer, &params).await?;
         session.output.show(&reply, |o| {
             let (name, rtype) = (&reply.name, &reply.rtype);
             let behind = reply.resolver.as_ref().filter(|resolver| **resolver != reply.client);

@@ -9,6 +9,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
+use gslb_api::operations::GetHealth;
 use gslb_api::{HealthParams, HealthReply};
 use gslb_model::AppId;
 
@@ -61,7 +62,7 @@ impl Health {
             app: app.clone(),
             state: words.iter().map(PossibleValue::get_name).collect::<Vec<_>>().join(","),
         };
-        let reply: HealthReply = client.get("/v1/health", &params).await?;
+        let reply: HealthReply = client.get_with(GetHealth, &params).await?;
         output.show(&reply, |o| {
             let view = HealthView::new(&reply);
             if self.probes {

@@ -5,7 +5,8 @@ use crate::print::{Cell, Output, Table, Tone, count};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
-use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, percent};
+use gslb_api::operations::{ListNames, ListPools};
+use gslb_api::{AnswerState, AnswerStatus, NamesParams, PoolsReply, percent};
 use gslb_model::AppId;
 use std::collections::BTreeMap;
 
@@ -84,7 +85,7 @@ impl Names {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply = client.get::<NamesReply>("/v1/names", &params).await?;
+            let reply = client.get_with(ListNames, &params).await?;
             output.show(&reply, |o| {
                 let has_active = reply.names.iter().any(|line| line.active.is_some());
                 let mut table =
@@ -111,7 +112,7 @@ impl Pools {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.options.params(self.contains));
         let once = async |output: Output| {
-            let reply: PoolsReply = client.get("/v1/pools", &params).await?;
+            let reply: PoolsReply = client.get_with(ListPools, &params).await?;
             output.show(&reply, |o| {
                 let mut table = table(&["POOL", "NAMES", "UP"]).if_empty("no matching pools");
                 for line in &reply.pools {

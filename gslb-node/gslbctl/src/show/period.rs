@@ -4,6 +4,7 @@ use crate::Result;
 use crate::client::Client;
 use clap::Args;
 use gslb_api::PeriodParams;
+use gslb_api::operations::Operation;
 use gslb_model::moment::parse_moment;
 use gslb_model::{AppId, DnsName};
 use serde::de::DeserializeOwned;
@@ -39,15 +40,18 @@ impl Period {
         self.since.is_some() || self.until.is_some() || self.name.is_some() || self.app.is_some()
     }
 
-    pub(super) async fn fetch<T: DeserializeOwned>(
+    pub(super) async fn fetch<O>(
         self,
         client: &Client,
-        path: &str,
+        operation: O,
         limit: Option<usize>,
-    ) -> Result<T> {
+    ) -> Result<O::Reply>
+    where
+        O: Operation<PathValue = (), Query = PeriodParams, Body = (), Reply: DeserializeOwned>,
+    {
         let Self { since, until, name, app } = self;
         client
-            .get_with_timeout(path, &PeriodParams { since, until, name, app, limit }, TIMEOUT)
+            .call_within(operation, &PeriodParams { since, until, name, app, limit }, TIMEOUT)
             .await
     }
 }

@@ -6,6 +6,7 @@ use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::{StreamExt, stream};
+use gslb_api::operations::{ListNodes, SearchQueries};
 use gslb_api::{
     Asker, Askers, ErrorCode, LoggedQueries, NodeLine, NodesReply, QueriesParams, QueriesReply,
 };
@@ -59,12 +60,12 @@ struct Summary {
 impl Queries {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (context, client) = session.connect()?;
-        let nodes: NodesReply = client.get("/v1/nodes", &()).await?;
+        let nodes: NodesReply = client.get(ListNodes).await?;
         let since = Some(self.since.clone());
         let params = QueriesParams { name: self.name.clone(), below: self.below, since };
         let search = async |node: &NodeLine| -> Result<QueriesReply> {
             let client = Client::new(&context.with_only_server(&format!("https://{}", node.api)))?;
-            client.get_with_timeout("/v1/queries", &params, SEARCH_TIMEOUT).await
+            client.call_within(SearchQueries, &params, SEARCH_TIMEOUT).await
         };
         let serving = nodes.nodes.iter().filter(|node| node.serves());
         let searches = serving.map(async |node| (node.name.clone(), search(node).await));

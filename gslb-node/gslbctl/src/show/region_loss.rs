@@ -4,6 +4,7 @@ use crate::change::plan::rate;
 use crate::print::{Cell, Output, Table, Tone, minute, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::GetRegionLoss;
 use gslb_api::{ErrorBody, ErrorCode, LossSummary, LossVerdict, RegionLoss, RegionLossReply};
 use gslb_model::RegionId;
 
@@ -24,7 +25,7 @@ pub struct ShowRegionLoss {
 
 impl ShowRegionLoss {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let mut reply: RegionLossReply = session.client()?.get("/v1/region-loss", &()).await?;
+        let mut reply: RegionLossReply = session.client()?.get(GetRegionLoss).await?;
         if let Some(region) = &self.region {
             keep_only(&mut reply, region.as_str())?;
         }

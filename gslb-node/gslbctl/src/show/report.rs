@@ -4,6 +4,7 @@ use super::period::Period;
 use crate::print::{Cell, Output, Table, Tone, span, utc};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::GetAvailability;
 use gslb_api::{Availability, AvailabilityReply};
 
 /// Report the availability, incidents, failovers and drills of each app and name.
@@ -28,7 +29,7 @@ pub struct Report {
 impl Report {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: AvailabilityReply =
-            self.period.fetch(&session.client()?, "/v1/report", None).await?;
+            self.period.fetch(&session.client()?, GetAvailability, None).await?;
         if self.csv {
             let text = csv(&reply).map_err(|error| CtlError::File(error.to_string()))?;
             session.output.file(&String::from_utf8_lossy(&text));

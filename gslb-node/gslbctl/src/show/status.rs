@@ -13,6 +13,7 @@ use crate::read::{Read, print_staleness};
 use crate::traffic::{describe_override, target};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::GetStatus;
 use gslb_api::{
     ClientsState, CriticalSite, DownEndpoint, NextStep, OverrideScope, StatusParams, StatusReply,
     WarningCode,
@@ -52,7 +53,7 @@ impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let params = StatusParams { consistency: self.read.params().consistency, app: self.app };
         if self.check {
-            let reply = async { session.client()?.get("/v1/status", &params).await }.await;
+            let reply = async { session.client()?.get_with(GetStatus, &params).await }.await;
             let verdict = reply.map_or_else(
                 |error| CheckResult::unknown(&error),
                 |status| CheckResult::from_status(&judge_signatures(status)),
@@ -61,7 +62,7 @@ impl Status {
         }
         let client = session.client()?;
         let show_once = async |o: Output| {
-            let reply = judge_signatures(client.get("/v1/status", &params).await?);
+            let reply = judge_signatures(client.get_with(GetStatus, &params).await?);
             o.show(&reply, |o| print_status(&reply, o))
         };
         self.watch.run(session.output, show_once).await

@@ -5,12 +5,13 @@ use crate::Result;
 use crate::client::Client;
 use crate::print::{Output, Table, utc};
 use crate::read::print_staleness;
+use gslb_api::operations::ListTransitions;
 use gslb_api::{ReadParams, TurnsReply};
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 
 /// Prints the committed health transitions, with their votes and reasons.
 pub(super) async fn history(client: &Client, params: ReadParams, output: Output) -> Result<()> {
-    let reply: TurnsReply = client.get("/v1/turns", &params).await?;
+    let reply: TurnsReply = client.get_with(ListTransitions, &params).await?;
     output.show(&reply, |o| {
         let headings = ["WHEN", "ENDPOINT", "NOW", "VOTES", "WHY"];
         let mut table =

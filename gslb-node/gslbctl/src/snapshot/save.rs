@@ -4,12 +4,11 @@ use super::contents::{in_file, print_contents};
 use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::SaveBackup;
 use gslb_api::{BackupFormat, SnapshotParams};
 use gslb_backup::PendingBackup;
 use std::io::Write;
 use std::path::PathBuf;
-
-const PATH: &str = "/v1/snapshot";
 
 /// Save a backup of the cluster's state to a file.
 #[derive(Debug, Args)]
@@ -39,7 +38,7 @@ impl Save {
         let read = self.read.params();
         let params =
             SnapshotParams { consistency: read.consistency, format: BackupFormat::Current };
-        client.download(PATH, &params, write).await?;
+        client.download(SaveBackup, &params, write).await?;
         match pending.commit().map_err(|error| in_file(&self.file, &error))? {
             Some(saved) => print_contents(&saved, session.output),
             None => {

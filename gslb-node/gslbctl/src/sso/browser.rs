@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::{CtlError, Result};
 use data_encoding::BASE64URL_NOPAD;
+use gslb_api::operations::{FinishSignIn, StartBrowserSignIn};
 use gslb_api::{
     BrowserProof, BrowserRequest, BrowserStart, ErrorBody, ErrorCode, FinishReply, FinishRequest,
     SignedIn,
@@ -49,7 +50,7 @@ impl Attempt {
         console: bool,
     ) -> Result<(Self, String)> {
         let request = BrowserRequest { provider: provider.clone(), console };
-        let start: BrowserStart = client.post("/sign-in/browser", &request).await?;
+        let start: BrowserStart = client.submit(StartBrowserSignIn, &request).await?;
         let (state, nonce, verifier) = (random_text()?, random_text()?, random_text()?);
         let parameters = [
             ("redirect_uri", redirect_uri.as_str()),
@@ -85,7 +86,7 @@ impl Attempt {
             )));
         };
         let request = FinishRequest { provider: self.provider, code, browser: Some(self.proof) };
-        let reply: FinishReply = client.post("/sign-in/finish", &request).await?;
+        let reply: FinishReply = client.submit(FinishSignIn, &request).await?;
         reply
             .signed_in
             .ok_or_else(|| refused("the provider has not completed the sign-in".to_owned()))

@@ -11,6 +11,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::get;
 use clap::Args;
+use gslb_api::operations::{FinishSignIn, ListSignInProviders, StartDeviceSignIn};
 use gslb_api::{
     DeviceRequest, DeviceStart, FinishReply, FinishRequest, SIGN_IN_PREFIX, SignInProviders,
     SignedIn,
@@ -108,7 +109,7 @@ fn sign_in_file(context: &Context) -> Result<PathBuf> {
 }
 
 async fn only_provider(client: &Client) -> Result<String> {
-    let SignInProviders { providers } = client.get("/sign-in", &()).await?;
+    let SignInProviders { providers } = client.get(ListSignInProviders).await?;
     match providers.as_slice() {
         [only] => Ok(only.clone()),
         [] => Err(refused(
@@ -123,7 +124,7 @@ async fn only_provider(client: &Client) -> Result<String> {
 
 async fn with_device(client: &Client, provider: String, output: Output) -> Result<SignedIn> {
     let start: DeviceStart =
-        client.post("/sign-in/device", &DeviceRequest { provider: provider.clone() }).await?;
+        client.submit(StartDeviceSignIn, &DeviceRequest { provider: provider.clone() }).await?;
     output.diagnostic(&format!(
         "Open {} and enter the code {}",
         start.verification_uri, start.user_code
@@ -134,7 +135,7 @@ async fn with_device(client: &Client, provider: String, output: Output) -> Resul
     let poll = async {
         loop {
             sleep(interval).await;
-            let reply: FinishReply = match client.post("/sign-in/finish", &request).await {
+            let reply: FinishReply = match client.submit(FinishSignIn, &request).await {
                 Err(
                     error @ (CtlError::Refused { status: 429 | 500.., .. }
                     | CtlError::Unreachable(_)),

@@ -7,6 +7,7 @@ use crate::print::{Table, Tone};
 use crate::read::{Read, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::ListProviders;
 use gslb_api::{
     ChangeRequest, ProviderRequest, ProviderRuleRequest, ProvidersReply, RemoveProviderRequest,
     RemoveProviderRuleRequest,
@@ -147,7 +148,7 @@ pub struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: ProvidersReply =
-            session.client()?.get("/v1/providers", &self.read.params()).await?;
+            session.client()?.get_with(ListProviders, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut providers =
                 Table::new(&["PROVIDER", "ISSUER", "FOR", "ID CLAIM"]).if_empty("no providers");

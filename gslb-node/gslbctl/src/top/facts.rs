@@ -4,7 +4,8 @@ use crate::Result;
 use crate::client::{Client, STATUS_TIMEOUT};
 use crate::print::utc;
 use crate::show::events::{self, Observation};
-use gslb_api::{LoadParams, LoadReply, ReadParams, RegionHistory};
+use gslb_api::operations::GetLoad;
+use gslb_api::{LoadParams, ReadParams, RegionHistory};
 use gslb_model::AppId;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -64,7 +65,7 @@ pub(super) type Sparklines = BTreeMap<String, String>;
 /// Fetches the load of the last day. Returns `None` if the request fails.
 pub(super) async fn fetch_sparklines(client: &Client) -> Option<Sparklines> {
     let hours = LoadParams { step_minutes: 60, ..LoadParams::default() };
-    let reply = client.get::<LoadReply>("/v1/load", &hours).await.ok()?;
+    let reply = client.get_with(GetLoad, &hours).await.ok()?;
     Some(reply.regions.iter().map(|history| (history.region.clone(), sparkline(history))).collect())
 }
 

@@ -8,6 +8,7 @@ use crate::client::Client;
 use crate::show::events::Observation;
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use gslb_api::operations::{ExplainAnswer, PlanChange};
 use gslb_api::{Applied, ExplainParams, ExplainReply, PlanReply};
 use gslb_model::AppId;
 use ratatui::DefaultTerminal;
@@ -192,7 +193,7 @@ async fn perform(
 
 async fn preview(client: &Client, form: &ChangeForm) -> Result<Mode> {
     let request = form.request().map_err(CtlError::Usage)?;
-    let plan: PlanReply = client.post("/v1/plan", &request).await?;
+    let plan: PlanReply = client.submit(PlanChange, &request).await?;
     let mut lines = vec![form.outcome(&plan, plan.refused.is_some()), String::new()];
     for (region, load) in &plan.forecast.regions {
         lines.push(format!("{region}: {:.1} answers/s, then {:.1}", load.now, load.after));
@@ -216,7 +217,7 @@ async fn apply(client: &Client, form: &ChangeForm) -> Result<Mode> {
 async fn explain(client: &Client, [name, address]: [String; 2]) -> Result<Mode> {
     let params =
         ExplainParams { name, client: address, resolver: None, rtype: None, without: None };
-    let reply: ExplainReply = client.get("/v1/explain", &params).await?;
+    let reply: ExplainReply = client.get_with(ExplainAnswer, &params).await?;
     let mut lines = vec![format!("{} for {}: {}", reply.name, reply.client, reply.summary)];
     for step in &reply.reasons {
         lines.extend([String::new(), step.filter.to_string()]);

@@ -4,6 +4,7 @@
 use super::overrides::word;
 use crate::CtlError;
 use crate::client::Client;
+use gslb_api::operations::{ListDrills, ListNodes, ListOverrides, ListWeights};
 use gslb_api::{DrillsReply, NodesReply, OverrideLine, WeightsReply};
 
 /// An active setting on a target, and the command that clears it.
@@ -42,10 +43,10 @@ fn pool_option(pool: Option<&str>) -> String {
 /// Fetches the active settings on the region, endpoint or node called `target`. Failed requests are ignored, because
 /// the result is only a hint.
 pub(crate) async fn active_settings(client: &Client, target: &str) -> Vec<ActiveSetting> {
-    let overrides: Vec<OverrideLine> = client.get("/v1/overrides", &()).await.unwrap_or_default();
-    let weights: Option<WeightsReply> = client.get("/v1/weights", &()).await.ok();
-    let drills: Option<DrillsReply> = client.get("/v1/drills", &()).await.ok();
-    let nodes: Option<NodesReply> = client.get("/v1/nodes", &()).await.ok();
+    let overrides: Vec<OverrideLine> = client.get(ListOverrides).await.unwrap_or_default();
+    let weights: Option<WeightsReply> = client.get(ListWeights).await.ok();
+    let drills: Option<DrillsReply> = client.get(ListDrills).await.ok();
+    let nodes: Option<NodesReply> = client.get(ListNodes).await.ok();
     let mut settings = Vec::new();
     let mut add =
         |description, clear_command| settings.push(ActiveSetting { description, clear_command });

@@ -4,6 +4,8 @@ use crate::print::{Cell, Table, Tone, ago, span};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::HealthParams;
+use gslb_api::operations::{GetHealth, ListOverrides, ListSettings};
 use gslb_api::{HealthReply, OverrideLine, OverrideWord, SettingsReply};
 
 /// List the overrides (drains and forced states), and when they end.
@@ -31,7 +33,7 @@ impl Overrides {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.read.params());
         if self.all {
-            let reply: SettingsReply = client.get("/v1/settings", &params).await?;
+            let reply: SettingsReply = client.get_with(ListSettings, &params).await?;
             return session.output.show(&reply.settings, |o| {
                 o.table(&all_settings(&reply));
                 print_staleness(o, reply.revision, &reply.read);
@@ -39,9 +41,14 @@ impl Overrides {
         }
         // Fetch the whole health response, because it has the node's time. Ages based on the local clock could be
         // wrong.
-        let mut reply: HealthReply = client.get("/v1/health", &params).await?;
+        let health = HealthParams {
+            consistency: params.consistency,
+            app: params.app.clone(),
+            ..HealthParams::default()
+        };
+        let mut reply: HealthReply = client.get_with(GetHealth, &health).await?;
         if params.app.is_some() {
-            reply.overrides = client.get("/v1/overrides", &params).await?;
+            reply.overrides = client.get_with(ListOverrides, &params).await?;
         }
         session.output.show(&reply.overrides, |o| {
             o.table(&table(&reply.overrides, reply.now_ms));

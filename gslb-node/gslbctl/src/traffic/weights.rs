@@ -4,6 +4,7 @@ use crate::print::{Table, ago, span};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListWeights;
 use gslb_api::{RuntimeWeightLine, ShiftLine, WeightLine, WeightsReply};
 use gslb_model::percent::format_per_mille;
 
@@ -19,7 +20,8 @@ pub struct Weights {
 
 impl Weights {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: WeightsReply = session.client()?.get("/v1/weights", &self.read.params()).await?;
+        let reply: WeightsReply =
+            session.client()?.get_with(ListWeights, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let headings = ["REGION", "POOL", "WEIGHT", "FILE", "ENDS", "SET AT", "SINCE", "WHO"];
             let mut table = Table::new(&headings).optional(&["SET AT"]).if_empty(

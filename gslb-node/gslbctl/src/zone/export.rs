@@ -4,6 +4,7 @@ use crate::client::Client;
 use crate::read::Read;
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ExportZone;
 use gslb_api::{Consistency, ZoneExport, ZoneExportParams};
 
 /// Print the last copy of a secondary zone as a zone file, even if the zone has expired.
@@ -35,5 +36,5 @@ pub(crate) async fn fetch(
     zone: &str,
     consistency: Consistency,
 ) -> Result<ZoneExport> {
-    client.get("/v1/zones/export", &ZoneExportParams { zone: zone.to_owned(), consistency }).await
+    client.get_with(ExportZone, &ZoneExportParams { zone: zone.to_owned(), consistency }).await
 }

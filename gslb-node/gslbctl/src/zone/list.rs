@@ -4,6 +4,7 @@ use crate::print::{Output, Table, Tone, ago, now_ms, span};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ListZones;
 use gslb_api::{PrimaryLine, ZoneLine, ZonesReply};
 use gslb_model::DnsName;
 use gslb_state::secondary_zones::accept_command;
@@ -20,7 +21,7 @@ pub struct List {
 
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let reply: ZonesReply = session.client()?.get("/v1/zones", &self.read.params()).await?;
+        let reply: ZonesReply = session.client()?.get_with(ListZones, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let mut table =
                 Table::new(&["ZONE", "SERIAL", "SIGNED", "FROM", "STATE"]).if_empty("no zones");

@@ -18,8 +18,7 @@ use tokio::task::spawn_blocking;
 /// Path at which a member serves its own records to other members.
 pub(crate) const PEER_PATH: &str = "/v1/recorded-hour";
 
-/// `GET /v1/last-hour`: returns the queries and response times of a name or an app, or the queries of all names, by
-/// region and minute.
+/// Handles the operation `GetLastHour`.
 pub(crate) async fn last_hour(
     capacity: Arc<Capacity>,
     uri: Uri,

@@ -8,7 +8,7 @@ use gslb_data_path::demand::region_loss::DAY_S;
 use std::fmt;
 use std::sync::Arc;
 
-/// `GET /v1/region-loss`: returns the predicted effect of losing each region, now and over the next 24 hours.
+/// Handles the operation `GetRegionLoss`.
 pub(crate) async fn region_loss(capacity: Arc<Capacity>) -> Json<RegionLossReply> {
     Json(Arc::unwrap_or_clone(capacity.loss_reply(&capacity.context.cluster.served_state())))
 }

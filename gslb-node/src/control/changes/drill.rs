@@ -9,7 +9,7 @@ use gslb_api::{Applied, ChangeRequest, DrillRequest, DrillStarted};
 use std::sync::Arc;
 use tokio::time::timeout;
 
-/// `POST /v1/drills`: starts a drill.
+/// Handles the operation `StartDrill`.
 pub(crate) async fn start(
     changes: Arc<Changes>,
     operator: Operator,

@@ -32,7 +32,7 @@ use gslb_state::safety::Risk;
 use gslb_state::{Command, Proposal, Revision, State};
 use std::sync::Arc;
 
-/// `POST /v1/changes`: makes a single change of any kind. The body is the same as for `/v1/plan`.
+/// Handles the operation `MakeChange`.
 pub(crate) async fn make(
     changes: Arc<Changes>,
     operator: Operator,

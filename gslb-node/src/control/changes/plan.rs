@@ -29,7 +29,7 @@ const EMERGENCY_NOTE: &str =
     "there is no quorum: the reachable nodes would serve this as an emergency change";
 const CANCELS_NOTE: &str = "there is no quorum: this would cancel an unconfirmed change, and the answers would stay the same";
 
-/// `POST /v1/plan`: previews the effect of a change on the current traffic, without making the change.
+/// Handles the operation `PlanChange`.
 pub(crate) async fn plan(
     changes: Arc<Changes>,
     operator: Operator,

@@ -6,40 +6,35 @@ use super::make::change;
 use crate::context::extract::parse_json_value;
 use crate::context::{ApiError, Body, Operator, Params, Result};
 use crate::control::Control;
+use crate::control::http::contract::method_filter;
 use axum::RequestExt;
 use axum::extract::{FromRequest, Path, Request};
-use axum::routing::MethodRouter;
-use axum::routing::{MethodFilter, on};
-use gslb_api::{ChangeRequest, ROUTES, Route};
+use axum::routing::{MethodRouter, on};
+use gslb_api::operations::Method;
+use gslb_api::{CHANGE_ROUTES, ChangeRequest, ChangeRoute};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(crate) fn routes() -> impl Iterator<Item = (&'static str, MethodRouter<Control>)> {
-    let common = ROUTES.iter().filter(|route| !route.has_own_reply);
-    common.map(|route| {
+    CHANGE_ROUTES.iter().map(|route| {
         let make = move |changes: Arc<Changes>,
                          operator: Operator,
                          Path(path_params): Path<BTreeMap<String, String>>,
                          request: Request| async move {
             change(&changes, operator, &parse_change(route, path_params, request).await?).await
         };
-        let method = match route.method {
-            "DELETE" => MethodFilter::DELETE,
-            "PUT" => MethodFilter::PUT,
-            _ => MethodFilter::POST,
-        };
-        (route.path, on(method, make))
+        (route.path, on(method_filter(route.method), make))
     })
 }
 
 /// Builds a change request from the path parameters and the JSON body, or the query string for DELETE.
 async fn parse_change(
-    route: &Route,
+    route: &ChangeRoute,
     path_params: BTreeMap<String, String>,
     mut request: Request,
 ) -> Result<ChangeRequest> {
-    let mut fields: Map<String, Value> = if route.method == "DELETE" {
+    let mut fields: Map<String, Value> = if route.method == Method::Delete {
         let Params(fields): Params<BTreeMap<String, String>> = request.extract_parts().await?;
         fields.into_iter().map(|(name, value)| (name, value.into())).collect()
     } else {

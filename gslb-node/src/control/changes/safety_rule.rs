@@ -7,7 +7,7 @@ use gslb_model::moment::format_timestamps;
 use gslb_state::State;
 use gslb_state::safety::Rule;
 
-/// `GET /v1/rules`: lists the safety rules.
+/// Handles the operation `ListRules`.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
     let rules = state.rules.iter().map(|(name, entry)| RuleLine {
         text: String::new(),

@@ -9,12 +9,12 @@ use gslb_state::command::{PutToken, PutUser};
 use gslb_state::sso::{Person, SetProviderRule};
 use gslb_state::{Command, State, Token, User};
 
-/// `GET /v1/whoami`: returns the caller's identity and permissions.
+/// Handles the operation `GetIdentity`.
 pub(crate) async fn whoami(Extension(principal): Extension<Principal>) -> Json<WhoReply> {
     Json(principal.describe())
 }
 
-/// `GET /v1/users`: lists the users and their roles.
+/// Handles the operation `ListUsers`.
 pub(crate) async fn users(Read { state, read }: Read) -> Json<UsersReply> {
     let line = |(name, user): (&String, &User)| {
         let User { changed, by, at_ms, .. } = user.clone();
@@ -35,7 +35,7 @@ pub(crate) async fn users(Read { state, read }: Read) -> Json<UsersReply> {
     })
 }
 
-/// `GET /v1/tokens`: lists the bearer tokens, without their hashes.
+/// Handles the operation `ListTokens`.
 pub(crate) async fn tokens(Read { state, read }: Read) -> Json<TokensReply> {
     let line = |(name, token): (&String, &Token)| {
         let Token { grant, by, at_ms, expires_ms, .. } = token.clone();

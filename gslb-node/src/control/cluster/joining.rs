@@ -24,7 +24,7 @@ use gslb_state::{Command, Feature, Invite, KnownNode, NodeRecord, RefusalCode};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// `GET /v1/invites`: lists the invites that have not been used yet.
+/// Handles the operation `ListInvites`.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<InvitesReply> {
     let line = |(name, invite): (&String, &Invite)| InviteLine {
         name: name.clone(),
@@ -43,7 +43,7 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<InvitesReply> {
     })
 }
 
-/// `POST /v1/invites`: invites a new node. The request contains only the hash of the invite token.
+/// Handles the operation `InviteNode`.
 pub(crate) async fn put(
     changes: Arc<Changes>,
     operator: Operator,
@@ -147,7 +147,7 @@ fn check_issuer(context: &Context, sealed: &[u8], request: &IssuerRequest) -> Re
     Ok(())
 }
 
-/// `PUT /v1/issuer`: sets the key with which the nodes sign node certificates.
+/// Handles the operation `PutIssuer`.
 pub(crate) async fn put_issuer(
     changes: Arc<Changes>,
     operator: Operator,
@@ -175,7 +175,7 @@ pub(crate) async fn put_issuer(
     Ok(Json(Applied::new(revision, change)))
 }
 
-/// `POST /join`: admits a new node that presents the one-time token of its invite. Requires no certificate.
+/// Handles the operation `JoinCluster`.
 ///
 /// This route is on the API port, which operators' tools can reach from anywhere, so that the peer port stays closed to
 /// callers without a certificate. Requests are rate-limited before they reach this handler.

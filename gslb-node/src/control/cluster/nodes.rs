@@ -13,7 +13,7 @@ use gslb_api::{
 };
 use std::sync::Arc;
 
-/// `GET /v1/nodes`: lists the nodes with their addresses, roles and versions.
+/// Handles the operation `ListNodes`.
 pub(crate) async fn list(reports: Arc<Reports>, Read { state, read }: Read) -> Json<NodesReply> {
     let raft = reports.context.cluster.status();
     let mut nodes = member_lines(&state, &raft);
@@ -32,7 +32,7 @@ pub(crate) async fn list(reports: Arc<Reports>, Read { state, read }: Read) -> J
     Json(NodesReply { revision: state.revision(), read, nodes })
 }
 
-/// `POST /v1/nodes`: adds a node and assigns its ID. The node joins the cluster once it is running.
+/// Handles the operation `AddNode`.
 pub(crate) async fn add(
     changes: Arc<Changes>,
     operator: Operator,
@@ -47,7 +47,7 @@ pub(super) fn missing_node_id() -> ApiError {
     ApiError::internal("the cluster did not assign a number to the node")
 }
 
-/// `DELETE /v1/nodes/{node}`: removes a node permanently, by ID or name.
+/// Handles the operation `RemoveNode`.
 pub(crate) async fn remove(
     changes: Arc<Changes>,
     operator: Operator,

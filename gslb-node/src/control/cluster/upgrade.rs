@@ -26,8 +26,7 @@ const LISTED_MAX: usize = 100;
 /// `degrade` of a fifth every few minutes.
 const LAPSES_LISTED: u16 = 100;
 
-/// `POST /v1/upgrade/finish`: switches the cluster to the formats and steering rules of the running version, or
-/// previews that change. The change requires the admin role.
+/// Handles the operation `FinishClusterUpgrade`.
 pub(crate) async fn finish_upgrade(
     changes: Arc<Changes>,
     reports: Arc<Reports>,

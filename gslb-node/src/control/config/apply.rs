@@ -17,8 +17,7 @@ use gslb_state::{Feature, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// `PUT /v1/config`: replaces the main file, and leaves apps alone. The body is a traffic file that refers to no other file. Every role
-/// may request a dry run, which changes nothing.
+/// Handles the operation `PutConfig`.
 pub(crate) async fn apply(
     changes: Arc<Changes>,
     operator: Operator,
@@ -135,8 +134,7 @@ fn sent_parts(params: &ConfigParams, state: &State) -> Result<Option<BTreeSet<Pa
     parts.collect::<Result<_, String>>().map(Some).map_err(ApiError::bad_request)
 }
 
-/// `GET /v1/config/sums`: returns a hash of each part of the main file, so that a client can send only the parts
-/// that differ.
+/// Handles the operation `GetConfigSums`.
 pub(crate) async fn sums(changes: Arc<Changes>) -> Result<Json<ConfigSums>> {
     let state = changes.context.cluster.state();
     let config = state.config_revision().to_string();

@@ -6,6 +6,7 @@ use crate::context::{ApiError, Operator, Params, Read, Result, Text};
 use crate::control::changes::Changes;
 use axum::Json;
 use axum::extract::Path;
+use axum::response::{IntoResponse, Response};
 use gslb_api::{
     AppLine, AppsReply, ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine,
 };
@@ -25,7 +26,7 @@ use std::sync::Arc;
 /// Maximum number of names that a note lists.
 const NAMES_LISTED_MAX: usize = 10;
 
-/// `GET /v1/apps`: lists the apps with their objects.
+/// Handles the operation `ListApps`.
 pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
     fn add<'s, K: Display>(
         lines: &mut BTreeMap<&'s AppId, AppLine>,
@@ -52,20 +53,21 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
     Json(AppsReply { revision: state.revision(), read, apps: apps.collect() })
 }
 
-/// `GET /v1/apps/{app}`: returns an app's objects as JSON. If they were applied as JSON without secrets, returns that
-/// document, so that its sender sees no difference.
-pub(crate) async fn get(Path(app): Path<String>, Read { state, .. }: Read) -> Result<Json<Value>> {
+/// Handles the operation `GetApp`.
+pub(crate) async fn get(Path(app): Path<String>, Read { state, .. }: Read) -> Result<Response> {
     let app = parse(&app)?;
     state.check_app(&app)?;
     if let Some(source) = state.apps.sources.get(&app) {
-        return serde_json::from_str(source).map(Json).map_err(ApiError::internal);
+        let document: Value = serde_json::from_str(source).map_err(ApiError::internal)?;
+        return Ok(Json(document).into_response());
     }
     let mut own = Arc::unwrap_or_clone(state.declared_by(Some(&app)));
     document::hide(&mut own);
-    toml::from_str(&document::write(&own)).map(Json).map_err(ApiError::internal)
+    let document: Value = toml::from_str(&document::write(&own)).map_err(ApiError::internal)?;
+    Ok(Json(document).into_response())
 }
 
-/// `PUT /v1/apps/{app}`: creates or replaces an app. Body, parameters and reply are the same as for `PUT /v1/config`.
+/// Handles the operation `PutApp`.
 pub(crate) async fn put(
     changes: Arc<Changes>,
     operator: Operator,
@@ -77,8 +79,7 @@ pub(crate) async fn put(
     replace(&changes, operator, Source::File(Arc::new(text)), &params).await
 }
 
-/// `DELETE /v1/apps/{app}`: removes an app with all its objects. Parameters and reply are the same as for `PUT
-/// /v1/config`.
+/// Handles the operation `RemoveApp`.
 pub(crate) async fn remove(
     changes: Arc<Changes>,
     operator: Operator,

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::Path;
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use gslb_api::{EXPORT_HEADER_PREFIX, ExportParams, PolicyReply};
 use gslb_model::text::sanitize;
 use gslb_model::{Config, document};
@@ -18,12 +18,11 @@ use std::sync::Arc;
 /// Response header with the revision of the last configuration change. Clients pass its value as `expect`.
 const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 
-/// `GET /v1/config`: returns the main file, an app or everything as a traffic file. Runtime weights appear as comments
-/// at the top.
+/// Handles the operation `ExportConfig`.
 pub(crate) async fn export(
     context: Arc<Context>,
     Params(ExportParams { consistency, app, all }): Params<ExportParams>,
-) -> Result<impl IntoResponse> {
+) -> Result<Response> {
     let (state, _) = context.read(consistency).await?;
     let at = state.config_revision();
     let mut notes = runtime_notes(&state, &state, app.as_ref());
@@ -50,10 +49,10 @@ pub(crate) async fn export(
     text.push_str(&document::write(&redacted));
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];
-    Ok((headers, text))
+    Ok((headers, text).into_response())
 }
 
-/// `GET /v1/policies/{policy}`: returns the declaration of one policy.
+/// Handles the operation `GetPolicy`.
 pub(crate) async fn policy(
     Path(policy): Path<String>,
     Read { state, read }: Read,

@@ -22,7 +22,7 @@ use gslb_state::history::{AppliedConfig, AppliedConfigs, Inverse, RevertTarget};
 use gslb_state::{RefusalCode, Revision, State};
 use std::sync::Arc;
 
-/// `GET /v1/history`: lists the changes that can be undone.
+/// Handles the operation `ListHistory`.
 pub(crate) async fn list(
     context: Arc<Context>,
     Params(HistoryParams { consistency, app }): Params<HistoryParams>,
@@ -74,7 +74,7 @@ pub(super) fn applied_line(state: &State, applied: &AppliedConfig) -> AppliedLin
     }
 }
 
-/// `GET /v1/history/diff`: returns the differences between the configurations of two revisions.
+/// Handles the operation `CompareRevisions`.
 pub(crate) async fn compare(
     context: Arc<Context>,
     Extension(principal): Extension<Principal>,
@@ -94,8 +94,7 @@ pub(crate) async fn compare(
     Ok(Json(HistoryDiff { from, to, changes }))
 }
 
-/// `POST /v1/history/{revision}/undo`: undoes one change. The revision `newest` selects the last apply. Parameters and
-/// reply are the same as for `PUT /v1/config`.
+/// Handles the operation `UndoRevision`.
 pub(crate) async fn undo(
     changes: Arc<Changes>,
     operator: Operator,
@@ -135,8 +134,7 @@ pub(crate) async fn undo(
     revert(&changes, operator, RevertTarget::Undo(to), &params).await
 }
 
-/// `POST /v1/history/{revision}/restore`: rolls the main file or an app back to a revision. Parameters and reply are
-/// the same as for `PUT /v1/config`.
+/// Handles the operation `RestoreRevision`.
 pub(crate) async fn restore(
     changes: Arc<Changes>,
     operator: Operator,

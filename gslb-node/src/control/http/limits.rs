@@ -6,6 +6,9 @@
 //! ```
 
 use axum::http::Method;
+use gslb_api::operations::{
+    CompareGeoIp, CompareRevisions, Operation, PlanChange, PutConfig, SearchQueries, StartDrill,
+};
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -31,9 +34,11 @@ const CALLERS_MAX: usize = 10_000;
 /// Returns the rate limit cost of a request. A preview costs as much as the change, because it takes as long.
 pub(crate) fn cost(method: &Method, path: &str) -> f64 {
     let is_large = match path {
-        "/v1/config" => method == Method::PUT,
-        "/v1/plan" | "/v1/history/diff" | "/v1/queries" | "/v1/place-data/diff" => true,
-        "/v1/drills" => method == Method::POST,
+        PutConfig::PATH => method == Method::PUT,
+        PlanChange::PATH | CompareRevisions::PATH | SearchQueries::PATH | CompareGeoIp::PATH => {
+            true
+        }
+        StartDrill::PATH => method == Method::POST,
         _ if path.starts_with("/v1/apps/") => method != Method::GET,
         _ => path.starts_with("/v1/history/"),
     };

@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod authenticate;
+pub(crate) mod contract;
 pub(crate) mod limits;
 pub(crate) mod listener;
 pub(crate) mod removed;

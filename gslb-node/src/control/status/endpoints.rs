@@ -18,7 +18,7 @@ use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, St
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// `GET /v1/health`: returns every endpoint with its state and the reason for that state.
+/// Handles the operation `GetHealth`.
 pub(crate) async fn health(
     context: Arc<Context>,
     own_probes: Arc<Probes>,
@@ -101,7 +101,7 @@ fn disabled(state: &State, filter: &EndpointFilter) -> Vec<DisabledEndpoint> {
     }))
 }
 
-/// `GET /v1/overrides`: lists the drains and forced states.
+/// Handles the operation `ListOverrides`.
 pub(crate) async fn overrides(
     context: Arc<Context>,
     Params(params): Params<SettingsParams>,

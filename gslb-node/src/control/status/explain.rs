@@ -33,7 +33,7 @@ const IN_FALLBACK: &str = "; this node serves the last state that worked, so oth
 /// Maximum number of further steered names that a summary follows through aliases.
 const NESTED_NAMES_MAX: usize = 8;
 
-/// `GET /v1/explain`: explains which answer a client gets for a name, and why.
+/// Handles the operation `ExplainAnswer`.
 pub(crate) async fn explain(
     features: Arc<Features>,
     Params(params): Params<ExplainParams>,

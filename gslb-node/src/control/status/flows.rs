@@ -9,7 +9,7 @@ use gslb_data_path::demand::{Flows, flows};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `GET /v1/traffic`: returns the regions that each country's clients are steered to, based on recent queries.
+/// Handles the operation `GetTraffic`.
 pub(crate) async fn traffic_flows(
     features: Arc<Features>,
     Params(params): Params<ReadParams>,

@@ -17,7 +17,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// `GET /v1/names`: lists the steered names with their pools, current answers, query rates and response codes.
+/// Handles the operation `ListNames`.
 pub(crate) async fn names(
     features: Arc<Features>,
     reports: Arc<Reports>,
@@ -32,7 +32,7 @@ pub(crate) async fn names(
     Ok(Json(NamesReply { revision, read, complete, names }))
 }
 
-/// `GET /v1/pools`: lists the pools with their endpoint counts, current answers, query rates and response codes.
+/// Handles the operation `ListPools`.
 pub(crate) async fn pools(
     features: Arc<Features>,
     reports: Arc<Reports>,

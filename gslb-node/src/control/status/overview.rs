@@ -34,8 +34,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
-/// `GET /v1/status`: returns the warnings, regions and nodes of the cluster. Requests a fresh report from every node
-/// first.
+/// Handles the operation `GetStatus`.
 pub(crate) async fn status(
     features: Arc<Features>,
     reports: Arc<Reports>,
@@ -215,7 +214,7 @@ fn clients_now(inputs: &SummaryInputs<'_>) -> Option<ClientsNow> {
     })
 }
 
-/// `GET /v1/weights`: lists the runtime weights and shifts.
+/// Handles the operation `ListWeights`.
 pub(crate) async fn weights(
     context: Arc<Context>,
     Params(params): Params<SettingsParams>,

@@ -7,7 +7,7 @@ use crate::context::consistency::has_lost_quorum;
 use crate::features::Features;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use gslb_api::QUORUM_HEADER;
 use gslb_consensus::raft::{Acceptance, Role};
 use gslb_state::Revision;
@@ -16,24 +16,24 @@ use std::sync::Arc;
 
 const OPEN_METRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
 
-/// `GET /livez`: returns `ok` while the process is running.
-pub(crate) async fn live(context: Arc<Context>) -> impl IntoResponse {
+/// Handles the operation `GetLiveness`.
+pub(crate) async fn live(context: Arc<Context>) -> Response {
     let is_full_member = !context.cluster.is_observer() && !context.identity.witness;
     let has_quorum = is_full_member && !has_lost_quorum(&context.cluster.status());
-    (has_quorum.then_some([(QUORUM_HEADER, "1")]), "ok\n")
+    (has_quorum.then_some([(QUORUM_HEADER, "1")]), "ok\n").into_response()
 }
 
-/// `GET /v1/openapi.json`: returns the description of this API as an OpenAPI 3.1 document.
-pub(crate) async fn openapi() -> impl IntoResponse {
-    ([(CONTENT_TYPE, "application/json")], gslb_api::OPENAPI)
+/// Handles the operation `GetOpenApi`.
+pub(crate) async fn openapi() -> Response {
+    ([(CONTENT_TYPE, "application/json")], gslb_api::OPENAPI).into_response()
 }
 
-/// `GET /readyz`: reports whether this node should receive DNS queries, with one line per check.
+/// Handles the operation `GetReadiness`.
 ///
 /// `[+]` marks a check that passed, and `[-]` a failure that makes the status 503. `[!]` marks a failure that does not
 /// affect readiness: a node that has no leader or lags behind keeps answering queries. A witness is ready
 /// once it has joined the cluster.
-pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
+pub(crate) async fn ready(features: Arc<Features>) -> Response {
     let raft = features.context.cluster.status();
     let (committed, served) =
         (features.context.cluster.state().revision(), features.context.served());
@@ -93,7 +93,7 @@ pub(crate) async fn ready(features: Arc<Features>) -> impl IntoResponse {
         lines.add("[!]", "sync", &format!("committed {committed}, serving {served}"));
     }
     let status = if lines.ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, lines.text)
+    (status, lines.text).into_response()
 }
 
 struct ReadinessReport {
@@ -108,11 +108,11 @@ impl ReadinessReport {
     }
 }
 
-/// `GET /metrics`: returns the metrics in the Prometheus text format.
-pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> impl IntoResponse {
+/// Handles the operation `GetMetrics`.
+pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> Response {
     // Refresh the cached client shares, which the scrape reads.
     if !features.context.identity.witness {
         clients.current_answers(features.context.cluster.served_state()).await;
     }
-    ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode())
+    ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode()).into_response()
 }

@@ -7,7 +7,7 @@ use gslb_state::settings::{Setting, SettingTarget, SettingValue};
 use gslb_state::{Grant, OverrideKind, OverrideTarget, State};
 use std::sync::Arc;
 
-/// `GET /v1/settings`: lists the overrides, weights, shifts, drills and probe pauses.
+/// Handles the operation `ListSettings`.
 pub(crate) async fn runtime_settings(
     context: Arc<Context>,
     Extension(caller): Extension<Principal>,

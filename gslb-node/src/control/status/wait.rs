@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Delay between attempts to reach a node that did not respond.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// `GET /v1/node`: returns the state of this node, either immediately or once it serves a given revision.
+/// Handles the operation `GetNode`.
 pub(crate) async fn node(
     reports: Arc<Reports>,
     Params(params): Params<NodeParams>,
@@ -35,7 +35,7 @@ pub(crate) async fn node(
     Ok(Json(reports.report()))
 }
 
-/// `GET /v1/wait`: waits until every reachable node serves a revision, or until the timeout.
+/// Handles the operation `WaitForRevision`.
 pub(crate) async fn wait(
     context: Arc<Context>,
     Params(params): Params<WaitParams>,

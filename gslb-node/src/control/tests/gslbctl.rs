@@ -7,6 +7,8 @@ use axum::response::IntoResponse;
 use axum::routing::post;
 use axum::{Json, Router};
 use clap::Parser as _;
+use gslb_api::operations::{GetStatus, PutConfig};
+use gslb_api::operations::{ListOverrides, MakeChange, Operation};
 use gslb_api::{
     Applied, ChangeRequest, ClearRequest, ConfigApplied, ConfigParams, ErrorCode, StatusReply,
     WeightRequest,
@@ -52,7 +54,7 @@ async fn client_fails_over_and_listener_stops_cleanly() {
     let (address, stop, serving) = serve(&mut node, None);
     // Nothing listens on port 1 of the loopback address.
     let client = Client::new(&context(&node, &["127.0.0.1:1", &address])).unwrap();
-    let status: StatusReply = client.get("/v1/status", &()).await.unwrap();
+    let status: StatusReply = client.get(GetStatus).await.unwrap();
     assert_eq!(status.cluster, "lab");
     let weight = ChangeRequest::Weight(WeightRequest {
         region: "fra".parse().unwrap(),
@@ -70,13 +72,13 @@ async fn client_fails_over_and_listener_stops_cleanly() {
     assert_eq!(applied.change, "set-weight fra 7");
     let clear =
         ChangeRequest::Clear(ClearRequest { target: "fra".into(), ..ClearRequest::default() });
-    let refused = client.change::<Applied>(&clear).await.unwrap_err();
+    let refused = client.change(&clear).await.unwrap_err();
     assert!(
         matches!(&refused, CtlError::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     );
     stop.send_replace(true);
     serving.await.unwrap();
-    let gone = client.get::<StatusReply>("/v1/status", &()).await.unwrap_err();
+    let gone = client.get(GetStatus).await.unwrap_err();
     let CtlError::Unreachable(tried) = &gone else { panic!("{gone}") };
     assert_eq!(tried.len(), 2, "{gone}");
 }
@@ -90,7 +92,7 @@ async fn foreign_certificate_is_rejected_with_reason() {
     let mut foreign = Context::load(&other.path().join(FILE_NAME)).unwrap();
     foreign.add_server(&address).unwrap();
     let client = Client::new(&foreign).unwrap();
-    let error = client.get::<StatusReply>("/v1/status", &()).await.unwrap_err();
+    let error = client.get(GetStatus).await.unwrap_err();
     assert!(error.to_string().contains("belongs to another cluster"), "{error}");
 }
 
@@ -103,7 +105,7 @@ async fn hung_first_server_gets_only_a_liveness_check() {
     let servers = [&hung.local_addr().unwrap().to_string(), &address];
     let client = Client::new(&context(&node, &servers.map(String::as_str))).unwrap();
     for _ in 0..2 {
-        assert_eq!(client.get::<StatusReply>("/v1/status", &()).await.unwrap().cluster, "lab");
+        assert_eq!(client.get(GetStatus).await.unwrap().cluster, "lab");
     }
     hung.set_nonblocking(true).unwrap();
     let attempts = std::iter::from_fn(|| hung.accept().ok()).count();
@@ -121,13 +123,13 @@ async fn connection_near_idle_timeout_is_not_reused() {
     let client = Client::new(&context(&node, &[&address])).unwrap();
     let tls = tokio_rustls::TlsAcceptor::from(node.identity.api_server_config());
     let ((_stop, stopped), (count, connections)) = (watch::channel(false), watch::channel(0));
-    let routes = Router::new().fallback(async || "ok");
+    let routes = Router::new().fallback(async || "[]");
     tokio::spawn(gslb_listener::serve(listener, routes, stopped, move |stream, _| {
         count.send_modify(|count| *count += 1);
         let accepted = tls.accept(stream);
         async { Some((accepted.await.ok()?, Extensions::new())) }
     }));
-    client.get_text("/", &()).await.unwrap();
+    client.get(ListOverrides).await.unwrap();
     tokio::time::pause();
     // Advance the time in small steps, so that a separate task can run and return the connection to the HTTP client's
     // connection pool.
@@ -135,7 +137,7 @@ async fn connection_near_idle_timeout_is_not_reused() {
         tokio::time::advance(gslb_listener::HEADER_TIMEOUT / 100).await;
     }
     tokio::time::resume();
-    client.get_text("/", &()).await.unwrap();
+    client.get(ListOverrides).await.unwrap();
     assert_eq!(*connections.borrow(), 2);
 }
 
@@ -192,16 +194,16 @@ async fn busy_node_is_retried_with_same_change_id() {
         match seen.len() {
             1 => (StatusCode::TOO_MANY_REQUESTS, [("retry-after", "0")]).into_response(),
             2 => (StatusCode::SERVICE_UNAVAILABLE, [("retry-after", "0")]).into_response(),
-            3 => Json(serde_json::json!({ "done": true })).into_response(),
+            3 => Json(serde_json::json!({ "revision": "0.7", "change": "done" })).into_response(),
             _ => StatusCode::TOO_MANY_REQUESTS.into_response(),
         }
     };
-    let routes = Router::new().route("/v1/weights", post(busy));
+    let routes = Router::new().route(MakeChange::PATH, post(busy));
     let (address, _stop, _) = serve(&mut node, Some(routes));
     let client = Client::new(&context(&node, &[&address])).unwrap();
-    let done: serde_json::Value = client.post("/v1/weights", &()).await.unwrap();
-    assert_eq!(done["done"], true);
-    let refused = client.post::<serde_json::Value>("/v1/weights", &()).await.unwrap_err();
+    let change = ChangeRequest::Clear(ClearRequest::default());
+    assert_eq!(client.change(&change).await.unwrap().change, "done");
+    let refused = client.change(&change).await.unwrap_err();
     assert!(matches!(refused, CtlError::Refused { status: 429, .. }), "{refused}");
     let ids = ids.lock();
     assert_eq!(ids.len(), 4, "a reply without Retry-After is not retried: {ids:?}");
@@ -217,7 +219,7 @@ async fn rapid_applies_all_succeed() {
     for weight in 1..=60 {
         let text =
             traffic_file().replace("id = \"iad\"\n", &format!("id = \"iad\"\nweight = {weight}\n"));
-        let applied = client.put_toml("/v1/config", &ConfigParams::default(), text).await;
+        let applied = client.put_traffic_file(PutConfig, &ConfigParams::default(), text).await;
         let applied: ConfigApplied = applied.unwrap_or_else(|error| panic!("{weight}: {error}"));
         assert_eq!(applied.changes.len(), if weight == 1 { 6 } else { 1 }, "{applied:?}");
     }

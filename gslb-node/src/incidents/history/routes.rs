@@ -17,7 +17,7 @@ use tokio::task::spawn_blocking;
 /// The length of a period without a start, in ms.
 const DEFAULT_PERIOD_MS: u64 = 30 * DAY_MS;
 
-/// `GET /v1/events`: lists the failures, failovers, incidents and changes of a period.
+/// Handles the operation `ListEvents`.
 pub(crate) async fn events(
     incidents: Arc<Incidents>,
     Params(params): Params<PeriodParams>,
@@ -27,7 +27,7 @@ pub(crate) async fn events(
     incidents.read(params, list).await
 }
 
-/// `GET /v1/report`: reports the availability, incidents, failovers and drills of each app and name.
+/// Handles the operation `GetAvailability`.
 pub(crate) async fn report(
     incidents: Arc<Incidents>,
     Params(params): Params<PeriodParams>,

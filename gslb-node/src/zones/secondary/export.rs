@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-/// `GET /v1/zones/export`: returns the last copy of a secondary zone as a zone file, even if the zone has expired.
+/// Handles the operation `ExportZone`.
 pub(crate) async fn export_zone(
     context: Arc<Context>,
     Params(params): Params<ZoneExportParams>,

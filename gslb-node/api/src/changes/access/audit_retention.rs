@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 /// The retention limits of the audit trail. A request replaces both previous limits. If neither is set, all records are
 /// kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AuditRetentionRequest {
     /// The maximum number of records to keep, at least 1000. The oldest records are deleted first.

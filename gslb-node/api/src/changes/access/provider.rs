@@ -19,6 +19,7 @@ const ID_CLAIMS: [(&str, &str); 3] = [
 
 /// A request to add or replace a provider. It needs either `client_id`, for people, or `audience`, for workloads.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProviderRequest {
     /// The name of the provider, with which its identities start.
@@ -123,6 +124,7 @@ impl ProviderRequest {
 
 /// A request to remove a provider with its rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveProviderRequest {
     /// The name of the provider.
@@ -144,6 +146,7 @@ impl RemoveProviderRequest {
 
 /// A request to add or replace a rule of a provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ProviderRuleRequest {
     /// The name of the provider.
@@ -174,6 +177,7 @@ impl ProviderRuleRequest {
 
 /// A request to remove a rule of a provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveProviderRuleRequest {
     /// The name of the provider.

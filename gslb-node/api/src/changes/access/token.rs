@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to create a bearer token. Only the hash of the token is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewToken {
     /// The unique name of the token.
@@ -36,6 +37,7 @@ impl NewToken {
 
 /// A request to remove a bearer token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveTokenRequest {
     /// The name of the token.

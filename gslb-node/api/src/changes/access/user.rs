@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to assign a role to a user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct UserRequest {
     /// The name of the user.
@@ -34,6 +35,7 @@ impl UserRequest {
 
 /// A request to revoke all permissions of a user.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveUserRequest {
     /// The name of the user.
@@ -66,6 +68,7 @@ impl RemoveUserRequest {
 
 /// A request to let a removed identity of a provider sign in again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RestoreUserRequest {
     /// The identity, as `PROVIDER:ID`.

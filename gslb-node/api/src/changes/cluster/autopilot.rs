@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to configure autopilot, which replaces dead voters with learners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AutopilotRequest {
     /// Whether autopilot is enabled.

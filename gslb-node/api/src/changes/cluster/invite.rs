@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to invite a node, which can then join with a one-time token. Only the hash of the token is sent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct InviteRequest {
     /// The unique name of the node.
@@ -46,6 +47,7 @@ impl InviteRequest {
 
 /// A request to revoke an invite.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveInviteRequest {
     /// The name of the invited node.

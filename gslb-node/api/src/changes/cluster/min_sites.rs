@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to set the minimum number of announced anycast sites.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct MinSitesRequest {
     /// The number of sites that stay announced regardless of self-checks and operator actions. If null, half of the

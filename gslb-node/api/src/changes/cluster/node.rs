@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to add a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct NewNode {
     /// The unique name of the node.
@@ -43,6 +44,7 @@ impl NewNode {
 
 /// A request to remove a node permanently.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveNodeRequest {
     /// The name or ID of the node.
@@ -57,6 +59,7 @@ impl RemoveNodeRequest {
 
 /// A request to readmit a member that runs with a new, empty data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReadmitNodeRequest {
     /// The name or ID of the member.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to change the role of a node. Omitted fields keep their current values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SeatRequest {
     /// The name or ID of the node.

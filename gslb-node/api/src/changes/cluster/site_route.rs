@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to change the routes that an anycast site announces.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SiteRouteRequest {
     /// The name of the site.
@@ -25,6 +26,7 @@ pub struct SiteRouteRequest {
 
 /// An action on the routes of an anycast site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RouteWord {
     /// Withdraws the routes once queries have moved to other sites.

@@ -12,6 +12,7 @@ pub const WEBHOOK_SECRET_PREFIX: &str = "whsec_";
 
 /// A request to add or replace a webhook.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct WebhookRequest {
     /// The name of the webhook.
@@ -37,6 +38,7 @@ impl std::fmt::Debug for WebhookRequest {
 
 /// A request to remove a webhook.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveWebhookRequest {
     /// The name of the webhook.

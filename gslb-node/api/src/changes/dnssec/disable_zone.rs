@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to stop signing a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DisableZoneRequest {
     /// The name of the zone.
@@ -69,6 +70,7 @@ pub fn ds_ttl_ms(state: &State, zone: &DnsName, seen: Option<&ParentLine>) -> u6
 
 /// A request to stop signing a zone immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct UnsignZoneRequest {
     /// The name of the zone.

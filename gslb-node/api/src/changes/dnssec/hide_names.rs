@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to switch a signed zone between NSEC and NSEC3.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HideNamesRequest {
     /// The name of the zone.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to perform one step of a zone's KSK rollover.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RolloverRequest {
     /// The name of the zone.
@@ -34,6 +35,7 @@ pub struct RolloverRequest {
 
 /// A step of a KSK rollover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum RolloverStep {
     Start,

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to start signing a zone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SignZoneRequest {
     /// The name of the zone.
@@ -28,6 +29,7 @@ pub struct SignZoneRequest {
 
 /// A DNSSEC key imported from another signer.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ImportedKey {
     /// The private key (the P-256 scalar or the Ed25519 seed), in hexadecimal.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to sign a zone's records with a separate ZSK, or with the KSK again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ZoneSigningRequest {
     /// The name of the zone.

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to start a drill, which takes a region out of service for a limited time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DrillRequest {
     /// The region to take out of service.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to set a safety rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RuleRequest {
     /// The name of the rule.
@@ -32,6 +33,7 @@ impl RuleRequest {
 
 /// A request to remove a safety rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveRuleRequest {
     /// The name of the rule.
@@ -54,6 +56,7 @@ impl RemoveRuleRequest {
 
 /// A request to add the safety rules that every new cluster has. Existing rules stay unchanged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct DefaultRulesRequest {
     /// The reason for the change, recorded in the audit trail and shown to users whose changes a rule refuses.

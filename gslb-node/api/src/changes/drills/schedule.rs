@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to schedule a weekly drill.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ScheduleRequest {
     /// The name of the schedule.
@@ -67,6 +68,7 @@ impl ScheduleRequest {
 
 /// A request to remove a weekly drill schedule.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveScheduleRequest {
     /// The name of the schedule.

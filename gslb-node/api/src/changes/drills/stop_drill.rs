@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to stop a drill.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StopRequest {
     /// The ID of the drill.

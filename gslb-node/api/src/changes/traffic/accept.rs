@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to apply the health check results that the mass-failure brake has frozen for a pool.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AcceptRequest {
     /// The ID of the pool.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to end the warning about a dropped emergency change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AcknowledgeRequest {
     /// The ID of the dropped change, or `all`.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to clear an override.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ClearRequest {
     /// The ID of a region or endpoint, or an IP address or prefix. An address or prefix stands for every endpoint that

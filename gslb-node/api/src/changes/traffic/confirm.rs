@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to keep a configuration that was applied with `rollback_after`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmRequest {
     /// The revision of the change, such as `1.42` or `42`.

@@ -12,6 +12,7 @@ const FILES_MAX: usize = 16;
 
 /// A request to roll out GeoIP files to all nodes. The files must first be uploaded to a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PlaceDataRequest {
     /// The GeoIP files, highest priority first. If empty, each node uses the files from its own configuration again.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to roll back the table of measured RTTs, or to resume its updates.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HoldLatencyRequest {
     /// If true, the previous table is restored and updates are suspended. If false, updates resume.

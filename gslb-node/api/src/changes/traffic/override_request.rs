@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to drain a region, endpoint or address, or to force its health state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct OverrideRequest {
     /// The ID of a region or endpoint, or an IP address or prefix. An address or prefix stands for every endpoint that
@@ -46,6 +47,7 @@ pub struct OverrideRequest {
 
 /// The kind of an override.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum OverrideWord {
     /// The target is treated as up, regardless of probe results.

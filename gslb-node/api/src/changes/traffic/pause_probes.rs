@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to pause or resume the health checks of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PauseProbesRequest {
     /// The ID of the region.

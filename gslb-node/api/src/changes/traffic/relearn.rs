@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to accept the present response times and errors of a region as normal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RelearnRequest {
     /// The ID of the region.

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to fail back to a recovered region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ResumeRequest {
     /// The ID of the region.
@@ -47,6 +48,7 @@ impl ResumeRequest {
 
 /// A request to make a region the active site of a name with manual failback, and of the names that switch with it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SwitchoverRequest {
     /// The steered name.

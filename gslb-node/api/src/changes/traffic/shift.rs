@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to set or clear the share of a pool among the pools of a name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ShiftRequest {
     /// The steered name.

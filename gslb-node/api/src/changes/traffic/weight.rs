@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to set or clear the runtime weight of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct WeightRequest {
     /// The ID of the region.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to serve the held version of a secondary zone or catalog.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct AcceptTransferRequest {
     pub zone: String,

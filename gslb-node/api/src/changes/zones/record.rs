@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to replace the dynamic RRset of one name and type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RecordRequest {
     /// The owner name, fully qualified or relative to the zone. `@` is the zone apex.
@@ -36,6 +37,7 @@ fn default_ttl() -> u32 {
 
 /// A request to remove dynamic records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveRecordRequest {
     /// The owner name, fully qualified or relative to the zone. `@` is the zone apex.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to transfer a secondary zone again, regardless of the primary's serial.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RetransferRequest {
     pub zone: String,

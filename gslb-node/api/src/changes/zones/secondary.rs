@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 /// A request to allow a secondary server to transfer zones. It must set `key`, `from` or both.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SecondaryRequest {
     pub name: String,
@@ -46,6 +47,7 @@ pub struct SecondaryRequest {
 
 /// A request to remove a secondary server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveSecondaryRequest {
     pub name: String,

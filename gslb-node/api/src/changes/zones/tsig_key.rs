@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 
 /// A request to add or change a TSIG key, including the records that the key may update.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct KeyRequest {
     /// The key name that clients send.
@@ -51,6 +52,7 @@ impl std::fmt::Debug for KeyRequest {
 
 /// A request to remove a TSIG key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RemoveKeyRequest {
     /// The name of the key.

@@ -2,12 +2,12 @@
 
 use super::Confirmation;
 use super::discarded::print_changes;
+use crate::client::LARGE_CHANGE_TIMEOUT;
 use crate::print::{Output, Tone};
 use crate::{Result, Session};
 use clap::Args;
+use gslb_api::operations::ChooseSplitSide;
 use gslb_api::{ChooseSideReply, ChooseSideRequest};
-
-const PATH: &str = "/v1/takeovers/choice";
 
 /// Choose the side of a split cluster that stays.
 #[derive(Debug, Args)]
@@ -33,14 +33,18 @@ impl Choose {
         let (Self { node, confirmation }, output) = (self, session.output);
         let client = session.client()?;
         let request = ChooseSideRequest { node, plan: true, ..ChooseSideRequest::default() };
-        let plan: ChooseSideReply = client.post_slow(PATH, &request).await?;
+        let plan: ChooseSideReply =
+            client.submit_within(ChooseSplitSide, &request, LARGE_CHANGE_TIMEOUT).await?;
         if confirmation.plan {
             return output.show(&plan, |o| print(o, &plan));
         }
         confirmation.require(&plan.cluster, output, |o| print(o, &plan))?;
         let reason = confirmation.reason.unwrap_or_default();
         let request = ChooseSideRequest { confirm: plan.cluster, reason, plan: false, ..request };
-        let reply: ChooseSideReply = client.without_failover().post_slow(PATH, &request).await?;
+        let reply: ChooseSideReply = client
+            .without_failover()
+            .submit_within(ChooseSplitSide, &request, LARGE_CHANGE_TIMEOUT)
+            .await?;
         output.show(&reply, |o| print(o, &reply))
     }
 }

@@ -6,6 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::TakeoversReply;
+use gslb_api::operations::ListTakeovers;
 
 /// List past takeovers, lost nodes, conflicts and discarded changes.
 #[derive(Debug, Args)]
@@ -24,7 +25,7 @@ pub struct Takeovers {
 impl Takeovers {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let reply: TakeoversReply =
-            session.client()?.get("/v1/takeovers", &self.read.params()).await?;
+            session.client()?.get_with(ListTakeovers, &self.read.params()).await?;
         session.output.show(&reply, |o| print(o, &reply))
     }
 }

@@ -2,16 +2,15 @@
 
 use super::Confirmation;
 use crate::client::Client;
+use crate::client::LARGE_CHANGE_TIMEOUT;
 use crate::print::{Output, Table, Tone};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use futures::future::join_all;
-use gslb_api::{
-    Consistency, ErrorBody, ErrorCode, NodesReply, ReadParams, TakeOverReply, TakeOverRequest,
-};
+use gslb_api::operations::{ListNodes, TakeOverCluster};
+use gslb_api::{Consistency, ErrorBody, ErrorCode, ReadParams, TakeOverReply, TakeOverRequest};
 use std::time::Duration;
 
-const PATH: &str = "/v1/takeovers";
 /// How long each server of the context has to prove that it has a quorum.
 const QUORUM_TIMEOUT: Duration = Duration::from_secs(2);
 /// The HTTP status with which a node refuses a takeover while it reaches a quorum.
@@ -46,7 +45,8 @@ impl TakeOver {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, output, confirmation) = (session.client()?, session.output, self.confirmation);
         let request = TakeOverRequest { plan: true, ..TakeOverRequest::default() };
-        let plan: TakeOverReply = client.post_slow(PATH, &request).await?;
+        let plan: TakeOverReply =
+            client.submit_within(TakeOverCluster, &request, LARGE_CHANGE_TIMEOUT).await?;
         refuse_if_any_server_has_quorum(&client).await?;
         if confirmation.plan {
             return output.show(&plan, |o| print(o, &plan));
@@ -55,7 +55,10 @@ impl TakeOver {
         let reason = confirmation.reason.unwrap_or_default();
         let request = TakeOverRequest { confirm: plan.cluster, reason, plan: false };
         // A retry at another server could reach the other side of a partition, and start a rival takeover.
-        let reply: TakeOverReply = client.without_failover().post_slow(PATH, &request).await?;
+        let reply: TakeOverReply = client
+            .without_failover()
+            .submit_within(TakeOverCluster, &request, LARGE_CHANGE_TIMEOUT)
+            .await?;
         output.show(&reply, |o| print(o, &reply))
     }
 }
@@ -66,7 +69,7 @@ async fn refuse_if_any_server_has_quorum(client: &Client) -> Result<()> {
     let params = ReadParams { consistency: Consistency::Linearizable };
     let reads = client.servers().iter().map(|server| async move {
         let client = client.for_server(server);
-        let read = client.get_with_timeout::<NodesReply>("/v1/nodes", &params, QUORUM_TIMEOUT);
+        let read = client.call_within(ListNodes, &params, QUORUM_TIMEOUT);
         read.await.is_ok().then_some(server)
     });
     let Some(server) = join_all(reads).await.into_iter().flatten().next() else { return Ok(()) };

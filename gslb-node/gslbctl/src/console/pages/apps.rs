@@ -14,12 +14,15 @@ use crate::print;
 use askama::Template;
 use axum::extract::{Path, Query};
 use futures::future::join_all;
-use gslb_api::{
-    AppLine, AppliedLine, AppsReply, EndpointHealth, HealthReply, HealthState, HistoryDiff,
-    HistoryDiffParams, HistoryReply, LastHourParams, NameLine, NamesParams, NamesReply,
-    ObjectChange, PeriodParams, SettingKind, SettingLine, SettingsParams, SettingsReply,
-    StatusReply, SwitchWord,
+use gslb_api::operations::{
+    CompareRevisions, GetHealth, GetStatus, ListApps, ListHistory, ListNames, ListSettings,
 };
+use gslb_api::{
+    AppLine, AppliedLine, EndpointHealth, HealthReply, HealthState, HistoryDiffParams,
+    HistoryReply, LastHourParams, NameLine, NamesParams, NamesReply, ObjectChange, PeriodParams,
+    SettingKind, SettingLine, SettingsParams, StatusReply, SwitchWord,
+};
+use gslb_api::{HealthParams, HistoryParams, StatusParams};
 use gslb_model::AppId;
 use gslb_state::Grant;
 use serde::Deserialize;
@@ -70,8 +73,7 @@ pub(in crate::console) struct Params {
 }
 
 pub(in crate::console) async fn list(visit: Visit) -> Page {
-    let (status, reply) =
-        tokio::join!(visit.status(), visit.client().get::<AppsReply>("/v1/apps", &()));
+    let (status, reply) = tokio::join!(visit.status(), visit.client().get(ListApps));
     let matching = reply?
         .apps
         .into_iter()
@@ -90,15 +92,18 @@ pub(in crate::console) async fn app(
     Query(params): Query<Params>,
 ) -> Page {
     let (id, client, filter) = (parse_id::<AppId>("app", &id)?, visit.client(), &visit.filter);
-    let of_app = SettingsParams { app: Some(id.clone()), ..SettingsParams::default() };
+    let status = StatusParams { app: Some(id.clone()), ..StatusParams::default() };
     let names = NamesParams { app: Some(id.clone()), ..NamesParams::default() };
+    let health = HealthParams { app: Some(id.clone()), ..HealthParams::default() };
+    let settings = SettingsParams { app: Some(id.clone()), ..SettingsParams::default() };
+    let history = HistoryParams { app: Some(id.clone()), ..HistoryParams::default() };
     let (status, own, reply, health, settings, history, last_hour, timeline) = tokio::join!(
         visit.status(),
-        client.get::<StatusReply>("/v1/status", &of_app),
-        client.get::<gslb_api::NamesReply>("/v1/names", &names),
-        client.get::<HealthReply>("/v1/health", &of_app),
-        client.get::<SettingsReply>("/v1/settings", &of_app),
-        client.get::<HistoryReply>("/v1/history", &of_app),
+        client.get_with(GetStatus, &status),
+        client.get_with(ListNames, &names),
+        client.get_with(GetHealth, &health),
+        client.get_with(ListSettings, &settings),
+        client.get_with(ListHistory, &history),
         Records::fetch(&visit, LastHourParams { name: None, app: Some(id.clone()) }),
         stored(client, PeriodParams { app: Some(id.clone()), ..PeriodParams::default() })
     );
@@ -155,7 +160,7 @@ async fn diffs(
             HistoryDiffParams { from, to: apply.revision.to_string(), app: Some(app.clone()) };
         let params = Some(params).filter(|it| at < OPEN_DIFFS || selected == Some(&it.to));
         requests.push(async move {
-            Some(client.get::<HistoryDiff>("/v1/history/diff", &params?).await.ok()?.changes)
+            Some(client.get_with(CompareRevisions, &params?).await.ok()?.changes)
         });
     }
     join_all(requests).await

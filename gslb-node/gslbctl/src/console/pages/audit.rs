@@ -5,7 +5,8 @@ use crate::console::frame::{Frame, Page, Visit, render};
 use crate::print;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::{AuditLine, AuditParams, AuditReply};
+use gslb_api::operations::ListAudit;
+use gslb_api::{AuditLine, AuditParams};
 use serde::Deserialize;
 
 /// Maximum number of audit records that are searched. The page shows at most `SHOWN_MAX` of them.
@@ -29,8 +30,7 @@ pub(in crate::console) struct SearchParams {
 
 pub(in crate::console) async fn audit(visit: Visit, Query(params): Query<SearchParams>) -> Page {
     let all = AuditParams { limit: Some(SEARCHED_MAX), ..AuditParams::default() };
-    let (status, audit) =
-        tokio::join!(visit.status(), visit.client().get::<AuditReply>("/v1/audit", &all),);
+    let (status, audit) = tokio::join!(visit.status(), visit.client().get_with(ListAudit, &all),);
     let (status, mut rows) = (status?, audit?.entries);
     let search = params.search.trim().to_lowercase();
     rows.retain(|record| matches(record, &search, &visit.filter));

@@ -12,6 +12,7 @@ use askama::Template;
 use axum::Form;
 use axum::extract::Query;
 use axum::http::StatusCode;
+use gslb_api::operations::PlanChange;
 use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
 use gslb_state::Role;
 
@@ -42,7 +43,7 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
     let status = visit.status().await?;
     let form = with_defaults(form, &status, &visit.filter)?;
     let planned = match form.preview() {
-        Ok(request) => visit.client().post::<PlanReply>("/v1/plan", &request).await,
+        Ok(request) => visit.client().submit(PlanChange, &request).await,
         Err(message) => Err(CtlError::Usage(message)),
     };
     let (plan, refused, is_for_safety) = match planned {

@@ -6,9 +6,8 @@ use crate::print::{self, span, utc};
 use askama::Template;
 use axum::Form;
 use axum::extract::Path;
-use gslb_api::{
-    Applied, ChangeRequest, DrillReport, DrillsReply, ScheduleLine, SchedulesReply, StopRequest,
-};
+use gslb_api::operations::{ListDrills, ListSchedules};
+use gslb_api::{Applied, ChangeRequest, DrillReport, ScheduleLine, StopRequest};
 use gslb_model::AppId;
 use gslb_state::drill::End;
 
@@ -35,8 +34,8 @@ struct DrillPage<'s> {
 pub(in crate::console) async fn drills(visit: Visit) -> Page {
     let (status, drills, schedules) = tokio::join!(
         visit.status(),
-        visit.client().get::<DrillsReply>("/v1/drills", &()),
-        visit.client().get::<SchedulesReply>("/v1/drill-schedules", &()),
+        visit.client().get(ListDrills),
+        visit.client().get(ListSchedules),
     );
     let (status, mut drills, mut schedules) = (status?, drills?, schedules?.schedules);
     schedules.sort_by_key(|schedule| schedule.next_ms);
@@ -68,8 +67,7 @@ pub(in crate::console) async fn drills(visit: Visit) -> Page {
 
 /// Handles `GET /drills/{id}`: shows the drill report, in a form suitable for an auditor.
 pub(in crate::console) async fn drill(visit: Visit, Path(id): Path<u64>) -> Page {
-    let (status, drills) =
-        tokio::join!(visit.status(), visit.client().get::<DrillsReply>("/v1/drills", &()),);
+    let (status, drills) = tokio::join!(visit.status(), visit.client().get(ListDrills),);
     let (status, drills) = (status?, drills?);
     let mut all = drills.running.iter().chain(&drills.ended);
     let Some(drill) = all.find(|drill| drill.id == id) else {

@@ -7,9 +7,9 @@ use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
 use crate::print::format_timestamps;
 use crate::show::events;
+use gslb_api::operations::{ListAudit, ListEvents, ListHistory, ListTransitions};
 use gslb_api::{
-    AuditLine, AuditParams, AuditReply, EventsReply, HistoryReply, PastEvent, PastEventKind,
-    PeriodParams, TurnLine, TurnsReply,
+    AuditLine, AuditParams, EventsReply, PastEvent, PastEventKind, PeriodParams, TurnLine,
 };
 use gslb_state::Revision;
 use std::collections::BTreeSet;
@@ -54,9 +54,9 @@ impl EventLine {
 pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure> {
     let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
     let (lines, audit, history) = tokio::join!(
-        console.client.get::<TurnsReply>("/v1/turns", &()),
-        console.client.get::<AuditReply>("/v1/audit", &newest),
-        console.client.get::<HistoryReply>("/v1/history", &()),
+        console.client.get(ListTransitions),
+        console.client.get_with(ListAudit, &newest),
+        console.client.get(ListHistory),
     );
     let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
     let applied =
@@ -125,12 +125,13 @@ pub(super) struct Timeline {
 pub(super) async fn stored(client: &Client, subject: PeriodParams) -> Option<Timeline> {
     let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
     // Without the audit trail, each step is an entry of its own.
-    let audit = client.get::<AuditReply>("/v1/audit", &newest).await;
+    let audit = client.get_with(ListAudit, &newest).await;
     let audit = audit.map(|reply| reply.entries).unwrap_or_default();
     let steps = Steps::find(&audit);
     let limit = Some(STORED_EVENTS_MAX + steps.count());
     let params = PeriodParams { since: Some("7d".to_owned()), limit, ..subject };
-    let EventsReply { events, omitted, answers } = client.get("/v1/events", &params).await.ok()?;
+    let EventsReply { events, omitted, answers } =
+        client.get_with(ListEvents, &params).await.ok()?;
     let line = |PastEvent { at_ms, kind, what, detail }| {
         let is_manual = [PastEventKind::Change, PastEventKind::Drill].contains(&kind);
         let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };

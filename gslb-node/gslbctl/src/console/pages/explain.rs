@@ -10,6 +10,7 @@ use crate::console::widgets::paged::Paged;
 use crate::show::explain;
 use askama::Template;
 use axum::extract::Query;
+use gslb_api::operations::ExplainAnswer;
 use gslb_api::{ErrorCode, ExplainParams, ExplainReply, ExplainedRegion};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -107,7 +108,7 @@ async fn fetch_explanation(
         command.push_str(&format!(" --type {}", quoted(rtype)));
     }
     let params = ExplainParams { name, client, resolver: None, rtype, without };
-    match console.client.get::<ExplainReply>("/v1/explain", &params).await {
+    match console.client.get_with(ExplainAnswer, &params).await {
         Ok(reply) => Ok(Ok(Answer { reply, command })),
         Err(error) => match error.body() {
             body if body.code == ErrorCode::Unreachable => Err(error.into()),

@@ -8,9 +8,10 @@ use crate::print::{self, span, utc};
 use crate::show::status_check::has_quorum;
 use crate::show::status_tables;
 use askama::Template;
+use gslb_api::operations::GetAnycast;
 use gslb_api::{
-    Answers, AnycastReply, CriticalSite, MemberKind, NodeReport, NodeRole, NodeStatus, RouteState,
-    SiteLine, SiteNode, SpaceLevel, StatusReply, version,
+    Answers, CriticalSite, MemberKind, NodeReport, NodeRole, NodeStatus, RouteState, SiteLine,
+    SiteNode, SpaceLevel, StatusReply, version,
 };
 
 #[derive(Template)]
@@ -44,8 +45,7 @@ struct Row {
 
 pub(in crate::console) async fn nodes(visit: Visit) -> Page {
     let filter = &visit.filter;
-    let (status, anycast) =
-        tokio::join!(visit.status(), visit.client().get::<AnycastReply>("/v1/anycast", &()));
+    let (status, anycast) = tokio::join!(visit.status(), visit.client().get(GetAnycast));
     // The nodes are worth showing even if the request for the anycast sites fails.
     let (status, mut sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.serving_nodes().filter(|node| node.heard).count();

@@ -5,6 +5,7 @@ use crate::console::widgets::condition::Condition;
 use crate::console::widgets::figures::response_time;
 use crate::console::widgets::mark::Mark;
 use askama::Template;
+use gslb_api::operations::GetHealth;
 use gslb_api::{EndpointHealth, HealthParams, ProbeLine, StatusReply, VantageLine, VoteLine};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -46,7 +47,7 @@ struct Check<'s> {
 
 pub(in crate::console) async fn paths(visit: Visit) -> Page {
     let params = HealthParams { probes: true, ..HealthParams::default() };
-    let health = visit.console.last_probes.get(visit.client(), "/v1/health", params, CACHE_TTL);
+    let health = visit.console.last_probes.get(visit.client(), GetHealth, params, CACHE_TTL);
     let (status, health) = tokio::join!(visit.status(), health);
     let (status, health) = (status?, health?);
     let probers = Vec::from_iter(health.vantages.iter().map(|line| prober(line, &status)));

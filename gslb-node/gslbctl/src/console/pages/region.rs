@@ -11,9 +11,10 @@ use crate::print;
 use crate::traffic;
 use askama::Template;
 use axum::extract::Path;
+use gslb_api::operations::{GetHealth, ListTransitions};
 use gslb_api::{
     EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine, RegionPool,
-    RegionStatus, StatusReply, TurnsReply, VantageLine,
+    RegionStatus, StatusReply, VantageLine,
 };
 use std::collections::BTreeSet;
 
@@ -74,8 +75,8 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
         return Err(Failure::not_found(format!("there is no region {id}")));
     };
     let (health, history, loads, pools) = tokio::join!(
-        visit.client().get::<HealthReply>("/v1/health", &params),
-        visit.client().get::<TurnsReply>("/v1/turns", &()),
+        visit.client().get_with(GetHealth, &params),
+        visit.client().get(ListTransitions),
         visit.console.loads(),
         visit.console.pool_strips(&id),
     );

@@ -6,6 +6,7 @@ use crate::print;
 use askama::Template;
 use axum::Form;
 use axum::extract::Path;
+use gslb_api::operations::{Operation, UndoRevision};
 use gslb_api::{Applied, ChangeRequest, ConfigApplied, ConfigParams, ConfirmRequest, PlanReply};
 
 #[derive(Template)]
@@ -21,8 +22,8 @@ struct UndoPage<'s> {
 pub(in crate::console) async fn preview(visit: Visit, Path(revision): Path<String>) -> Page {
     let status = visit.status().await?;
     let params = ConfigParams { dry_run: true, plan: true, ..ConfigParams::default() };
-    let path = format!("/v1/history/{revision}/undo");
-    let preview: ConfigApplied = visit.client().post_params(&path, &params).await?;
+    let target = UndoRevision.at(&revision);
+    let preview: ConfigApplied = visit.client().change_config(target, &params).await?;
     let mut plan = preview.plan.unwrap_or_default();
     // For the undo of a drain or weight, only the plan has the changed answers.
     plan.answers = preview.answers.or(plan.answers);
@@ -40,8 +41,8 @@ pub(in crate::console) async fn undo(
     Form(form): Form<ReasonForm>,
 ) -> Page {
     let params = ConfigParams { reason: form.reason, ..ConfigParams::default() };
-    let path = format!("/v1/history/{revision}/undo");
-    let done: ConfigApplied = visit.client().post_params(&path, &params).await?;
+    let target = UndoRevision.at(&revision);
+    let done: ConfigApplied = visit.client().change_config(target, &params).await?;
     visit.done(done.revision)
 }
 

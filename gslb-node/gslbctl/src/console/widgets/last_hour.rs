@@ -8,6 +8,7 @@ use crate::console::filter::Filter;
 use crate::console::frame::Visit;
 use crate::console::pages::events::EventLine;
 use crate::print::{minute, plural};
+use gslb_api::operations::GetLastHour;
 use gslb_api::{LastHourParams, LastHourReply, ProbeDigest, RegionHour};
 use gslb_model::RegionId;
 use std::sync::Arc;
@@ -67,7 +68,7 @@ pub(in crate::console) struct Records(Result<Arc<LastHourReply>, String>);
 impl Records {
     pub(in crate::console) async fn fetch(visit: &Visit, params: LastHourParams) -> Self {
         let reply =
-            visit.console.last_hours.get(visit.client(), "/v1/last-hour", params, CACHE_TTL).await;
+            visit.console.last_hours.get(visit.client(), GetLastHour, params, CACHE_TTL).await;
         Self(
             reply
                 .map_err(|error| format!("The contacted node sent no charts: {}", error.summary())),

@@ -4,6 +4,7 @@ use super::bar;
 use super::figures::rate;
 use crate::console::serve::Console;
 use crate::print::minute;
+use gslb_api::operations::GetLoad;
 use gslb_api::{LoadParams, LoadReply, PoolHistory, RegionHistory};
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +29,7 @@ const FULL_SCALE: f64 = 1.2;
 impl Console {
     /// Returns the regions' load over the last week. The history is empty if the request fails.
     pub(in crate::console) async fn loads(&self) -> Loads {
-        let reply = self.last_loads.get(&self.client, "/v1/load", WEEK_PARAMS, CACHE_TTL).await;
+        let reply = self.last_loads.get(&self.client, GetLoad, WEEK_PARAMS, CACHE_TTL).await;
         Loads(reply.unwrap_or_default())
     }
 
@@ -36,7 +37,7 @@ impl Console {
     /// fewer than two data points.
     pub(in crate::console) async fn pool_strips(&self, region: &str) -> Vec<(String, Strip)> {
         let params = LoadParams { hours: 24, region: Some(region.to_owned()), ..WEEK_PARAMS };
-        let reply = self.client.get::<LoadReply>("/v1/load", &params).await.unwrap_or_default();
+        let reply = self.client.get_with(GetLoad, &params).await.unwrap_or_default();
         let strip = |history: PoolHistory| {
             let highest = max_value(&history.answers);
             let label = format!("at most {} answers/s", rate(highest));

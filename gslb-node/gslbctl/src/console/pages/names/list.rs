@@ -6,6 +6,7 @@ use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use askama::Template;
+use gslb_api::operations::ListNames;
 use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
 use std::collections::BTreeMap;
 
@@ -33,10 +34,7 @@ struct Problem<'s> {
 
 pub(in crate::console) async fn names(visit: Visit) -> Page {
     let params = NamesParams::default();
-    let (status, reply) = tokio::join!(
-        visit.status(),
-        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params)
-    );
+    let (status, reply) = tokio::join!(visit.status(), visit.client().get_with(ListNames, &params));
     let (status, reply) = (status?, reply?);
     let matching = reply.names.iter().filter(|line| table::matches(line, &visit.filter));
     let mut problems = problems(matching.clone());

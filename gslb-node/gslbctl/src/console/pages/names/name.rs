@@ -10,6 +10,7 @@ use crate::console::widgets::paged::Paged;
 use crate::show::names::{format_rate, format_rcodes};
 use askama::Template;
 use axum::extract::Path;
+use gslb_api::operations::ListNames;
 use gslb_api::{LastHourParams, NameLine, NamesParams, NamesReply, PeriodParams};
 use std::net::Ipv6Addr;
 
@@ -34,7 +35,7 @@ pub(in crate::console) async fn name(visit: Visit, Path(name): Path<String>) -> 
     let of_name = LastHourParams { name: Some(name.clone()), app: None };
     let (status, reply, history, last_hour) = tokio::join!(
         visit.status(),
-        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params),
+        visit.client().get_with(ListNames, &params),
         stored(
             visit.client(),
             PeriodParams { name: Some(name.clone()), ..PeriodParams::default() }

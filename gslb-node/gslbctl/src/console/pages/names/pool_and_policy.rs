@@ -8,6 +8,7 @@ use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use askama::Template;
 use axum::extract::Path;
+use gslb_api::operations::{GetHealth, GetPolicy, ListNames, Operation};
 use gslb_api::{
     DisabledEndpoint, EndpointHealth, HealthParams, HealthReply, NameLine, NamesParams, NamesReply,
     PolicyReply,
@@ -45,8 +46,8 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
     let health = HealthParams { pool: id.to_string(), ..HealthParams::default() };
     let (status, reply, health) = tokio::join!(
         visit.status(),
-        visit.client().get::<gslb_api::NamesReply>("/v1/names", &names),
-        visit.client().get::<HealthReply>("/v1/health", &health),
+        visit.client().get_with(ListNames, &names),
+        visit.client().get_with(GetHealth, &health),
     );
     let (status, reply, HealthReply { mut endpoints, disabled, .. }) = (status?, reply?, health?);
     let mut states = BTreeMap::new();
@@ -81,11 +82,11 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
 
 pub(in crate::console) async fn policy(visit: Visit, Path(id): Path<String>) -> Page {
     let id: PolicyId = parse_id("policy", &id)?;
-    let (path, params) = (format!("/v1/policies/{id}"), NamesParams::default());
+    let params = NamesParams::default();
     let (status, reply, policy) = tokio::join!(
         visit.status(),
-        visit.client().get::<gslb_api::NamesReply>("/v1/names", &params),
-        visit.client().get::<PolicyReply>(&path, &()),
+        visit.client().get_with(ListNames, &params),
+        visit.client().get(GetPolicy.at(&id)),
     );
     let (status, mut reply, policy) = (status?, reply?, policy?);
     reply.names.retain(|line| line.policy.as_deref() == Some(id.as_str()));

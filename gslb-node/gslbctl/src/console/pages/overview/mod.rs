@@ -20,9 +20,8 @@ use crate::console::widgets::map::{self, Flow, Position};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::{
-    EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply, TrafficReply,
-};
+use gslb_api::operations::{GetStatus, GetTraffic};
+use gslb_api::{EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply};
 use headline::Headline;
 use key_figures::Figure;
 use problems::Problems;
@@ -76,7 +75,7 @@ pub(in crate::console) struct Params {
 async fn app_status(visit: &Visit) -> Option<StatusReply> {
     let params =
         StatusParams { app: Some(visit.filter.text().parse().ok()?), ..StatusParams::default() };
-    visit.client().get("/v1/status", &params).await.ok()
+    visit.client().get_with(GetStatus, &params).await.ok()
 }
 
 /// Returns the status of the app that the filter names, and the last hour of that app or else of the cluster.
@@ -91,7 +90,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
     let (status, (of_app, records), traffic, events) = tokio::join!(
         visit.status(),
         selection(&visit),
-        visit.client().get::<TrafficReply>("/v1/traffic", &()),
+        visit.client().get(GetTraffic),
         latest(&visit.console),
     );
     let (status, mut events) = (status?, events?);

@@ -7,6 +7,7 @@ use crate::console::frame::Failure;
 use crate::print::{Cell, Tone, plural};
 use crate::secondary::lag::{ZoneCopies, ZoneCopy};
 use crate::zone::list::{source, transfer_state};
+use gslb_api::operations::{GetDnssec, ListRecords, ListSecondaries, ListZones};
 use gslb_api::{DnssecReply, RecordLine, RecordsReply, SecondariesReply, ZoneLine, ZonesReply};
 use std::collections::HashMap;
 
@@ -31,10 +32,10 @@ pub(super) struct ZoneSummary<'r> {
 impl Replies {
     pub(super) async fn fetch(client: &Client) -> Result<Self, Failure> {
         let (zones, dnssec, secondaries, records) = tokio::try_join!(
-            client.get("/v1/zones", &()),
-            client.get("/v1/dnssec", &()),
-            client.get("/v1/secondaries", &()),
-            client.get("/v1/records", &()),
+            client.get(ListZones),
+            client.get(GetDnssec),
+            client.get(ListSecondaries),
+            client.get(ListRecords),
         )?;
         Ok(Self { zones, dnssec, secondaries, records })
     }
