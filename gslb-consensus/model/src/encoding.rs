@@ -35,10 +35,17 @@ pub fn zone_bytes(bytes: &[u8]) -> Cow<'_, [u8]> {
 
 /// Returns the most likely encoding of a text without a byte order mark.
 pub fn guess(bytes: &[u8]) -> &'static Encoding {
-    // The detector has the same result for valid UTF-8, but is much slower.
-    if str::from_utf8(bytes).is_ok() {
+    // The detector rules out UTF-8 for a single stray byte. Other encodings rarely form valid UTF-8 by chance.
+    let mut valid = 0;
+    let mut invalid = 0;
+    for chunk in bytes.utf8_chunks() {
+        valid += chunk.valid().chars().filter(|letter| !letter.is_ascii()).count();
+        invalid += usize::from(!chunk.invalid().is_empty());
+    }
+    if valid >= invalid {
         return UTF_8;
     }
+
     let mut detector = EncodingDetector::new(Iso2022JpDetection::Deny);
     detector.feed(bytes, true);
     // Most files have too few letters beyond ASCII for a decision. A Western domain makes Windows-1252 win then.
@@ -76,6 +83,12 @@ mod tests {
             assert_eq!(decode_table(&bytes), CLEAN, "{how}");
             assert_eq!(decode_text(&zone_bytes(&bytes)), CLEAN, "{how}");
         }
+    }
+
+    #[test]
+    fn stray_byte_leaves_the_rest_of_a_table_in_utf_8() {
+        let table = decode_table(b"b\xc3\xbccher.example,caf\xe9\n");
+        assert_eq!(table, "b\u{fc}cher.example,caf\u{fffd}\n");
     }
 
     #[test]

@@ -21,6 +21,9 @@ type Lines = Vec<(usize, StringRecord)>;
 
 impl Columns {
     pub(super) fn find(text: &Text, draft: &mut Draft) -> Result<(Self, Lines), Fault> {
+        if text.text.contains('\0') {
+            return Err(text.error(Some(1), NOT_TEXT));
+        }
         // Normalize full-width letters and digits, and combining accents.
         let normalized = ComposingNormalizerBorrowed::new_nfkc().normalize(&text.text);
         for delimiter in *b",;\t|" {
@@ -51,9 +54,6 @@ impl Columns {
             lines.retain(|(_, cells)| is_row(cells));
             let origin = Origin::new(&text.path, Some(header_line), "headings");
             return Ok((Self::new(&heading, &lines, &origin, draft), lines));
-        }
-        if text.text.contains('\0') {
-            return Err(text.error(Some(1), NOT_TEXT));
         }
         let reason = "no heading found: the first row must name the columns, such as name,region,address,weight";
         Err(text.error(Some(1), reason))
