@@ -87,6 +87,9 @@ pub(super) fn add_to(mut error: clap::Error, root: &Command, args: &[OsString]) 
     let scope = pool + &app;
     let tips = match (error.kind(), words.as_slice()) {
         (ErrorKind::InvalidSubcommand, ["help", words @ ..] | words) => for_command(root, words),
+        (ErrorKind::UnknownArgument, _) if invalid.starts_with("--confirm-") => {
+            vec!["to confirm a finding, use --accept CODE; a refusal prints the codes".to_owned()]
+        }
         (ErrorKind::UnknownArgument, [command @ ("apply" | "validate"), file]) => {
             vec![format!("to name the traffic file, use -f: gslbctl {command} -f {file}")]
         }

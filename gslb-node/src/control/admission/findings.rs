@@ -2,7 +2,7 @@
 
 use super::Case;
 use crate::context::{ApiError, Result};
-use gslb_api::{Accepted, SafetyFinding};
+use gslb_api::{ACCEPT_HEADER, Accepted, SafetyFinding};
 use gslb_state::safety::{Risk, Rule};
 use gslb_state::{Feature, Role, SafetyRule};
 use std::collections::BTreeSet;
@@ -153,10 +153,17 @@ impl Case {
         }
         let needs_admin = risks.iter().any(|risk| self.needs_admin(*risk));
         let codes = self.acceptance(risks);
+        // gslbctl always sends the header, even if it is empty.
+        let flags = match self.operator.accepted {
+            Some(_) => format!("--accept {codes}"),
+            None => {
+                format!("the header `{ACCEPT_HEADER}: {codes}`, or in gslbctl --accept {codes}")
+            }
+        };
         if needs_admin {
-            Some(format!("If this is intended, an admin can add --accept {codes} and --reason"))
+            Some(format!("If this is intended, an admin can add {flags} and --reason"))
         } else {
-            Some(format!("If this is intended, add --accept {codes}"))
+            Some(format!("If this is intended, add {flags}"))
         }
     }
 }

@@ -28,15 +28,18 @@ async fn lost_answers_need_their_own_confirmation() {
     assert!(put(&node, "dry_run=true&confirm_losses=true", &file).await["refused"].is_null());
     for path in ["/v1/config", "/v1/config?confirmed=true", "/v1/config?one_zone=true"] {
         let message = node.request_refused("PUT", path, &file, (409, "safety_rule")).await;
-        for part in ["rule protect-answers", "gets a private address", "add --accept lost-answers"]
-        {
+        for part in [
+            "rule protect-answers",
+            "gets a private address",
+            "add the header `gslb-accept: lost-answers`",
+        ] {
             assert!(message.contains(part), "{part}: {message}");
         }
     }
     let no_names = "[[regions]]\nid = \"fra\"\n";
     let path = "/v1/config?confirm_losses=true";
     let message = node.request_refused("PUT", path, no_names, (409, "safety_rule")).await;
-    assert!(message.contains("add --accept removal=3"), "{message}");
+    assert!(message.contains("--accept removal=3"), "{message}");
 
     let role = json!({ "grant": { "role": "operator" } }).to_string();
     node.request_ok("PUT", "/v1/users/bo", &role).await;
