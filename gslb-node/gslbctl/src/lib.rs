@@ -58,6 +58,8 @@ mod shell;
 mod show;
 pub mod snapshot;
 mod sso;
+#[cfg(test)]
+mod test_replies;
 mod top;
 mod traffic;
 mod values;

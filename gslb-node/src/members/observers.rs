@@ -87,10 +87,10 @@ mod tests {
     }
 
     fn report(feed: FeedLine) -> NodeReport {
-        let text = r#"{"id":9,"name":"edge","version":"1","role":"observer","leader":null,"term":0,
-            "quorum_age_ms":null,"halted":null,"revision":"0.7","served":"0.7","uptime_ms":1,
-            "places":{"label":"x","id":"a","built_s":0,"coarse":false},"answers":{},"dns":[]}"#;
-        NodeReport { feed: Some(feed), ..serde_json::from_str(text).unwrap() }
+        let mut report =
+            NodeReport { id: 9, name: "edge".into(), feed: Some(feed), ..NodeReport::default() };
+        report.places.id = "a".into();
+        report
     }
 
     #[test]

@@ -188,6 +188,7 @@ impl IntoResponse for Failure {
 mod tests {
     use super::*;
     use crate::context::{Context, FILE_NAME};
+    use crate::test_replies;
     use serde_json::json;
 
     #[derive(Template)]
@@ -209,10 +210,8 @@ mod tests {
     fn split_cluster_is_shown_on_every_page() {
         let console = console();
         for (code, is_shown) in [("cluster_split", true), ("lost_nodes", false)] {
-            let status = json!({ "cluster": "prod", "asked": 1, "revision": "1.42", "consistency": "local",
-                "time_ms": 0, "now_ms": 0, "config": "1.40", "regions": [], "overrides": [], "nodes": [],
-                "warnings": ["<i>other side"], "codes": [code] });
-            let status: StatusReply = serde_json::from_value(status).unwrap();
+            let status =
+                test_replies::status(&json!({ "warnings": ["<i>other side"], "codes": [code] }));
             let frame = Frame {
                 console: &console,
                 page: "audit",
@@ -230,11 +229,9 @@ mod tests {
     fn pending_rollback_offers_confirm_and_undo_only_with_a_quorum() {
         let console = console();
         for leader in [Some(1), None] {
-            let status = json!({ "summary": "", "cluster": "prod", "asked": 1, "revision": "1.42",
-                "consistency": "local", "age_ms": 1, "time_ms": 0, "now_ms": 0, "leader": leader, "config": "1.40",
-                "regions": [], "overrides": [], "warnings": [], "nodes": [],
-                "rollback": { "revision": "1.40", "actor": "ann", "since_ms": 0, "deadline_ms": 60_000 } });
-            let status: StatusReply = serde_json::from_value(status).unwrap();
+            let rollback =
+                json!({ "revision": "1.40", "actor": "ann", "since_ms": 0, "deadline_ms": 60_000 });
+            let status = test_replies::status(&json!({ "leader": leader, "rollback": rollback }));
             let frame = Frame {
                 console: &console,
                 page: "overview",

@@ -114,7 +114,7 @@ mod tests {
             }));
             let reply = json!({ "revision": "1.2", "consistency": "local", "serials": { "a.": 7, "b.": 1 },
                 "transfers": transfers, "lags": lags, "secondaries": [{ "name": "ns2", "zones": ["a."], "from": [],
-                "notify": [], "without_steered": false, "tls_only": false }] });
+                "notify": [], "without_steered": false, "tls_only": false, "follow_health": false }] });
             let reply = serde_json::from_value(reply).unwrap();
             let copies = ZoneCopies::new(&reply);
             assert_eq!(copies.of("a.")[0].lag.text(), expected);

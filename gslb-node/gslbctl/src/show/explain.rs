@@ -436,6 +436,7 @@ mod tests {
         let printed = |drained: bool| {
             let region = serde_json::json!({
                 "id": "fra", "weight": 100, "up": false, "drained": drained, "share": 0.0, "endpoints": [],
+                "left": false, "kept_per_mille": 1000,
             });
             let (output, page) = Output::on_page(None);
             output.table(&shares(&[serde_json::from_value(region).unwrap()], "A", 0, false));
@@ -449,6 +450,7 @@ mod tests {
         let reason = |up: bool, drained: bool, share: f64| {
             let region = serde_json::json!({
                 "id": "fra", "weight": 100, "up": up, "drained": drained, "share": share, "endpoints": [],
+                "left": false, "kept_per_mille": 1000,
             });
             skip_reason(&serde_json::from_value(region).unwrap())
         };

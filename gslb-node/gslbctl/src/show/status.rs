@@ -242,6 +242,7 @@ fn down_by_region(down: &[DownEndpoint]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_replies;
     use gslb_api::HealthState;
 
     #[test]
@@ -257,9 +258,7 @@ mod tests {
             recovering: false,
         };
         for count in [1, 100, 20_000] {
-            let text = r#"{"cluster":"prod","asked":1,"revision":"1.42","consistency":"local","age_ms":1,"time_ms":0,
-                "now_ms":600000,"leader":1,"config":"1.40","regions":[],"overrides":[],"warnings":[],"nodes":[]}"#;
-            let mut reply: StatusReply = serde_json::from_str(text).unwrap();
+            let mut reply = test_replies::status(&serde_json::json!({ "now_ms": 600_000 }));
             reply.summary =
                 "Clients of www.shop.example get iad instead of fra: fra is down.".into();
             reply.down = (0..count).map(down).collect();

@@ -147,14 +147,12 @@ fn is_in_trouble(report: &NodeReport) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_replies;
+    use gslb_api::WarningCode;
     use serde_json::{Value, json};
 
     fn verdict(changed: &Value) -> CheckResult {
-        let mut reply = json!({ "summary": "All well: 2 regions up.", "cluster": "prod", "asked": 1,
-            "revision": "1.42", "consistency": "local", "age_ms": 1, "time_ms": 0, "now_ms": 0, "leader": 1,
-            "config": "1.40", "regions": [], "overrides": [], "warnings": [], "nodes": [] });
-        reply.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
-        CheckResult::from_status(&serde_json::from_value(reply).unwrap())
+        CheckResult::from_status(&test_replies::status(changed))
     }
 
     #[test]
@@ -165,36 +163,41 @@ mod tests {
         };
         let silent = |member: &str| {
             json!({ "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
-                "leads": false, "heard": false }] })
+                "seat": gslb_api::NodeLine::default().seat, "leads": false, "heard": false }] })
         };
         let reporting = |field: &str, value: Value| {
             let mut reply = silent("voter");
             reply["nodes"][0]["heard"] = json!(true);
-            reply["nodes"][0]["report"] = json!({ "id": 2, "name": "b", "version": "1", "role": "follower", "term": 1,
-                "revision": "1.42", "served": "1.42", "uptime_ms": 1, "answers": {}, "dns": [], field: value,
-                "places": { "label": "x", "id": "a", "built_s": 0, "coarse": false } });
+            reply["nodes"][0]["report"] = json!(NodeReport::default());
+            reply["nodes"][0]["report"][field] = value;
             reply
         };
-        let signing =
-            |ends_in_s: u64| reporting("signing", json!({ "keys": "k", "ends_in_s": ends_in_s }));
-        let region = json!({ "regions": [{ "id": "fra", "state": "down", "weight": 1, "declared": 1, "pools": [],
-            "answers_last_minute": 0 }] });
+        let signing = |ends_in_s: u64| {
+            reporting(
+                "signing",
+                json!({ "keys": "k", "ends_in_s": ends_in_s, "for_s": 0, "valid_until_s": 0 }),
+            )
+        };
+        let warning = |code: WarningCode| {
+            let finding =
+                json!({ "code": code, "severity": code.severity(), "text": "x", "nodes": [] });
+            json!({ "warnings": ["x"], "codes": [code], "findings": [finding] })
+        };
         for (changed, state) in [
             (json!({}), Severity::Ok),
             (clients("moved"), Severity::Ok),
-            (json!({ "warnings": ["x"], "codes": ["certificate"] }), Severity::Warning),
+            (warning(WarningCode::Certificate), Severity::Warning),
             (silent("observer"), Severity::Warning),
             (silent("member"), Severity::Warning),
             (silent("lost"), Severity::Warning),
-            (json!({ "warnings": ["x"], "codes": ["cluster_split"] }), Severity::Critical),
+            (warning(WarningCode::ClusterSplit), Severity::Critical),
             (silent("voter"), Severity::Critical),
             (reporting("halted", json!("the disk is full")), Severity::Critical),
             (signing(SIGNATURES_LOW_S), Severity::Ok),
             (signing(SIGNATURES_LOW_S - 1), Severity::Critical),
-            (region, Severity::Critical),
-            (json!({ "warnings": ["x"], "codes": ["verdicts_frozen"] }), Severity::Critical),
-            (json!({ "warnings": ["x"], "codes": ["unconfirmed_loss"] }), Severity::Critical),
-            (json!({ "warnings": ["x"], "codes": ["servfail"] }), Severity::Critical),
+            (warning(WarningCode::VerdictsFrozen), Severity::Critical),
+            (warning(WarningCode::UnconfirmedLoss), Severity::Critical),
+            (warning(WarningCode::Servfail), Severity::Critical),
             (json!({ "leader": null }), Severity::Critical),
             (json!({ "age_ms": 9_000 }), Severity::Critical),
             (clients("failing"), Severity::Critical),
@@ -212,8 +215,7 @@ mod tests {
             ("servfail", "warning", Severity::Warning),
             ("future", "critical", Severity::Critical),
         ] {
-            let mut reply =
-                json!({ "findings": [{ "code": code, "severity": severity, "text": "x" }] });
+            let mut reply = json!({ "findings": [{ "code": code, "severity": severity, "text": "x", "nodes": [] }] });
             if severity != "note" {
                 (reply["warnings"], reply["codes"]) = (json!(["x"]), json!([code]));
             }

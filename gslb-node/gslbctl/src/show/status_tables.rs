@@ -258,7 +258,8 @@ mod tests {
 
     fn status(id: u64, heard: bool, heard_ms_ago: Option<u64>) -> NodeStatus {
         let node = NodeLine { id, name: format!("n{id}"), leads: id == 1, ..NodeLine::default() };
-        NodeStatus { node, heard, heard_ms_ago, report: heard_ms_ago.map(|_| report()) }
+        let report = heard_ms_ago.map(|_| report());
+        NodeStatus { node: node.with_version(report.as_ref()), heard, heard_ms_ago, report }
     }
 
     #[test]
@@ -276,7 +277,8 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
 
     #[test]
     fn degraded_endpoints_are_not_healthy() {
-        let frozen = r#"{"pool":"web","weight":1,"up":4,"sound":2,"degraded":1,"of":4,"min_healthy":1,"is_up":true}"#;
+        let frozen = r#"{"pool":"web","weight":1,"up":4,"sound":2,"degraded":1,"failing":0,"unknown":0,
+            "of":4,"min_healthy":1,"is_up":true}"#;
         let text = describe_pool(&serde_json::from_str(frozen).unwrap());
         assert_eq!(text, "web 4 of 4 (1 degraded) (1 healthy)");
     }

@@ -140,19 +140,21 @@ fn rerouted(status: &StatusReply) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_replies;
     use serde_json::{Value, json};
 
     fn region(id: &str, state: &str, sound: usize) -> Value {
-        json!({ "id": id, "state": state, "weight": 1, "declared": 1, "answers_last_minute": 0, "pools": [
-            { "pool": "web", "weight": 1, "up": 0, "sound": sound, "of": 2, "min_healthy": 1, "is_up": false }] })
+        let pool = json!({ "pool": "web", "weight": 1, "up": 0, "sound": sound, "failing": 0, "degraded": 0,
+            "unknown": 0, "of": 2, "min_healthy": 1, "is_up": false });
+        json!({ "id": id, "state": state, "weight": 1, "declared": 1, "answers_last_minute": 0,
+            "answers_per_second": 0, "pools": [pool] })
     }
 
     fn headline(changed: &Value) -> String {
-        let mut status = json!({ "cluster": "prod", "asked": 1, "revision": "1.42", "consistency": "local",
-            "time_ms": 0, "now_ms": 0, "leader": 1, "config": "1.40", "overrides": [], "nodes": [], "warnings": [],
-            "regions": [region("fra", "up", 2), region("iad", "up", 2)] });
-        status.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
-        Headline::new(&serde_json::from_value(status).unwrap()).text()
+        let mut changed = changed.clone();
+        let regions = json!([region("fra", "up", 2), region("iad", "up", 2)]);
+        changed.as_object_mut().unwrap().entry("regions").or_insert(regions);
+        Headline::new(&test_replies::status(&changed)).text()
     }
 
     #[test]

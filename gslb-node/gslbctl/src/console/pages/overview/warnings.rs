@@ -157,11 +157,11 @@ mod tests {
                 code: WarningCode::Node,
                 severity: FindingSeverity::Warning,
                 text: text.to_owned(),
-                nodes: text
-                    .split([' ', ':'])
-                    .filter(|word| names.contains(word))
-                    .map(str::to_owned)
-                    .collect(),
+                nodes: Vec::from_iter(
+                    text.split(' ')
+                        .find(|word| names.contains(&word.trim_end_matches(':')))
+                        .map(|name| name.replace(':', "")),
+                ),
                 command: text.find("gslbctl").map(|start| text[start..].to_owned()),
                 incident: None,
             }

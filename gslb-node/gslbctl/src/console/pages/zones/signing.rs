@@ -130,7 +130,7 @@ mod tests {
             (json!({ "disabling": { "since_ms": 0 } }), &[7], Tone::Warn, "being disabled: Remove"),
         ] {
             let mut key = json!({ "tag": 7, "algorithm": "ed25519", "since_ms": 0, "ds_from_ms": 0,
-                "ds_allowed": true, "ds": "", "dnskey": "" });
+                "ds_allowed": true, "ds": "", "dnskey": "", "names_hidden": false });
             key.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
             let parent = json!({ "keys": parent, "ttl_s": 1, "seen_ms": 1 });
             let line = from_value(
