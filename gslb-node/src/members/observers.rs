@@ -89,6 +89,8 @@ mod tests {
     fn report(feed: FeedLine) -> NodeReport {
         let mut report =
             NodeReport { id: 9, name: "edge".into(), feed: Some(feed), ..NodeReport::default() };
+        report.served = "0.7".parse().unwrap();
+        report.revision = report.served;
         report.places.id = "a".into();
         report
     }

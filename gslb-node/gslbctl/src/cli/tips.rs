@@ -180,6 +180,7 @@ mod tests {
             ("rollback", "gslbctl geo rollback"),
             ("--context prod.toml rollback 1.42", "gslbctl undo"),
             ("help rollback", "gslbctl undo"),
+            ("apply -f traffic.toml --confirm-losses", "--accept CODE"),
             ("diff -f traffic.toml", "gslbctl apply -f FILE --plan"),
             ("diff", "gslbctl history diff"),
             ("backup prod.gslb", "gslbctl snapshot save FILE"),

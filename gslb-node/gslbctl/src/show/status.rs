@@ -264,6 +264,9 @@ mod tests {
             reply.down = (0..count).map(down).collect();
             reply.warnings =
                 (0..count).map(|n| format!("thing {n} needs a look, and here is how")).collect();
+            let finding = |text| serde_json::json!({ "code": "probe", "severity": "warning", "text": text, "nodes": [] });
+            reply.findings =
+                serde_json::from_value(reply.warnings.iter().map(finding).collect()).unwrap();
             let printed = |screen| {
                 let (o, page) = Output::on_page(screen);
                 print_status(&reply, o);

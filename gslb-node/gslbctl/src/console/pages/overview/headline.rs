@@ -176,12 +176,16 @@ mod tests {
             json!({ "clients": { "state": state, "healthy": 80, "failing": 0, "unchecked": 0, "fallback": 0,
                 "unanswered": 20, "away": 0, "measured": true } })
         };
+        let finding = json!({ "code": "node", "severity": "warning", "text": "disk", "nodes": [] });
         let mut unrelated = clients("failing");
         unrelated["regions"] = json!([region("sin", "down", 0)]);
         for (changed, expected) in [
             (unrelated, "20 % of clients get no address."),
             (json!({}), "All 2 regions are up."),
-            (json!({ "warnings": ["disk"] }), "All 2 regions are up, and there is 1 warning."),
+            (
+                json!({ "warnings": ["disk"], "findings": [finding] }),
+                "All 2 regions are up, and there is 1 warning.",
+            ),
             (json!({ "leader": null }), "No quorum."),
             (json!({ "codes": ["cluster_split"] }), "The cluster is split."),
             (json!({ "codes": ["servfail"] }), "Some queries get SERVFAIL."),
