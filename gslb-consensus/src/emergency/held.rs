@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId, EmergencyView};
 use gslb_state::served::LocalChanges;
-use gslb_state::sites::LocalFailover;
+use gslb_state::traffic::LocalFailover;
 
 /// Difference between two clocks above which the time of a change is corrected, in ms. A smaller difference cannot be
 /// told apart from the delay of a message.

@@ -19,7 +19,7 @@ use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::State;
 use gslb_state::emergency::{EmergencyChange, EmergencyId};
 use gslb_state::served::LocalChanges;
-use gslb_state::sites::LocalFailover;
+use gslb_state::traffic::LocalFailover;
 
 /// How long a node keeps a change that it no longer needs. After a crash, the stored state can lag behind the state that
 /// settled the change.

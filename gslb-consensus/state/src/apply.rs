@@ -188,8 +188,7 @@ impl State {
                 self.update_unprobed(None);
             }
             if let Some(before) = &before {
-                self.update_all_held();
-                self.reconcile_after_command(before, &proposal.command);
+                self.settle_after_command(before, &proposal.command);
                 unchanged.map_or(Ok(()), |it| self.protect_settings(&it, proposal, by))?;
                 self.violations(before, proposal).into_iter().try_for_each(judge)?;
             }

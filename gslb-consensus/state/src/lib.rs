@@ -25,6 +25,8 @@
 mod wording;
 #[macro_use]
 mod sections;
+#[macro_use]
+mod owned;
 mod service_secrets;
 
 pub mod access;
@@ -74,6 +76,7 @@ mod replicated;
 mod reply;
 mod restore;
 mod revision;
+mod schedule;
 mod shared_map;
 
 pub use access::{Access, Credential, Credentials, Grant, NoteCredentials, Role, Token, User};
@@ -102,6 +105,7 @@ pub use hosts::Hosts;
 pub use joining::{Granted, Invite, Joining, SealedIssuer, Spent};
 pub use log_hash::LogHash;
 pub use nodes::{DesiredRole, DesiredRoles, KnownNode, NodeRecord, ObserverRecord};
+pub use owned::Replica;
 pub use replicated::{State, Structure, Traffic};
 pub use reply::{RefusalCode, Reply};
 pub use restore::RestoreDetails;
@@ -110,10 +114,10 @@ pub use safety::SafetyRule;
 pub use served::ServedState;
 pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
-    ActiveSite, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState, ErrorShare,
-    ErrorStep, LinkedPools, ManualSites, Outage, Override, OverrideKind, OverrideTarget,
-    RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors, Shift, Shifts, SlowStart,
-    StateSource, SwitchCause, WeightKey, Weights, shifted_groups,
+    ActiveSite, ActiveSites, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState,
+    ErrorShare, ErrorStep, LinkedPools, ManualSites, Outage, Override, OverrideKind,
+    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors, Shift,
+    Shifts, SlowStart, StateSource, SwitchCause, WeightKey, Weights, shifted_groups,
 };
 
 #[cfg(test)]

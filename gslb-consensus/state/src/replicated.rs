@@ -18,16 +18,16 @@ use crate::records::DynamicRecords;
 use crate::safety::UnconfirmedLoss;
 use crate::secondaries::{FailoverAnswers, Secondaries, TransferDigests};
 use crate::secondary_zones::SecondaryZones;
-use crate::sites::SettledFailovers;
 use crate::sites::Unprobed;
 use crate::sso::{Person, Provider};
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
 use crate::traffic::slow_start::SlowStarts;
+use crate::traffic::{AbsentSites, PlannedFailures, SettledFailovers};
 use crate::tsig::TsigKeys;
 use crate::webhooks::{Outboxes, Webhooks};
 use crate::{
-    Access, ActiveSite, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation,
+    Access, ActiveSites, Audit, AwaitingFailback, Brakes, DesiredRoles, Drills, Generation,
     HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
@@ -104,7 +104,7 @@ state! {
         87 held: Arc<HeldFailures>, reset;
         // Tag 92 was used by version 0.7, and must not be reused.
         /// The active site of each pool with manual failback, from format generation 17 on.
-        89 active_sites: Arc<BTreeMap<PoolId, ActiveSite>>, keep;
+        89 active_sites: Arc<ActiveSites>, keep;
         95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, reset;
         96 error_shares: Arc<BTreeMap<(PoolId, RegionId), ErrorShare>>, reset;
     }
@@ -144,7 +144,7 @@ state! {
         38 health_transitions: Arc<HealthTransitions>, keep;
         /// Endpoints that failed while an operator or a drill had taken them out of service, for example during a
         /// restart. These failures do not make a region await a manual failback.
-        39 failed_while_out: Arc<BTreeSet<EndpointId>>, keep;
+        39 failed_while_out: Arc<PlannedFailures>, keep;
         /// History of the most recently applied configurations.
         40 applied: Arc<AppliedConfigs>, keep;
         /// Commands that undo the most recent changes other than configurations.
@@ -191,7 +191,7 @@ state! {
         97 slow_since: Arc<BTreeMap<(PoolId, RegionId), u64>>, reset;
         104 relearned: Arc<BTreeMap<(PoolId, RegionId), Relearned>>, reset;
         /// The sites of names with `single_site`, while the file lacks the name or the site.
-        105 absent_sites: Arc<BTreeMap<DnsName, crate::traffic::KnownSites>>, keep;
+        105 absent_sites: Arc<AbsentSites>, keep;
         64 settled_failovers: Arc<SettledFailovers>, keep;
         /// The hash over the log up to `index`. `None` below format generation 16.
         71 log_hash: Option<LogHash>, reset;

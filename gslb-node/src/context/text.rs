@@ -7,7 +7,7 @@ use std::fmt::Display;
 
 /// Returns the arguments of the command that fails one pool back to a region. For `single_site`, the command moves no clients.
 pub(crate) fn failback_arguments(state: &State, region: &RegionId, pool: &PoolId) -> String {
-    let standby = if state.is_single_site(pool) { " --standby" } else { "" };
+    let standby = if state.may_have_stale_sites(pool) { " --standby" } else { "" };
     format!("failback {region} --pool {pool}{standby} --reason \"...\"")
 }
 

@@ -346,7 +346,7 @@ impl<'s> DegradedGroups<'s> {
             let monitor = self.state.config.monitor_by_endpoint(first);
             let text = match effect {
                 Effect::ManualFailback
-                    if self.state.is_single_site(&pool.id)
+                    if !self.state.can_drain_active_site(&pool.id)
                         || monitor.is_some_and(|it| self.state.is_unprobed(first, it)) =>
                 {
                     format!("{text}; they need a `switchover`").into()

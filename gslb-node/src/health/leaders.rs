@@ -18,7 +18,7 @@ pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
 fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
     let (id, passing, leader) = (&pool.id, state.passing_as_leader(pool), state.leader(pool));
     if let Some(Endpoint { id: excluded, .. }) =
-        pool.endpoints.iter().find(|it| passing.is_empty() && state.election(it).passes)
+        pool.endpoints.iter().find(|it| passing.is_empty() && state.election(it).passes())
     {
         let text = format!(
             "the leader {excluded} of pool {id} is forced down, so clients get no endpoint. To end that:"
@@ -26,7 +26,7 @@ fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
         let finding = Finding::with_change(text, format!("clear {excluded}"));
         return Some(Finding::about(id, None, finding).critical_if(true));
     }
-    let changes = pool.endpoints.iter().map(|it| state.election(it).since_ms);
+    let changes = pool.endpoints.iter().map(|it| state.election(it).since_ms());
     let first_verdicts =
         pool.endpoints.iter().filter_map(|it| Some(state.health.agreed.get(&it.id)?.since_ms));
     let since_ms = changes.max().filter(|ms| *ms > 0).or_else(|| first_verdicts.min())?;

@@ -124,7 +124,7 @@ pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
 pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut splits: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for ((pool, region), settled) in state.settled_failovers.iter() {
-        let is_single = state.is_single_site(pool);
+        let is_single = state.may_have_stale_sites(pool);
         let is_current = now_ms.saturating_sub(settled.at_ms) < SPLIT_REPORTED_MS
             && (is_single || !state.awaits_failback(pool, region));
         if let Some(node) = settled.overruled.filter(|_| is_current) {

@@ -321,7 +321,7 @@ fn failures(
                 .all(|(_, it)| it.state.is_healthy() || !it.own_regions.contains(&endpoint.region))
         };
         // A drain moves no clients of a single site, so its failover was not planned.
-        let has_failed_over = state.is_single_site(&pool.id)
+        let has_failed_over = !state.can_drain_active_site(&pool.id)
             && state.awaits_failback(&pool.id, &endpoint.region)
             && !state.is_forced(pool, endpoint, OverrideKind::ForceDown);
         let kind = match taken_out_since(state, pool, endpoint)

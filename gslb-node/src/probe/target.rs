@@ -50,11 +50,7 @@ impl Purpose {
     fn of(state: &State, endpoint: &Endpoint) -> Self {
         match state.config.endpoint(&endpoint.id) {
             Some((pool, _)) if pool.expects_one() => Self::Election,
-            Some((pool, _))
-                if state.is_single_site(&pool.id) && state.has(gslb_state::Feature::StaleSites) =>
-            {
-                Self::SingleSite
-            }
+            Some((pool, _)) if state.guards_against_two_sites(&pool.id) => Self::SingleSite,
             _ => Self::Health,
         }
     }

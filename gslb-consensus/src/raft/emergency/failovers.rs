@@ -18,7 +18,7 @@ use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_identity::write_atomic;
 use gslb_state::served::LocalChanges;
-use gslb_state::sites::{LocalFailover, RecordFailovers};
+use gslb_state::traffic::{LocalFailover, RecordFailovers};
 use gslb_state::{Command, Feature, Revision, State, Subject, decode_message, encode_message};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
@@ -371,8 +371,7 @@ impl Exchange<'_> {
             .pools
             .get(&key.0)
             .is_some_and(|pool| !state.site(pool, &key.1).has_failed());
-        state.has(Feature::StaleSites)
-            && state.is_single_site(&key.0)
+        state.guards_against_two_sites(&key.0)
             && !is_return
             && works
             && earliest_ms

@@ -1,7 +1,7 @@
 //! Detects that a node without a quorum has kept serving a single site which the other nodes had left.
 
 use gslb_model::{PoolId, RegionId};
-use gslb_state::sites::LocalFailover;
+use gslb_state::traffic::LocalFailover;
 use gslb_state::{Feature, State};
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! Applies the rules for degraded endpoints to single addresses. An endpoint is degraded if all its working addresses are.
 
 use super::{AddressHealth, AddressVerdict, Exclusion, HostHealth, Subject};
+use crate::schedule::Trigger;
 use crate::{Degradation, Feature, State};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -80,9 +81,7 @@ impl State {
                 self.has(Feature::DegradedAddresses) && self.address_health.contains_key(*id)
             })
             .filter_map(|id| config.endpoint(id));
-        BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool))).values().for_each(|pool| {
-            self.update_degradations(pool);
-            self.update_slow_starts(pool);
-        });
+        let pools = BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool)));
+        self.settle(Trigger::AddressesDegraded, pools.into_values());
     }
 }

@@ -86,6 +86,6 @@ impl State {
             self.set_degraded_addresses(id, degraded);
         }
         self.update_shared_degradations(&changed);
-        self.update_failback_by_addresses(&changed);
+        self.settle_address_health(&changed);
     }
 }

@@ -2,6 +2,7 @@
 
 use super::{Exclusion, Exclusions};
 use crate::health::ProbedTarget;
+use crate::schedule::Trigger;
 use crate::{Degradation, Feature, ProbingNodes, State, Vote};
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
@@ -160,7 +161,7 @@ impl State {
             self.set_degraded_addresses(id, degraded);
         }
         self.update_shared_degradations(touched);
-        self.update_failback_by_addresses(touched);
+        self.settle_address_health(touched);
     }
 
     fn recomputed(
@@ -215,5 +216,17 @@ impl State {
     pub(crate) fn forget_address_votes(&mut self) {
         let hosts = Arc::make_mut(&mut self.address_health).values_mut();
         hosts.flat_map(|host| host.addresses.values_mut()).for_each(|health| health.votes.clear());
+    }
+
+    /// Settles the pools of some endpoints, after the health of their addresses has changed.
+    pub(super) fn settle_address_health(&mut self, endpoints: &BTreeSet<EndpointId>) {
+        // Before format generation 16, only whole regions fail over.
+        if !self.has(Feature::FamilyFailover) {
+            return;
+        }
+        let config = Arc::clone(&self.config);
+        let pools = endpoints.iter().filter_map(|id| config.endpoint(id));
+        let pools = BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool)));
+        self.settle(Trigger::AddressHealthChanged, pools.into_values());
     }
 }

@@ -152,7 +152,7 @@ commands! {
     6 = ExpireProbingNode(health::ExpireProbingNode): REPORT cluster final silent;
     268 = MarkSilent(sites::MarkSilent): REPORT cluster final silent;
     269 = ReportUplink(sites::ReportUplink): REPORT cluster final silent;
-    270 = RecordFailovers(sites::RecordFailovers): ADMINISTRATION cluster final silent;
+    270 = RecordFailovers(traffic::RecordFailovers): ADMINISTRATION cluster final silent;
     271 = ReportBudget(nodes::ReportBudget): REPORT cluster final silent;
     7 = PassTime(super::PassTime): REPORT cluster final silent;
     8 = AddNode(NodeRecord): ADMINISTRATION cluster final silent;

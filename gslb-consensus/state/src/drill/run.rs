@@ -132,7 +132,7 @@ impl State {
             self.file_report(id);
         }
         if has_moved {
-            self.reconcile_pools(&Scope::Cluster);
+            self.settle_settings(&Scope::Cluster);
         }
     }
 

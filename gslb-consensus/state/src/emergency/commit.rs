@@ -37,7 +37,7 @@ impl Change for CommitEmergency {
         let (before, proposal) = (state.clone(), change.proposal());
         let at = Moment { now_ms: state.time_ms, revision: state.revision() };
         let verdict = state.merge_emergency(change, at);
-        state.reconcile_after_command(&before, &proposal.command);
+        state.settle_settings_of(&before, &proposal.command);
         if state.has(Feature::Switchovers) && at.now_ms.saturating_sub(change.made_ms) > LATE_MS {
             state.reconcile_outer_pools();
             state.postpone_switches(&before);

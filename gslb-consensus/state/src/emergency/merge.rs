@@ -7,6 +7,7 @@ use super::outcome::Verdict;
 use super::{DropCause, EmergencyChange, EmergencyTarget, TargetHistory};
 use crate::command::change::Sender;
 use crate::safety::{Remaining, has_single_region};
+use crate::schedule::Trigger;
 use crate::settings::{Origin, SettingTarget};
 use crate::traffic::{Edit, WeightExpiry};
 use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
@@ -303,7 +304,7 @@ impl State {
     /// change therefore neither restarts a region's ramp nor changes which regions await a failback.
     pub(super) fn reconcile_as_of(&mut self, pools: &[Arc<Pool>], since_ms: u64, now_ms: u64) {
         let cluster_ms = std::mem::replace(&mut self.time_ms, since_ms);
-        self.reconcile_each(&Vec::from_iter(pools));
+        self.settle(Trigger::SettingsChanged, pools);
         self.time_ms = now_ms;
         self.advance_slow_starts();
         self.time_ms = cluster_ms;

@@ -3,9 +3,10 @@
 use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
+use crate::State;
+use crate::schedule::Trigger;
 use crate::served::{LocalChanges, ServedState};
-use crate::sites::LocalFailover;
-use crate::{State, SwitchCause};
+use crate::traffic::LocalFailover;
 use gslb_model::PoolId;
 use std::sync::Arc;
 
@@ -121,7 +122,7 @@ impl EmergencyView {
         let time_ms =
             self.changes.iter().map(|it| it.change.made_ms).fold(before.time_ms + 1, u64::max);
         let mut after = State { time_ms, ..State::clone(&before) };
-        after.update_active_sites(&self.undecided, SwitchCause::Failure);
+        after.settle_ids(Trigger::FailuresKnown, &self.undecided);
         let new =
             after.awaiting_failback.keys().filter(|it| !before.awaiting_failback.contains_key(it));
         self.caused = new

@@ -5,6 +5,7 @@ use super::effects::Weight;
 use super::frame::{Frame, Mark};
 use super::object::{Key, Object};
 use super::sum::Sum;
+use crate::Replica;
 use crate::traffic::weights::WeightKey;
 use crate::{Differing, SharedMap, State, Weights};
 use gslb_model::{Pool, PoolId, RegionId};
@@ -191,14 +192,14 @@ pub(super) fn diff_shared_maps<K: Ord, V: PartialEq>(
 }
 
 /// Emits the differences between two maps, unless both point to the same allocation.
-pub(super) fn diff_arc_maps<K: Ord, V: PartialEq>(
-    old: &Arc<BTreeMap<K, V>>,
-    new: &Arc<BTreeMap<K, V>>,
+pub(super) fn diff_arc_maps<K: Ord, V: PartialEq, T: Replica<Content = BTreeMap<K, V>>>(
+    old: &Arc<T>,
+    new: &Arc<T>,
     object: impl Fn(&K, &V) -> Object,
     emit: &mut Emit<'_>,
 ) {
     if !Arc::ptr_eq(old, new) {
-        diff_maps(old, new, object, emit);
+        diff_maps(old.content(), new.content(), object, emit);
     }
 }
 

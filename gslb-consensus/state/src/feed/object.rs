@@ -1,6 +1,7 @@
 //! The objects that the feed transfers, and the field of the state that each belongs to.
 
 use super::effects::{DrillEffect, OverrideEffect, Weight};
+use crate::Replica;
 use crate::Shift;
 use crate::addresses::{DegradedAddresses, Exclusions};
 use crate::anycast::Anycast;
@@ -426,9 +427,6 @@ impl Object {
     }
 
     pub(super) fn remove(state: &mut State, key: &Key) {
-        fn remove<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: &K) {
-            Arc::make_mut(map).remove(key);
-        }
         match key {
             Key::Zone(name) => drop(config(state).zones.remove(name)),
             Key::Region(id) => drop(config(state).regions.remove(id)),
@@ -498,6 +496,18 @@ fn emergencies(state: &mut State) -> &mut Emergencies {
     Arc::make_mut(&mut state.emergencies)
 }
 
-fn put<K: Ord + Clone, V: Clone>(map: &mut Arc<BTreeMap<K, V>>, key: K, value: V) {
-    Arc::make_mut(map).insert(key, value);
+#[expect(
+    clippy::disallowed_methods,
+    reason = "an observer repeats the entries of the sender's state"
+)]
+fn put<K: Ord, V>(table: &mut Arc<impl Replica<Content = BTreeMap<K, V>>>, key: K, value: V) {
+    Arc::make_mut(table).content_of_copy().insert(key, value);
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "an observer repeats the entries of the sender's state"
+)]
+fn remove<K: Ord, V>(table: &mut Arc<impl Replica<Content = BTreeMap<K, V>>>, key: &K) {
+    Arc::make_mut(table).content_of_copy().remove(key);
 }

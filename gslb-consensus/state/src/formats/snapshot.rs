@@ -51,9 +51,7 @@ impl State {
             _ => released::snapshot::read(format, &mut body),
         };
         let mut state = state.map_err(|error| unreadable(error.message))?;
-        if !state.has(Feature::HeldInFeed) {
-            state.update_all_held();
-        }
+        state.settle_after_decoding();
         match body.len() {
             0 => check_generation(state.generation).map(|_| state),
             more => Err(unreadable(format!("it has {more} bytes too many"))),

@@ -7,6 +7,7 @@
 
 use super::RoughTime;
 use super::Vote;
+use crate::schedule::Scheduled;
 use crate::{EndpointState, Feature, Health, State, StateSource, Subject};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool};
 use serde::{Deserialize, Serialize};
@@ -266,7 +267,10 @@ impl State {
     }
 
     /// Recomputes the degradation of the endpoints of a pool that are up.
-    pub(crate) fn update_degradations(&mut self, pool: &Pool) {
+    pub(crate) fn update_degradations(&mut self, _: Scheduled, pool: &Pool) {
+        if !self.has(Feature::DegradedState) {
+            return;
+        }
         let config = Arc::clone(&self.config);
         for endpoint in &pool.endpoints {
             let id = &endpoint.id;

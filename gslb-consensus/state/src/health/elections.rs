@@ -4,9 +4,18 @@
 //! votes: passes | standby (replies) | down --quorum of the monitor--> the endpoints that pass --> the leader
 //! ```
 //!
+//! Each endpoint has one of these parts. Only this module changes them.
+//!
+//! ```text
+//! standby or down <--[fails or passes]--> passing --[the leader does not pass; the newest pass wins]--> leader
+//!        ^                                                                                               ^
+//!        +---[another endpoint becomes the leader]--- last leader <-------------[fails or passes]--------+
+//! ```
+//!
 //! A standby counts as up, so it causes no incident. The decision for a name then offers only the leader.
 
 use super::{Degradation, Health, Vote};
+use crate::schedule::Scheduled;
 use crate::{OverrideKind, OverrideTarget, State};
 use gslb_model::{Config, Endpoint, Pool, RegionId, differing};
 use serde::{Deserialize, Serialize};
@@ -15,11 +24,26 @@ use std::sync::Arc;
 /// The part of an endpoint in the election of its pool.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Election {
-    pub passes: bool,
-    /// Whether the endpoint is the present leader, or was the last one.
-    pub is_leader: bool,
-    /// The time at which `passes` last changed, in ms of cluster time.
-    pub since_ms: u64,
+    passes: bool,
+    is_leader: bool,
+    since_ms: u64,
+}
+
+impl Election {
+    /// Returns whether the endpoint passes the check that only a leader passes.
+    pub fn passes(self) -> bool {
+        self.passes
+    }
+
+    /// Returns whether the endpoint is the present leader, or was the last one.
+    pub fn is_leader(self) -> bool {
+        self.is_leader
+    }
+
+    /// Returns the time at which [`Self::passes`] last changed, in ms of cluster time.
+    pub fn since_ms(self) -> u64 {
+        self.since_ms
+    }
 }
 
 impl State {
@@ -51,7 +75,7 @@ impl State {
     }
 
     /// Counts the votes of a pool with `expect = "one"`, and chooses its leader.
-    pub(crate) fn update_election(&mut self, pool: &Pool) {
+    pub(crate) fn update_election(&mut self, _: Scheduled, pool: &Pool) {
         if !pool.expects_one() {
             return;
         }

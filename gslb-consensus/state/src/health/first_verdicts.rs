@@ -12,6 +12,7 @@
 
 use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
 use crate::Feature;
+use crate::schedule::Scheduled;
 use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
 use serde::{Deserialize, Serialize};
@@ -145,9 +146,7 @@ impl State {
             self.replace_votes(verdict, monitor, &among);
             if let Some(up) = self.voted_health(id, monitor) {
                 self.set_agreed_health(id, up, monitor);
-                if self.brakes.recent_failures.contains_key(id) {
-                    Arc::make_mut(&mut self.brakes).recent_failures.remove(id);
-                }
+                self.forget_recent_failure(id);
                 decided.insert(id.clone());
             }
             if verdict.is_unroutable {
@@ -246,7 +245,7 @@ impl State {
 
     /// Puts the waiting endpoints of a pool into service if their region is no longer up in their address family
     /// without them.
-    pub(crate) fn release_needed(&mut self, pool: &Pool) {
+    pub(crate) fn release_needed(&mut self, _: Scheduled, pool: &Pool) {
         if self.awaiting_verdict.is_empty() {
             return;
         }

@@ -15,14 +15,11 @@ pub(crate) mod probing_nodes;
 pub(crate) mod transitions;
 pub(crate) mod votes;
 
-mod accept_brake;
 mod checks;
-mod confirmed;
 mod degraded;
 mod elections;
 mod expire_probing_node;
 mod first_verdicts;
-mod held;
 mod last_good;
 mod pause_probes;
 mod put_server_shares;
@@ -47,15 +44,15 @@ mod path_tests;
 #[cfg(test)]
 pub(crate) mod verdict_tests;
 
-pub use accept_brake::AcceptBrake;
-pub use brake::{Brake, Brakes};
+pub use brake::{
+    AcceptBrake, Brake, BrakedPools, Brakes, HeldFailure, HeldFailures, RecentFailures,
+};
 pub use checks::{CheckResult, Checks};
 pub use degraded::{AvoidedEndpoints, Degradation, Degraded, Severity};
 pub use disputed::{SETTLING_MS, Unsettled};
 pub use elections::Election;
 pub use expire_probing_node::ExpireProbingNode;
 pub use first_verdicts::{FirstProbes, FirstVerdict, FirstVotes};
-pub use held::{HeldFailure, HeldFailures};
 pub use pause_probes::{PauseProbes, ProbePause};
 pub use probing_nodes::ProbingNodes;
 pub use put_server_shares::PutServerShares;

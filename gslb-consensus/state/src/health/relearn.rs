@@ -2,6 +2,7 @@
 
 use super::Degradation;
 use crate::command::change::{Change, Scope, Sender};
+use crate::schedule::Trigger;
 use crate::settings::SettingTarget;
 use crate::{Generation, Reply, State};
 use gslb_model::{AppId, Endpoint, EndpointId, PoolId, RegionId};
@@ -65,9 +66,7 @@ impl Change for Relearn {
         let is_own = |id: &PoolId, to: &RegionId| to == region && pools.contains(id);
         Arc::make_mut(&mut state.undone_moves)
             .retain(|id, it| !(is_own(id, &it.to) || (it.from == *region && related.contains(id))));
-        for pool in related.iter().filter_map(|id| config.pools.get(id)) {
-            state.update_slow_starts(pool);
-        }
+        state.settle_ids(Trigger::AvoidanceChanged, &related);
         Ok(None)
     }
 }

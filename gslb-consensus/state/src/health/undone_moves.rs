@@ -3,6 +3,7 @@
 
 use super::Degradation;
 use crate::command::change::{Change, Sender};
+use crate::schedule::Trigger;
 use crate::{Generation, Reply, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::{PoolId, RegionId};
@@ -69,7 +70,7 @@ impl State {
             } else {
                 Arc::make_mut(&mut self.undone_moves).remove(id);
             }
-            self.update_slow_starts(pool);
+            self.settle(Trigger::AvoidanceChanged, [pool]);
         }
     }
 
@@ -88,7 +89,7 @@ impl State {
             Arc::make_mut(&mut self.slow_since).retain(|(pool, _), _| pool != id);
             if let Some(pool) = config.pools.get(id) {
                 self.watch_moves(pool);
-                self.update_slow_starts(pool);
+                self.settle(Trigger::AvoidanceChanged, [pool]);
             }
         }
     }

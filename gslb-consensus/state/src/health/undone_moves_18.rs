@@ -3,6 +3,7 @@
 
 use super::UndoneMove;
 use crate::is_nonempty_and_all;
+use crate::schedule::Trigger;
 use crate::{Dial, Feature, State, StateSource};
 use gslb_model::{Endpoint, Filter, Pool, PoolId, RegionId};
 use std::collections::BTreeSet;
@@ -162,7 +163,7 @@ impl State {
             Arc::make_mut(&mut self.undone_moves).insert(pool.id.clone(), undone);
             // The overloaded region cannot wait for a slow start.
             self.forget_outages(&pool.id);
-            self.update_slow_starts(pool);
+            self.settle(Trigger::AvoidanceChanged, [pool]);
         }
     }
 }

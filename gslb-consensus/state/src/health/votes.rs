@@ -4,9 +4,10 @@ use super::degraded::{Degradation, Degraded};
 use super::elections::Election;
 use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
+use crate::schedule::Trigger;
 use crate::sites::Paths;
 use crate::sites::Unprobed;
-use crate::{Feature, HealthTransition, SharedMap, State, SwitchCause};
+use crate::{Feature, HealthTransition, SharedMap, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
@@ -232,9 +233,9 @@ impl State {
                 by_pool.entry(&pool.id).or_insert_with(|| (pool, Vec::new())).1.push(id.clone());
             }
         }
-        let pools = Vec::from_iter(by_pool.keys().copied());
+        let pools = Vec::from_iter(by_pool.values().map(|(pool, _)| *pool));
         self.recompute_pools(by_pool.into_values());
-        self.update_active_sites(pools, SwitchCause::Failure);
+        self.settle(Trigger::FailuresKnown, pools);
         self.record_held_transitions(touched);
         self.recompute_addresses(touched);
     }
@@ -264,14 +265,7 @@ impl State {
         self.commit_with_doubts(pool, due);
         self.commit_health(self.last_resort_ties(pool));
         endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
-        if self.has(Feature::DegradedState) {
-            self.update_degradations(pool);
-        }
-        self.update_held(pool);
-        self.update_election(pool);
-        self.release_needed(pool);
-        self.update_failback(pool);
-        self.update_slow_starts(pool);
+        self.settle(Trigger::HealthCommitted, [pool]);
     }
 
     /// Sets the committed health of each endpoint.
@@ -361,8 +355,7 @@ impl State {
             let is_elected =
                 || self.config.endpoint(endpoint).is_some_and(|(pool, _)| pool.expects_one());
             if before == Some(true) && !is_elected() {
-                let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
-                fallen.insert(endpoint.clone(), since_ms);
+                self.note_recent_failure(endpoint);
                 self.start_settling(endpoint);
             }
         }

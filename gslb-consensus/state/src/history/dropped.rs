@@ -9,8 +9,8 @@ use crate::settings::{SettingTarget, SettingValue};
 use crate::traffic::weights::describe_weight;
 use crate::traffic::{APP_OVERRIDES_MAX, WeightExpiries, WeightExpiry};
 use crate::{
-    ActiveSite, AuditEntry, AwaitingFailback, Drill, Feature, Override, OverrideTarget, Reply,
-    Revision, RuntimeWeight, Shift, State, WeightKey, shifted_groups,
+    ActiveSite, AuditEntry, Drill, Feature, Override, OverrideTarget, Reply, Revision,
+    RuntimeWeight, Shift, State, WeightKey, shifted_groups,
 };
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{DnsName, PoolId, RegionId};
@@ -37,7 +37,7 @@ pub(super) struct DroppedSettings {
 struct OtherSettings {
     shifts: Vec<(DnsName, Shift)>,
     drills: Vec<Drill>,
-    awaiting_failback: AwaitingFailback,
+    awaiting_failback: BTreeMap<(PoolId, RegionId), u64>,
     active_sites: BTreeMap<PoolId, ActiveSite>,
     /// The settings of an app that did not cover a removed pool, and must not cover it when it returns.
     ended_parts: Vec<(PoolId, RegionId, Revision)>,
@@ -49,13 +49,12 @@ impl OtherSettings {
             before.shifts.iter().flat_map(|(name, all)| repeat(name.clone()).zip(all.clone()));
         let drills =
             after.drills.running.values().filter(|drill| after.drill_abort_reason(drill).is_some());
-        let mut awaiting_failback = AwaitingFailback::clone(&before.awaiting_failback);
+        let mut awaiting_failback = BTreeMap::clone(&before.awaiting_failback);
         awaiting_failback.retain(|key, _| !after.awaiting_failback.contains_key(key));
         let sites = awaiting_failback
             .keys()
             .filter_map(|(pool, _)| Some((pool.clone(), before.active_sites.get(pool)?.clone())));
-        let chosen = before
-            .chosen_sites()
+        let chosen = BTreeMap::clone(&before.chosen_sites())
             .into_iter()
             .filter(|(id, _)| !after.active_sites.contains_key(id));
         Self {
@@ -194,34 +193,7 @@ impl State {
                 });
             }
         }
-        // A later failover or failback decides the active site.
-        let switched = before
-            .config
-            .names
-            .values()
-            .take_while(|_| {
-                !(dropped.awaiting_failback.is_empty() && dropped.active_sites.is_empty())
-            })
-            .filter(|it| before.has_switched_since(it, ended_ms));
-        let switched = BTreeSet::from_iter(
-            switched.filter_map(|it| now.config.names.get(&it.name)).flat_map(|it| it.pool_ids()),
-        );
-        for (pool, site) in &dropped.active_sites {
-            if site.chosen.is_some()
-                && now.has_manual_failback(pool)
-                && !before.active_sites.contains_key(pool)
-                && !switched.contains(pool)
-            {
-                Arc::make_mut(&mut self.active_sites).insert(pool.clone(), site.clone());
-            }
-        }
-        for ((pool, region), at_ms) in dropped.awaiting_failback {
-            if self.can_await_failback(&pool, &region) && !switched.contains(&pool) {
-                Arc::make_mut(&mut self.active_sites)
-                    .extend(dropped.active_sites.get(&pool).map(|it| (pool.clone(), it.clone())));
-                Arc::make_mut(&mut self.awaiting_failback).insert((pool, region), at_ms);
-            }
-        }
+        self.restore_failovers(before, &dropped.active_sites, &dropped.awaiting_failback, ended_ms);
         dropped.drills.into_iter().for_each(|drill| self.resume_drill(drill));
     }
 

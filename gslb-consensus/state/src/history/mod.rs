@@ -19,7 +19,6 @@
 mod applied;
 mod dropped;
 mod inverse;
-mod later_failovers;
 mod recent;
 mod reverse_delta;
 mod revert;

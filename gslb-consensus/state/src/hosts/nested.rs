@@ -10,6 +10,7 @@
 //! a quorum, and the assumptions of a preview.
 
 use crate::Feature;
+use crate::schedule::Trigger;
 use crate::{EndpointState, State, StateSource};
 use gslb_model::SteeredName;
 use gslb_model::host_name::HostName;
@@ -234,6 +235,7 @@ impl State {
             (pool.slow_start_ms > 0 || self.has_manual_failback(&pool.id))
                 && pool.endpoints.iter().any(|endpoint| self.steered_target(endpoint).is_some())
         });
-        self.reconcile_each(&Vec::from_iter(outer));
+        let outer = Vec::from_iter(outer);
+        self.settle(Trigger::SettingsChanged, outer);
     }
 }

@@ -1,11 +1,14 @@
 //! The differences between a node's copy of the state and the state that it started from.
 
+use crate::Replica;
 use crate::UndoneMove;
 use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
-use crate::health::{HeldFailure, Votes};
+use crate::health::brake::{BrakedPools, RecentFailures};
+use crate::health::{HeldFailure, HeldFailures, Votes};
 use crate::hosts::KeptAddresses;
-use crate::sites::LocalFailover;
 use crate::sites::Unprobed;
+use crate::traffic::LocalFailover;
+use crate::traffic::{ActiveSites, AwaitingFailback, PlannedFailures, SlowStarts};
 use crate::{
     ActiveSite, Brake, Drill, Health, ProbePause, ProbingNode, SharedMap, SlowStart, State,
 };
@@ -61,6 +64,32 @@ impl<K: Ord + Clone> Table<K, bool> for BTreeSet<K> {
     fn put(&mut self, key: &K, value: Option<bool>) {
         _ = if value.is_some() { self.insert(key.clone()) } else { self.remove(key) };
     }
+}
+
+/// Lets the tables that have an owner pass their entries through.
+macro_rules! owned_tables {
+    ($($table:ty: $key:ty, $value:ty;)+) => {$(
+        impl Table<$key, $value> for $table {
+            fn delta_to(&self, new: &Self) -> Delta<$key, $value> {
+                self.content().delta_to(new.content())
+            }
+
+            #[expect(clippy::disallowed_methods, reason = "the owner has decided these entries on the node's copy of the state")]
+            fn put(&mut self, key: &$key, value: Option<$value>) {
+                self.content_of_copy().put(key, value);
+            }
+        }
+    )+};
+}
+
+owned_tables! {
+    ActiveSites: PoolId, ActiveSite;
+    AwaitingFailback: (PoolId, RegionId), u64;
+    BrakedPools: PoolId, Brake;
+    HeldFailures: EndpointId, HeldFailure;
+    PlannedFailures: EndpointId, bool;
+    RecentFailures: EndpointId, u64;
+    SlowStarts: (PoolId, RegionId), SlowStart;
 }
 
 macro_rules! tables {

@@ -4,7 +4,7 @@ use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
-use crate::{ActiveSite, Health, ProbingNode, State, Subject, Vote};
+use crate::{Health, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -37,13 +37,7 @@ impl LocalChanges {
             copy.mark_guarded(&switching, &unguarded, &silent);
         }
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
-        // The time that a guarded site has for its recovery still passes.
-        for (pool, site) in base.active_sites.iter().filter(|(id, _)| guarded.contains(id)) {
-            let sites = Arc::make_mut(&mut copy.active_sites);
-            sites
-                .entry(pool.clone())
-                .and_modify(|own| *own = ActiveSite { outage: own.outage, ..site.clone() });
-        }
+        copy.keep_sites_of(base, guarded.iter().copied());
         let mut changes = Self::between(base, &copy);
         copy.skipped_standbys(base).iter().for_each(|it| changes.add_failover(it));
         changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
@@ -98,7 +92,7 @@ impl LocalChanges {
             copy.end_drains_as_last_resort();
         }
         // The emergency changes were merged with the committed health.
-        copy.reconcile_pools(&Scope::Cluster);
+        copy.settle_settings(&Scope::Cluster);
         copy.reconcile_outer_pools();
         copy
     }

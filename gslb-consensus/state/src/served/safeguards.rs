@@ -54,7 +54,7 @@ impl Facts {
             let works = |it: &Endpoint| {
                 copy.endpoint_state(pool, it).0 == EndpointState::Up
                     && !copy.held.contains_key(&it.id)
-                    && (!pool.expects_one() || copy.election(it).passes)
+                    && (!pool.expects_one() || copy.election(it).passes())
             };
             for fence in policy.audiences() {
                 let mut regions = pool.regions();

@@ -154,7 +154,7 @@ impl Survivor {
         });
         let has_same_leader = |(id, own): (&EndpointId, &Option<Health>)| {
             let is_leader =
-                |health: Option<&Health>| health.is_some_and(|it| it.election.is_leader);
+                |health: Option<&Health>| health.is_some_and(|it| it.election.is_leader());
             is_leader(own.as_ref()) == is_leader(base.health.agreed.get(id))
         };
         verdicts.is_empty()

@@ -5,10 +5,8 @@
 //! votes of nodes ------> paths: most sites of a continent get no reply ---------> health for that continent
 //! lost nodes ----------> unprobed: nobody is left at a monitor's `sites` -------> degraded endpoints
 //! references ----------> uplinks: offline regions ------------------------------> endpoint states
-//! one node's probes ---> failovers: remembered, and committed later -----------> regions that await failback
 //! ```
 
-mod failovers;
 mod paths;
 mod unprobed;
 mod uplinks;
@@ -17,7 +15,6 @@ mod voting;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use failovers::{LocalFailover, RecordFailovers, SettledFailover, SettledFailovers};
 pub use paths::{Path, PathState, Paths, SetContinent};
 pub use unprobed::Unprobed;
 pub use uplinks::ReportUplink;

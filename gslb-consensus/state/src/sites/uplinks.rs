@@ -59,7 +59,7 @@ impl State {
         let offline: BTreeSet<RegionId> = regions.map(|region| region.id.clone()).collect();
         if offline != *self.offline_regions {
             self.offline_regions = Arc::new(offline);
-            self.reconcile_pools(&Scope::Cluster);
+            self.settle_settings(&Scope::Cluster);
         }
     }
 }

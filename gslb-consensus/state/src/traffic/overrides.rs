@@ -216,8 +216,8 @@ impl State {
                 !has_ended(top)
             });
             match scopes.as_slice() {
-                [one] => self.reconcile_pools(one),
-                _ => self.reconcile_pools(&Scope::Cluster),
+                [one] => self.settle_settings(one),
+                _ => self.settle_settings(&Scope::Cluster),
             }
         }
         ended

@@ -93,7 +93,7 @@ impl State {
                 .clone()
                 .map(|previous| RuntimeWeight { declared: temporary.declared, ..previous.runtime });
             Arc::make_mut(&mut self.weights).set(key.clone(), runtime, is_dial, None);
-            self.reconcile_pools(&Scope::Traffic(key.1.clone(), key.0.clone()));
+            self.settle_settings(&Scope::Traffic(key.1.clone(), key.0.clone()));
             ended.push(Expired { object, before, after: self.describe_weight_of(key) });
         }
         ended

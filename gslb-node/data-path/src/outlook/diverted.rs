@@ -20,7 +20,7 @@ pub fn diverted(state: &State) -> BTreeMap<Diversion, BTreeSet<&DnsName>> {
                 && !state.site(pool, region).has_failed()
         })
     };
-    let sites = state.active_sites.iter().filter(|(id, _)| !state.is_single_site(id));
+    let sites = state.active_sites.iter().filter(|(id, _)| state.can_drain_active_site(id));
     let reduced = sites.filter(|(id, site)| site.regions.iter().any(|it| is_reduced(id, it)));
     let reduced = BTreeSet::from_iter(reduced.map(|(id, _)| id));
     let (mut used, mut by_name) = (HashMap::new(), BTreeMap::<_, (_, BTreeSet<RegionId>)>::new());

@@ -7,7 +7,7 @@ use crate::compile::{Cause, names_by_group};
 use crate::steer::RegionStatus;
 use crate::steer::blend::WHOLE;
 use gslb_model::{DnsName, RegionId};
-use gslb_state::{State, SwitchCause};
+use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -27,18 +27,8 @@ pub struct Moved<'s> {
 
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
 pub(crate) fn baseline_state(state: &State) -> State {
-    let mut sites = state.chosen_sites();
-    // The clients of a single site count as moved until an operator readmits the failed site, or switches.
-    for (pool, region) in state.awaiting_failback.keys() {
-        if let Some(site) = sites
-            .get_mut(pool)
-            .filter(|it| state.is_single_site(pool) && it.cause == SwitchCause::Failure)
-        {
-            site.chosen = Some(region.clone());
-        }
-    }
     State {
-        active_sites: Arc::new(sites),
+        active_sites: Arc::new(state.chosen_sites_before_failures()),
         server_shares: Arc::clone(&state.server_shares),
         disputed: Arc::clone(&state.disputed),
         shifts: Arc::clone(&state.shifts),

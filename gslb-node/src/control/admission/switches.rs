@@ -42,7 +42,7 @@ pub(super) fn check(case: &mut Case) {
     // With `force up`, an operator has already declared the check wrong.
     let is_vouched_for = |pool: &&Pool| {
         let mut endpoints = before.endpoints_behind(pool, &region).into_iter();
-        !before.is_single_site(&pool.id)
+        !before.may_have_stale_sites(&pool.id)
             && endpoints.any(|(pool, it)| before.is_forced_up(pool, it))
     };
     // The formats of 0.6 have always permitted these failbacks.

@@ -143,10 +143,10 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
         let settled = state.settled_failovers.get(&(pool.clone(), region.clone()));
         let was_split = settled.is_some_and(|it| it.overruled.is_some() && it.at_ms >= *since_ms);
         let advice = match state.site(declared, region).is_eligible() {
-            _ if state.is_single_site(pool) && was_split => {
+            _ if state.may_have_stale_sites(pool) && was_split => {
                 "was served at the same time, so it is no standby; once both sites have the same data, readmit it with"
             }
-            _ if state.is_single_site(pool) => {
+            _ if state.may_have_stale_sites(pool) => {
                 "may have stale data, so it is no standby; once it has caught up, readmit it with"
             }
             true if state.pools_linked_to(pool).iter().any(is_down_in) => {

@@ -9,7 +9,7 @@ use super::{DAY_MS, History, Span};
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
-use gslb_state::sites::SettledFailover;
+use gslb_state::traffic::SettledFailover;
 use gslb_state::{
     Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove,
 };

@@ -14,8 +14,9 @@ use gslb_state::health::{FirstProbes, FirstVerdict, FirstVotes, RoughTime};
 use gslb_state::hosts::PutHosts;
 use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, Survivor};
 use gslb_state::sites::SetContinent;
-use gslb_state::sites::{LocalFailover, MarkSilent, RecordFailovers, ReportUplink};
+use gslb_state::sites::{MarkSilent, ReportUplink};
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
+use gslb_state::traffic::{LocalFailover, RecordFailovers};
 use gslb_state::{
     Caller, Command, Degradation, Envelope, Hosts, NodeRecord, ProbingNode, Proof, Proposal, Reply,
     Report, Sender, State, Subject, decode_message, encode_message,

@@ -20,7 +20,7 @@ use crate::secondaries::{Secondaries, TransferDigests};
 use crate::secondary_zones::{Dnames, HeldTransfer, SecondaryZone, ServedLoss};
 use crate::sticky::StickySeeds;
 use crate::takeover::{RecentChanges, Revocations, Takeovers};
-use crate::traffic::slow_start::SlowStarts;
+use crate::traffic::{PlannedFailures, SlowStarts};
 use crate::traffic::{RuntimeWeight, WeightExpiry, WeightKey};
 use crate::tsig::TsigKeys;
 use crate::{
@@ -129,7 +129,7 @@ layouts! {
         awaiting_failback: Arc<AwaitingFailback>;
         slow_starts: Arc<SlowStarts>;
         disputed: Arc<BTreeSet<EndpointId>>;
-        failed_while_out: Arc<BTreeSet<EndpointId>>;
+        failed_while_out: Arc<PlannedFailures>;
     }
     Format11 {
         dials: Vec<(WeightKey, ())> = |state| state.weights.dials().into_iter().map(|key| (key, ())).collect(),

@@ -119,7 +119,7 @@ impl Candidate<'_> {
     /// Offers the candidate only if it is the `leader` of its pool, whatever the drains, drills and weights are.
     pub(super) fn follow_election(&mut self, state: &State, leader: Option<&Endpoint>) {
         let is_leader = leader.is_some_and(|it| it.id == self.entry.id);
-        let has_failed = !state.election(self.entry).passes || state.is_guarded(&self.entry.id);
+        let has_failed = !state.election(self.entry).passes() || state.is_guarded(&self.entry.id);
         self.entry_state = if is_leader { EndpointState::Up } else { EndpointState::Sick };
         let cause = (!is_leader).then_some(StateSource::NotLeader);
         self.grade = Grade { state: self.entry_state, cause, ..Grade::UP };

@@ -1,6 +1,7 @@
 //! Relates each field of the traffic state to the pools and regions that it affects. The compiler skips all other pools.
 
 use gslb_model::{Config, Pool, PoolId, RegionId, differing};
+use gslb_state::Replica;
 use gslb_state::{OverrideTarget, State, Structure, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -190,7 +191,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
             it.regions == site.regions
                 || !it.regions.iter().any(|new| active.config.pool_reaches(id, new))
         }) {
-            Arc::make_mut(&mut state.active_sites).insert(id.clone(), site.clone());
+            copy_entry(&mut state.active_sites, id, site);
         }
     }
     keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
@@ -200,15 +201,27 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
 
 /// Copies the entries of `active` that are missing from `map` because the pending configuration dropped them.
 fn keep<K: Ord + Clone, V: Clone>(
-    map: &mut Arc<BTreeMap<K, V>>,
+    map: &mut Arc<impl Replica<Content = BTreeMap<K, V>>>,
     active: &BTreeMap<K, V>,
     is_dropped: impl Fn(&K) -> bool,
 ) {
     for (key, value) in active {
-        if !map.contains_key(key) && is_dropped(key) {
-            Arc::make_mut(map).insert(key.clone(), value.clone());
+        if !map.content().contains_key(key) && is_dropped(key) {
+            copy_entry(map, key, value);
         }
     }
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the serving set keeps entries of the active state until the pending configuration is built"
+)]
+fn copy_entry<K: Ord + Clone, V: Clone>(
+    table: &mut Arc<impl Replica<Content = BTreeMap<K, V>>>,
+    key: &K,
+    value: &V,
+) {
+    Arc::make_mut(table).content_of_copy().insert(key.clone(), value.clone());
 }
 
 #[cfg(test)]
@@ -278,10 +291,10 @@ mod tests {
                     .insert(endpoint.parse().unwrap(), target)
             }
             3 => _ = Arc::make_mut(&mut state.load_shedding).insert(region.clone(), target.into()),
-            4 => _ = Arc::make_mut(&mut state.awaiting_failback).insert(pair, 1),
+            4 => copy_entry(&mut state.awaiting_failback, &pair, &1),
             5 => {
                 let start = SlowStart { keep: target.into(), ahead: Vec::new() };
-                Arc::make_mut(&mut state.slow_starts).insert(pair, start);
+                copy_entry(&mut state.slow_starts, &pair, &start);
             }
             6 => return tried(Command::SetWeight(weight(None))),
             7 => return tried(Command::SetWeight(weight(Some(pool)))),

@@ -177,7 +177,7 @@ impl State {
                     let (regions, cause) = ([region.clone()].into(), SwitchCause::Configuration);
                     let (since_ms, chosen) = (site.since_ms, Some(region));
                     let site = ActiveSite { regions, since_ms, cause, outage: None, chosen };
-                    Arc::make_mut(&mut self.active_sites).insert(steered.pool.clone(), site);
+                    self.active_sites_mut().insert(steered.pool.clone(), site);
                 }
             }
             sites.retain(|region, site| {
@@ -190,7 +190,7 @@ impl State {
         times.sort_unstable();
         let oldest_kept_ms = times.iter().rev().nth(ABSENT_NAMES_MAX - 1).copied().flatten();
         absent.retain(|_, sites| last_ms(sites) >= oldest_kept_ms);
-        self.absent_sites = Arc::new(absent);
+        self.absent_sites = Arc::new(super::AbsentSites(absent));
     }
 
     fn can_be_active(&self, name: &SteeredName, region: &RegionId) -> bool {
@@ -203,7 +203,7 @@ impl State {
         if is_present && self.chosen_site(&name.pool) != Some(region) {
             for pool in name.pool_ids() {
                 let key = (pool.clone(), region.clone());
-                Arc::make_mut(&mut self.awaiting_failback).entry(key).or_insert(at_ms);
+                self.awaiting_failback_mut().entry(key).or_insert(at_ms);
             }
         }
         is_present

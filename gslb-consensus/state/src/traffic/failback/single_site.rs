@@ -9,9 +9,10 @@
 //! Planned work neither removes the active site nor hides its failure. It only makes a standby ineligible. Names
 //! without manual failback may share the pool, and follow the usual rules.
 
-use super::linked_pools::{LinkedPools, Waiting};
-use crate::sites::LocalFailover;
-use crate::{EndpointState, OverrideKind, State, SwitchCause};
+use super::decision::{Choice, Sites};
+use super::{ActiveSites, LocalFailover};
+use crate::schedule::Trigger;
+use crate::{EndpointState, Feature, OverrideKind, State, SwitchCause};
 use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use std::sync::Arc;
 
@@ -19,6 +20,23 @@ impl State {
     /// Returns whether the names that use a pool with manual failback have `single_site`.
     pub fn is_single_site(&self, pool: &PoolId) -> bool {
         self.config.names.index().single_site.contains(pool)
+    }
+
+    /// Returns whether a site that the pool's clients have left misses their writes. Such a site gets no clients until
+    /// an operator readmits it.
+    pub fn may_have_stale_sites(&self, pool: &PoolId) -> bool {
+        self.is_single_site(pool)
+    }
+
+    /// Returns whether a drain or a weight can move the clients of a pool from its active site.
+    pub fn can_drain_active_site(&self, pool: &PoolId) -> bool {
+        !self.is_single_site(pool)
+    }
+
+    /// Returns whether the cluster guards a pool against two sites that accept writes at the same time. The pool then
+    /// stays at a site that no node has reached yet, and records each period in which both sites were served.
+    pub fn guards_against_two_sites(&self, pool: &PoolId) -> bool {
+        self.has(Feature::StaleSites) && self.is_single_site(pool)
     }
 
     /// Returns the region from which the pool's names with `single_site` answer, or `None` if it has no such name.
@@ -58,13 +76,36 @@ impl State {
     /// Makes the failovers that follow from assumed failures. Other names need no record to leave a failed region.
     pub fn update_single_sites(&mut self) {
         let config = Arc::clone(&self.config);
-        self.update_active_sites(&config.names.index().single_site, SwitchCause::Failure);
+        self.settle_ids(Trigger::FailuresKnown, &config.names.index().single_site);
     }
 
     /// Returns the site to which a pool with `single_site` would fail over, or `None` if no standby is eligible.
     pub fn next_site(&self, pool: &PoolId) -> Option<&RegionId> {
         let linked = self.linked_pools(pool);
-        linked.next_site(&linked.waiting())
+        let orders = linked.orders();
+        linked.choice(&orders).next_single_site(&linked, &orders)
+    }
+
+    /// Returns whether a pool with `single_site` stays at a failed site, because no node has reached it since its start.
+    pub fn is_active_site_unseen(&self, pool: &PoolId) -> bool {
+        let linked = self.linked_pools(pool);
+        let Some(active) = linked.chosen() else { return false };
+        linked.is_single_site() && linked.has_failed(active) && linked.is_unseen(active)
+    }
+
+    /// Returns the chosen sites as they were before their failures. The clients of a single site count as moved from
+    /// there until an operator readmits the failed site, or switches.
+    pub fn chosen_sites_before_failures(&self) -> ActiveSites {
+        let mut sites = self.chosen_sites();
+        for (pool, region) in self.awaiting_failback.keys() {
+            if let Some(site) = sites.0.get_mut(pool)
+                && self.is_single_site(pool)
+                && site.cause == SwitchCause::Failure
+            {
+                site.chosen = Some(region.clone());
+            }
+        }
+        sites
     }
 
     /// Returns the standbys that failovers since `before` have skipped. A node without a quorum must bar them too,
@@ -73,9 +114,9 @@ impl State {
         let mut found = Vec::new();
         for (id, site) in self.active_sites.iter().filter(|(id, _)| self.is_single_site(id)) {
             if before.active_sites.get(id).is_some_and(|it| it.regions != site.regions) {
-                let passed = before
-                    .linked_pools(id)
-                    .sites()
+                let linked = before.linked_pools(id);
+                let passed = Choice { chosen: linked.chosen(), ..Choice::default() }
+                    .ranked_regions(&linked.orders())
                     .into_iter()
                     .take_while(|it| !site.regions.contains(*it));
                 let new = passed.filter(|it| !self.awaits_failback(id, it));
@@ -85,31 +126,5 @@ impl State {
             }
         }
         found
-    }
-}
-
-impl<'s> LinkedPools<'s> {
-    pub(super) fn is_single_site(&self) -> bool {
-        self.pools.first().is_some_and(|it| self.state.is_single_site(&it.id))
-    }
-
-    /// Returns the regions in order of preference. Names with `single_site` have one order for all linked pools.
-    fn sites(&self) -> Vec<&'s RegionId> {
-        self.orders().into_iter().flat_map(|order| self.tiers(order).concat()).collect()
-    }
-
-    fn next_site(&self, waiting: &Waiting<'_>) -> Option<&'s RegionId> {
-        let standbys = self.sites().into_iter().filter(|id| !waiting.contains_key(id)).skip(1);
-        standbys.filter(|id| self.works(id)).min_by_key(|id| self.is_turned_off(id))
-    }
-
-    /// Replaces a failed single site with an eligible standby, and bars the failed one.
-    pub(super) fn replace_failed_site(&mut self, waiting: &mut Waiting<'s>) {
-        if let Some(failed) = self.chosen.filter(|id| self.has_failed(id) && !self.is_unseen(id))
-            && let Some(next) = self.next_site(waiting)
-        {
-            waiting.insert(failed, self.state.time_ms);
-            self.chosen = Some(next);
-        }
     }
 }

@@ -61,7 +61,7 @@ impl State {
         // Names share the entries of their pool, so an entry must not move the clients of another name.
         waiting.retain(|key, _| !in_use.contains(key) && self.can_await_failback(&key.0, &key.1));
         for (key, at_ms) in waiting {
-            Arc::make_mut(&mut self.awaiting_failback).entry(key).or_insert(at_ms);
+            self.awaiting_failback_mut().entry(key).or_insert(at_ms);
         }
     }
 
@@ -89,12 +89,53 @@ impl State {
                     .cloned()
             };
             let chosen = site.chosen.as_ref().and_then(renamed);
-            Arc::make_mut(&mut self.active_sites)
-                .insert(pool.id.clone(), ActiveSite { chosen, ..site.clone() });
+            self.active_sites_mut().insert(pool.id.clone(), ActiveSite { chosen, ..site.clone() });
             let waiting = keys(old).filter_map(|key| {
                 Some(((pool.id.clone(), renamed(&key.1)?), *before.awaiting_failback.get(&key)?))
             });
-            Arc::make_mut(&mut self.awaiting_failback).extend(waiting);
+            self.awaiting_failback_mut().extend(waiting);
+        }
+    }
+
+    /// Restores the chosen sites and the waiting regions that an apply dropped at `dropped_ms`. `before` is the state
+    /// before the undo of that apply.
+    pub(crate) fn restore_failovers(
+        &mut self,
+        before: &Self,
+        sites: &BTreeMap<PoolId, ActiveSite>,
+        waiting: &BTreeMap<(PoolId, RegionId), u64>,
+        dropped_ms: u64,
+    ) {
+        if sites.is_empty() && waiting.is_empty() {
+            return;
+        }
+
+        // A later failover or failback decides the active site.
+        let config = Arc::clone(&self.config);
+        let mut switched = BTreeSet::new();
+        for old in
+            before.config.names.values().filter(|old| before.has_switched_since(old, dropped_ms))
+        {
+            if let Some(name) = config.names.get(&old.name) {
+                switched.extend(name.pool_ids());
+            }
+        }
+
+        for (pool, site) in sites {
+            let is_restored =
+                self.has_manual_failback(pool) && !before.active_sites.contains_key(pool);
+            if site.chosen.is_some() && is_restored && !switched.contains(pool) {
+                self.active_sites_mut().insert(pool.clone(), site.clone());
+            }
+        }
+        for ((pool, region), at_ms) in waiting {
+            if !self.can_await_failback(pool, region) || switched.contains(pool) {
+                continue;
+            }
+            if let Some(site) = sites.get(pool) {
+                self.active_sites_mut().insert(pool.clone(), site.clone());
+            }
+            self.awaiting_failback_mut().insert((pool.clone(), region.clone()), *at_ms);
         }
     }
 

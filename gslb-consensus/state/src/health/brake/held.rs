@@ -1,5 +1,6 @@
 //! The failures that a mass-failure brake holds back. The decision for each name may overrule the brake with them.
 
+use crate::schedule::Scheduled;
 use crate::{Feature, State};
 use gslb_model::{EndpointId, Pool};
 use serde::{Deserialize, Serialize};
@@ -13,7 +14,9 @@ pub struct HeldFailure {
     pub is_confirmed: bool,
 }
 
-pub type HeldFailures = BTreeMap<EndpointId, HeldFailure>;
+owned_table! {
+    pub struct HeldFailures(BTreeMap<EndpointId, HeldFailure>);
+}
 
 impl State {
     /// Returns the held failures that snapshots and the feed contain.
@@ -36,20 +39,20 @@ impl State {
     }
 
     /// Updates the held failures of a pool after its votes or its brake have changed.
-    pub(super) fn update_held(&mut self, pool: &Pool) {
-        let now = HeldFailures::from_iter(self.held_in(pool));
+    pub(crate) fn update_held(&mut self, _: Scheduled, pool: &Pool) {
+        let now = BTreeMap::from_iter(self.held_in(pool));
         for id in pool.endpoints.iter().map(|it| &it.id) {
             match now.get(id) {
                 same if same == self.held.get(id) => None,
-                Some(failure) => Arc::make_mut(&mut self.held).insert(id.clone(), *failure),
-                None => Arc::make_mut(&mut self.held).remove(id),
+                Some(failure) => Arc::make_mut(&mut self.held).0.insert(id.clone(), *failure),
+                None => Arc::make_mut(&mut self.held).0.remove(id),
             };
         }
     }
 
-    pub(crate) fn update_all_held(&mut self) {
+    pub(crate) fn update_all_held(&mut self, _: Scheduled) {
         let frozen = self.brakes.pools.keys().filter_map(|id| self.config.pools.get(id));
-        let now = HeldFailures::from_iter(frozen.flat_map(|pool| self.held_in(pool)));
+        let now = HeldFailures(frozen.flat_map(|pool| self.held_in(pool)).collect());
         if now != *self.held {
             self.held = Arc::new(now);
         }

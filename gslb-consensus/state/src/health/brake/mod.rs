@@ -24,7 +24,15 @@
 //! A pool with a fallback is not braked if the unconfirmed failures in each region stay within the brake's threshold. An
 //! endpoint with `monitor = false` counts as a fallback.
 
-use crate::{Feature, Health, State, SwitchCause};
+mod accept;
+mod confirmed;
+mod held;
+
+pub use accept::AcceptBrake;
+pub use held::{HeldFailure, HeldFailures};
+
+use crate::schedule::Trigger;
+use crate::{Feature, Health, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -45,9 +53,17 @@ pub struct Brake {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Brakes {
     /// The brake of each pool whose probe results are frozen, or were frozen and recently accepted.
-    pub pools: BTreeMap<PoolId, Brake>,
+    pub pools: BrakedPools,
     /// Times of recent endpoint failures, in cluster time (ms since 1970).
-    pub(crate) recent_failures: BTreeMap<EndpointId, u64>,
+    pub(crate) recent_failures: RecentFailures,
+}
+
+owned_table! {
+    pub struct BrakedPools(BTreeMap<PoolId, Brake>);
+}
+
+owned_table! {
+    pub struct RecentFailures(BTreeMap<EndpointId, u64>);
 }
 
 impl Brakes {
@@ -87,7 +103,7 @@ impl State {
         if let Some(brake) = self.brakes.pools.get(&pool.id) {
             match brake.accepted_ms {
                 Some(at) if self.time_ms.saturating_sub(at) <= BRAKE_ACCEPTED_MS => return due,
-                Some(_) => drop(Arc::make_mut(&mut self.brakes).pools.remove(&pool.id)),
+                Some(_) => drop(self.brakes_mut().remove(&pool.id)),
                 None => is_braked = true,
             }
         }
@@ -107,7 +123,7 @@ impl State {
             (false, false) => due,
             (false, true) => self.engage_brake(pool, due, since_ms),
             (true, false) if self.can_release_brake(pool) => {
-                Arc::make_mut(&mut self.brakes).pools.remove(&pool.id);
+                self.brakes_mut().remove(&pool.id);
                 self.voted_changes(pool)
             }
             (true, is_failing) => {
@@ -148,7 +164,7 @@ impl State {
 
     fn set_brake_release(&mut self, pool: &PoolId, ends_ms: Option<u64>) {
         if self.brakes.pools.get(pool).is_some_and(|brake| brake.ends_ms != ends_ms)
-            && let Some(brake) = Arc::make_mut(&mut self.brakes).pools.get_mut(pool)
+            && let Some(brake) = self.brakes_mut().get_mut(pool)
         {
             brake.ends_ms = ends_ms;
         }
@@ -168,7 +184,7 @@ impl State {
         self.recompute_pools(
             due.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
         );
-        self.update_active_sites(&due, SwitchCause::Failure);
+        self.settle_ids(Trigger::FailuresKnown, &due);
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
@@ -195,11 +211,9 @@ impl State {
         let restored = failed.filter(|id| !known.contains(id)).map(|id| (id.clone(), true));
         let restored: Vec<HealthChange> = restored.collect();
         changes.extend(restored);
-        Arc::make_mut(&mut self.brakes).pools.insert(pool.id.clone(), brake);
+        self.brakes_mut().insert(pool.id.clone(), brake);
         self.forget_outages(&pool.id);
-        if !self.has(Feature::ActiveSites) {
-            self.cancel_failovers_since(&pool.id, since_ms);
-        }
+        self.cancel_failovers_before_active_sites(&pool.id, since_ms);
         changes
     }
 
@@ -271,10 +285,23 @@ impl State {
         endpoints.filter_map(|it| Some((it.id.clone(), self.voted_in_pool(pool, it)?))).collect()
     }
 
+    /// Records that an endpoint has just failed, so that the brake can count it with later failures.
+    pub(super) fn note_recent_failure(&mut self, id: &EndpointId) {
+        let now_ms = self.time_ms;
+        self.recent_failures_mut().insert(id.clone(), now_ms);
+    }
+
+    /// Forgets an endpoint's failure, so that the brake can neither count nor revert it.
+    pub(super) fn forget_recent_failure(&mut self, id: &EndpointId) {
+        if self.brakes.recent_failures.contains_key(id) {
+            self.recent_failures_mut().remove(id);
+        }
+    }
+
     fn prune_recent_failures(&mut self) {
         let since = self.time_ms.saturating_sub(BRAKE_WINDOW_MS_MAX);
         if self.brakes.recent_failures.values().any(|at| *at < since) {
-            Arc::make_mut(&mut self.brakes).recent_failures.retain(|_, at| *at >= since);
+            self.recent_failures_mut().retain(|_, at| *at >= since);
         }
     }
 
@@ -285,11 +312,10 @@ impl State {
             return;
         }
         let config = Arc::clone(&self.config);
-        Arc::make_mut(&mut self.brakes)
-            .pools
+        self.brakes_mut()
             .retain(|id, _| config.pools.get(id).is_some_and(|pool| pool.monitor.is_some()));
         let now_ms = self.time_ms;
-        for brake in Arc::make_mut(&mut self.brakes).pools.values_mut() {
+        for brake in self.brakes_mut().values_mut() {
             // If the new configuration brings the failures below the threshold, release the brake without delay.
             if (brake.accepted_ms, brake.ends_ms) == (None, None) {
                 brake.ends_ms = Some(now_ms);
@@ -299,5 +325,13 @@ impl State {
         self.recompute_pools(
             braked.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
         );
+    }
+
+    fn brakes_mut(&mut self) -> &mut BTreeMap<PoolId, Brake> {
+        &mut Arc::make_mut(&mut self.brakes).pools.0
+    }
+
+    fn recent_failures_mut(&mut self) -> &mut BTreeMap<EndpointId, u64> {
+        &mut Arc::make_mut(&mut self.brakes).recent_failures.0
     }
 }

@@ -1,14 +1,13 @@
 //! Fails back to a recovered region that waits for an operator.
 
-use super::manual_failback::{is_awaited_by_all, pools_without_policy};
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
-use crate::{EndpointState, Feature, Generation, Reply, State, SwitchCause};
+use crate::schedule::Trigger;
+use crate::{EndpointState, Feature, Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
-use gslb_model::{AppId, Pool, PoolId, RegionId};
+use gslb_model::{AppId, Config, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resume {
@@ -72,7 +71,7 @@ impl Change for Resume {
             .keys()
             .filter(|key| is_selected(key))
             .cloned()
-            .partition(|(id, _)| pool.is_none() && state.is_single_site(id));
+            .partition(|(id, _)| pool.is_none() && state.may_have_stale_sites(id));
         if !state.config.regions.contains_key(region) {
             refuse!(NotFound, "there is no region {region}");
         }
@@ -83,7 +82,7 @@ impl Change for Resume {
                  --standby to readmit it, or --pool {id} to return the clients"
             );
         }
-        if *as_standby && !pool.as_ref().is_some_and(|id| state.is_single_site(id)) {
+        if *as_standby && !pool.as_ref().is_some_and(|id| state.may_have_stale_sites(id)) {
             refuse!(Invalid, "--standby needs the --pool of a name with single_site");
         }
         if selected.is_empty() {
@@ -106,7 +105,7 @@ impl Change for Resume {
                 state.choose_site(id, Some(region));
             }
         }
-        state.readmit(&selected, SwitchCause::Failback);
+        state.readmit(&selected, Trigger::FailedBack);
         let without_policy = pools_without_policy(&state.config);
         for (pool, region) in &selected {
             if !without_policy.contains(pool)
@@ -169,12 +168,12 @@ impl State {
     }
 
     /// Ends the wait of these regions, also for nodes that remember an earlier failover.
-    pub(super) fn readmit(&mut self, keys: &[(PoolId, RegionId)], cause: SwitchCause) {
+    pub(super) fn readmit(&mut self, keys: &[(PoolId, RegionId)], trigger: Trigger) {
         for key in keys {
-            Arc::make_mut(&mut self.awaiting_failback).remove(key);
+            self.awaiting_failback_mut().remove(key);
             self.settle_failovers(key, self.time_ms, None);
         }
-        self.update_active_sites(keys.iter().map(|(pool, _)| pool), cause);
+        self.settle_ids(trigger, keys.iter().map(|(pool, _)| pool));
     }
 }
 
@@ -192,4 +191,20 @@ impl Resume {
     pub(crate) fn scope(&self, _: &State) -> Scope {
         Scope::Regions(vec![self.region.clone()])
     }
+}
+
+/// Returns the pools used by a steered name that has no policy.
+fn pools_without_policy(config: &Config) -> BTreeSet<PoolId> {
+    let names = config.names.values().filter(|name| name.policy.is_none());
+    names.flat_map(|name| name.pool_ids()).cloned().collect()
+}
+
+/// Returns whether every policy used with a pool withholds traffic from the region while it awaits failback.
+fn is_awaited_by_all(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
+    config.names.index().for_pool(pool).all(|id| {
+        let failover = config.policies.get(id).and_then(|policy| policy.failover());
+        failover.is_some_and(|failover| {
+            failover.is_manual() && failover.regions().any(|named| named == region)
+        })
+    })
 }

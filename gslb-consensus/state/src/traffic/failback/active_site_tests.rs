@@ -1,6 +1,6 @@
 //! Tests for the active site of a name with several pools, and of a nested name.
 
-use super::manual_failback_tests::{resume, traffic_file};
+use super::tests::{resume, traffic_file};
 use crate::bench::{Bench, clear, drain, endpoint, region};
 use crate::command::SetGeneration;
 use crate::served::{Facts, Survivor};

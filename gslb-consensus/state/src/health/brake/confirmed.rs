@@ -2,7 +2,7 @@
 //!
 //! A node confirms a failure if neither its check nor its own network can have caused it.
 
-use super::brake::HealthChange;
+use super::HealthChange;
 use crate::is_nonempty_and_all;
 use crate::{EndpointState, Feature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 impl State {
     /// Returns whether nodes at two sites have confirmed an endpoint's failure. If only one probing site is alive, all
     /// its nodes that vote on the endpoint must confirm it instead.
-    pub(super) fn is_confirmed(&self, id: &EndpointId) -> bool {
+    pub(in crate::health) fn is_confirmed(&self, id: &EndpointId) -> bool {
         let (nodes, site) = (&self.health.probing_nodes, |node: u64| {
             self.sites.get(&node).map_or("", String::as_str)
         });
@@ -38,7 +38,7 @@ impl State {
 
     /// Commits health, and marks new failures until they are confirmed. With these marks, the decision for a name
     /// recognizes a check that has broken in several pools.
-    pub(super) fn commit_with_doubts(&mut self, pool: &Pool, due: Vec<HealthChange>) {
+    pub(in crate::health) fn commit_with_doubts(&mut self, pool: &Pool, due: Vec<HealthChange>) {
         let has_brake = self.has(Feature::JudgedChecks) && pool.brake.percent() < 100;
         let is_accepted =
             self.brakes.pools.get(&pool.id).is_some_and(|it| it.accepted_ms.is_some());

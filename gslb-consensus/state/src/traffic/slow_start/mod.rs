@@ -8,9 +8,13 @@
 //! A region that recovers while no other region or pool of its names is up receives all traffic at once, because there is no
 //! alternative.
 
+#[cfg(test)]
+mod tests;
+
 use super::region_in_pool::RegionInPool;
 use crate::drill::PlannedStep;
 use crate::drill::plan::{FULL_SHARE, ramp};
+use crate::schedule::Scheduled;
 use crate::{EndpointState, State};
 use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -20,8 +24,10 @@ use std::sync::Arc;
 /// The share of traffic that a region receives immediately after recovering, per mille.
 const INITIAL_SHARE: u16 = 100;
 
-/// The regions of slow-start pools that are out of service or ramping up.
-pub type SlowStarts = BTreeMap<(PoolId, RegionId), SlowStart>;
+owned_table! {
+    /// The regions of slow-start pools that are out of service or ramping up.
+    pub struct SlowStarts(BTreeMap<(PoolId, RegionId), SlowStart>);
+}
 
 /// The slow start progress of a region in a pool.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,7 +63,7 @@ impl State {
         if self.next_slow_start_step_ms().is_none_or(|at| at > now) {
             return;
         }
-        Arc::make_mut(&mut self.slow_starts).retain(|_, start| {
+        self.slow_starts_mut().retain(|_, start| {
             let due = start.ahead.iter().take_while(|step| step.at_ms <= now).count();
             if let Some(step) = start.ahead.drain(..due).next_back() {
                 start.keep = step.keep;
@@ -70,7 +76,7 @@ impl State {
         let duration_ms = self.config.pools.get(pool).map_or(0, |pool| pool.slow_start_ms);
         if duration_ms > 0 {
             let start = SlowStart::begin(self.time_ms, duration_ms);
-            Arc::make_mut(&mut self.slow_starts).insert((pool.clone(), region.clone()), start);
+            self.slow_starts_mut().insert((pool.clone(), region.clone()), start);
         }
     }
 
@@ -79,21 +85,21 @@ impl State {
     pub(crate) fn forget_outages(&mut self, pool: &PoolId) {
         let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.keep == 0;
         if self.slow_starts.iter().any(|((id, _), start)| is_out(id, start)) {
-            Arc::make_mut(&mut self.slow_starts).retain(|(id, _), start| !is_out(id, start));
+            self.slow_starts_mut().retain(|(id, _), start| !is_out(id, start));
         }
     }
 
     /// Drops the entries of pools that no longer use slow start and of regions that left their pool.
-    pub(super) fn prune_slow_starts(&mut self) {
+    pub(crate) fn prune_slow_starts(&mut self, _: Scheduled) {
         let config = Arc::clone(&self.config);
         if self.slow_starts.keys().any(|(pool, region)| !uses_slow_start(&config, pool, region)) {
-            Arc::make_mut(&mut self.slow_starts)
+            self.slow_starts_mut()
                 .retain(|(pool, region), _| uses_slow_start(&config, pool, region));
         }
     }
 
     /// Records which regions of a pool went out of service or recovered, and begins their slow starts.
-    pub(crate) fn update_slow_starts(&mut self, pool: &Pool) {
+    pub(crate) fn update_slow_starts(&mut self, _: Scheduled, pool: &Pool) {
         if pool.slow_start_ms == 0 {
             return;
         }
@@ -124,15 +130,20 @@ impl State {
             if is_in != was_out {
                 continue;
             }
-            let starts = Arc::make_mut(&mut self.slow_starts);
+            let now_ms = self.time_ms;
+            let starts = self.slow_starts_mut();
             if !is_in {
                 starts.insert(key(region), SlowStart::default());
             } else if is_served {
-                starts.insert(key(region), SlowStart::begin(self.time_ms, pool.slow_start_ms));
+                starts.insert(key(region), SlowStart::begin(now_ms, pool.slow_start_ms));
             } else {
                 starts.remove(&key(region));
             }
         }
+    }
+
+    fn slow_starts_mut(&mut self) -> &mut BTreeMap<(PoolId, RegionId), SlowStart> {
+        &mut Arc::make_mut(&mut self.slow_starts).0
     }
 }
 

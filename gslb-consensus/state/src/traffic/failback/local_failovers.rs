@@ -1,11 +1,11 @@
 //! Failovers with manual failback that a node has made without a quorum.
 
 use crate::command::change::{Change, Scope, Sender};
-use crate::{Feature, Generation, Reply, State, SwitchCause};
+use crate::schedule::Trigger;
+use crate::{Feature, Generation, Reply, State};
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalFailover {
@@ -40,7 +40,7 @@ impl LocalFailover {
     }
 
     pub(crate) fn write(&self, state: &mut State, at_ms: u64) {
-        let all = Arc::make_mut(&mut state.awaiting_failback);
+        let all = state.awaiting_failback_mut();
         _ = if self.is_return {
             all.remove(&self.key)
         } else {
@@ -59,8 +59,6 @@ pub struct SettledFailover {
     #[serde(with = "crate::formats::optional")]
     pub split_since_ms: u64,
 }
-
-pub type SettledFailovers = BTreeMap<(PoolId, RegionId), SettledFailover>;
 
 /// Commits the failovers of a node that has a quorum again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -105,19 +103,20 @@ impl Change for RecordFailovers {
             if overruled.is_none() {
                 failover.write(state, failover.at_ms.min(state.time_ms));
             }
-            let is_single = state.has(Feature::StaleSites) && state.is_single_site(&failover.key.0);
+            let is_single = state.guards_against_two_sites(&failover.key.0);
             let overruled = overruled.filter(|_| is_single || !failover.is_return);
             let since_ms =
                 state.awaiting_failback.get(&failover.key).copied().unwrap_or(failover.at_ms);
             state.settle_failovers(&failover.key, failover.at_ms.max(state.time_ms), overruled);
             if is_single && overruled.is_some() {
-                Arc::make_mut(&mut state.settled_failovers)
+                state
+                    .settled_failovers_mut()
                     .entry(failover.key.clone())
                     .and_modify(|it| it.split_since_ms = since_ms);
             }
         }
-        state.update_active_sites(self.kept.iter().map(|it| &it.key.0), SwitchCause::Failure);
-        state.reconcile_pools(&Scope::Cluster);
+        state.settle_ids(Trigger::FailuresKnown, self.kept.iter().map(|it| &it.key.0));
+        state.settle_settings(&Scope::Cluster);
         Ok(None)
     }
 }
@@ -135,7 +134,7 @@ impl State {
                 .get(key)
                 .is_none_or(|it| it.overruled.is_none() || it.at_ms < *left_ms)
         };
-        self.has(Feature::StaleSites) && self.is_single_site(&key.0) && left_ms.is_some_and(is_new)
+        self.guards_against_two_sites(&key.0) && left_ms.is_some_and(is_new)
     }
 
     /// Returns whether this state has yet to accept or reverse a failover.
@@ -152,7 +151,7 @@ impl State {
         overruled: Option<u64>,
     ) {
         if self.has(Feature::RememberedFailovers) {
-            Arc::make_mut(&mut self.settled_failovers)
+            self.settled_failovers_mut()
                 .insert(key.clone(), SettledFailover { at_ms, overruled, split_since_ms: 0 });
         }
     }

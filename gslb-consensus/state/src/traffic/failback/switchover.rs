@@ -1,14 +1,14 @@
 //! The planned switch of a name with manual failback. The chosen region precedes the failover order from then on.
 
-use super::linked_pools::{LinkedPools, has_region};
+use super::decision::{Choice, Sites};
+use super::linked_pools::has_region;
 use crate::command::change::{Change, Scope, Sender, describe_both};
-use crate::{ActiveSite, Generation, Reply, State, SwitchCause};
+use crate::schedule::Trigger;
+use crate::{Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Failover, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Switchover {
@@ -58,7 +58,7 @@ impl Change for Switchover {
                     Conflict,
                     "pool {id} has no endpoint in {region}, so its clients could not follow"
                 );
-            } else if state.is_single_site(id) && state.awaits_failback(id, region) {
+            } else if state.may_have_stale_sites(id) && state.awaits_failback(id, region) {
                 refuse!(
                     Conflict,
                     "region {region} may have stale data since a failover; once it has caught up, readmit it with \
@@ -69,11 +69,11 @@ impl Change for Switchover {
             keys.push((id.clone(), region.clone()));
         }
         // A return to the first tier also gives linked names their own orders back.
-        let usual = LinkedPools { chosen: None, ..state.linked_pools(&steered.pool) };
-        let is_usual =
-            !usual.is_single_site() && usual.active(order, &BTreeMap::new()).1.contains(&region);
+        let linked = state.linked_pools(&steered.pool);
+        let first_tier = Choice::default().active_tier(&linked, &linked.order(order));
+        let is_usual = !linked.is_single_site() && first_tier.regions.contains(&region);
         keys.iter().for_each(|(pool, _)| state.choose_site(pool, (!is_usual).then_some(region)));
-        state.readmit(&keys, SwitchCause::Switchover);
+        state.readmit(&keys, Trigger::SwitchedOver);
         Ok(None)
     }
 }
@@ -97,29 +97,20 @@ impl State {
     }
 
     pub(super) fn choose_site(&mut self, pool: &PoolId, region: Option<&RegionId>) {
-        if let Some(site) = Arc::make_mut(&mut self.active_sites).get_mut(pool) {
+        if let Some(site) = self.active_sites_mut().get_mut(pool) {
             (site.chosen, site.outage) = (region.cloned(), None);
         }
     }
 
     /// Returns the regions that precede a failover order in the answers.
     pub fn chosen_tier(&self, pool: &Pool, order: &Failover) -> Vec<RegionId> {
-        let first = || {
-            self.chosen_site(&pool.id)
-                .and_then(|_| LinkedPools::new(self, vec![pool]).tiers(order).into_iter().next())
-        };
-        self.single_site(pool)
-            .map(|it| vec![it])
-            .or_else(first)
-            .into_iter()
-            .flatten()
-            .cloned()
-            .collect()
-    }
+        if let Some(region) = self.single_site(pool) {
+            return vec![region.clone()];
+        }
+        let Some(chosen) = self.chosen_site(&pool.id) else { return Vec::new() };
 
-    /// Returns the active sites that do not follow from the failover order, for a copy of the state without failures.
-    pub fn chosen_sites(&self) -> BTreeMap<PoolId, ActiveSite> {
-        let chosen = self.active_sites.iter().filter(|(_, it)| it.chosen.is_some());
-        chosen.map(|(id, it)| (id.clone(), ActiveSite { outage: None, ..it.clone() })).collect()
+        let order = self.pool_alone(pool).order(order);
+        let tiers = Choice { chosen: Some(chosen), ..Choice::default() }.tiers(&order);
+        tiers.into_iter().take(1).flatten().map(|&region| region.clone()).collect()
     }
 }

@@ -5,7 +5,8 @@ use crate::Feature;
 use crate::command::change::Scope;
 use crate::command::change::{Change, Sender, describe_both};
 use crate::config::ChangedObject;
-use crate::{Generation, Reply, State, SwitchCause};
+use crate::schedule::Trigger;
+use crate::{Generation, Reply, State};
 use gslb_model::{Pool, PoolId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -46,10 +47,7 @@ impl Change for AcceptBrake {
         }
         if pool.monitor.is_some() {
             state.accept_votes(pool);
-            state.update_held(pool);
-            state.update_failback(pool);
-            state.update_active_sites([id], SwitchCause::Failure);
-            state.update_slow_starts(pool);
+            state.settle(Trigger::BrakeAccepted, [pool]);
         }
         Ok(None)
     }
@@ -66,14 +64,14 @@ impl State {
     /// Applies the votes for a pool and suspends its mass-failure brake for a while.
     pub(super) fn accept_votes(&mut self, pool: &Pool) {
         let now_ms = self.time_ms;
-        let brakes = &mut Arc::make_mut(&mut self.brakes).pools;
+        let brakes = self.brakes_mut();
         let since_ms = brakes.get(&pool.id).map_or(now_ms, |brake| brake.since_ms);
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
         self.commit_health(self.voted_changes(pool));
         pool.endpoints.iter().for_each(|it| self.set_unconfirmed(&it.id, None));
         // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
-        let fallen = &mut Arc::make_mut(&mut self.brakes).recent_failures;
+        let fallen = self.recent_failures_mut();
         for endpoint in &pool.endpoints {
             fallen.remove(&endpoint.id);
         }

@@ -1,0 +1,225 @@
+//! The one schedule by which derived state follows a change.
+//!
+//! ```text
+//! a command, or the clock --> Trigger --> passes, pool by pool --> active sites of all pools --> remaining passes
+//! ```
+//!
+//! Code that changes a fact reports a [`Trigger`] to [`State::settle`]. Only this file can call a pass, because each
+//! pass needs a [`Scheduled`].
+//!
+//! The order of the passes can change the result, so every row is part of the released behaviour of `State::apply`. A
+//! new order needs a `Feature`.
+
+use crate::command::change::Scope;
+use crate::{Command, Feature, State, SwitchCause};
+use gslb_model::{Pool, PoolId};
+use std::borrow::Borrow;
+use std::sync::Arc;
+
+/// The proof that the schedule is the caller of a pass.
+#[derive(Clone, Copy)]
+pub(crate) struct Scheduled(());
+
+/// What has happened to some pools.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Trigger {
+    /// The votes on one pool were counted. Other pools may follow, so no site is chosen yet.
+    HealthCommitted,
+    /// All failures of the moment are known. This follows the last `HealthCommitted`, the end of a waiting time, and
+    /// failovers that were made without a quorum.
+    FailuresKnown,
+    /// An operator has accepted the results that the mass-failure brake had frozen.
+    BrakeAccepted,
+    /// Addresses behind host names have failed or recovered.
+    AddressHealthChanged,
+    /// Addresses behind host names have become degraded or healthy.
+    AddressesDegraded,
+    /// A pool has started or stopped to avoid its slow endpoints.
+    AvoidanceChanged,
+    /// The configuration, a weight, an override, a drill or an uplink has changed.
+    SettingsChanged,
+    /// An operator has readmitted a region that awaited failback.
+    FailedBack,
+    /// An operator has chosen the active site.
+    SwitchedOver,
+    /// The cluster has a new format generation.
+    Upgraded,
+}
+
+/// A recomputation for one pool.
+#[derive(Clone, Copy)]
+enum Pass {
+    /// Which endpoints are up but degraded. Reads the votes.
+    Degradations,
+    /// Which failures the mass-failure brake holds back. Reads the votes and the brake.
+    HeldFailures,
+    /// Which endpoint leads a pool with `expect = "one"`. Reads the votes, the health and `force down`.
+    Election,
+    /// Which new endpoints are needed before their first verdict. Changes their health to up.
+    NeededEndpoints,
+    /// Which new failures happened during a drain or a drill, and so cause no failover. Reads the health.
+    PlannedFailures,
+    /// Which regions await failback, before format generation 17. Reads the health and the planned failures.
+    FailbackByOrder,
+    /// Which regions are out of service or ramping up. Reads the health and the degradations.
+    SlowStart,
+}
+
+/// The passes that follow one trigger.
+struct Row {
+    first: &'static [Pass],
+    /// Whether the active sites are decided next, and the cause to record if the trigger itself has changed a site.
+    /// Linked pools share one site, so this waits until the `first` passes have run for all pools.
+    active_sites: Option<SwitchCause>,
+    last: &'static [Pass],
+}
+
+impl Trigger {
+    fn row(self) -> Row {
+        use Pass::{
+            Degradations, Election, FailbackByOrder, HeldFailures, NeededEndpoints,
+            PlannedFailures, SlowStart,
+        };
+
+        let only_passes = |first| Row { first, active_sites: None, last: &[] };
+        let only_sites = |cause| Row { first: &[], active_sites: Some(cause), last: &[] };
+        match self {
+            // First the passes that read votes. New endpoints then enter service, so that failback and slow start do
+            // not count their region as down.
+            Self::HealthCommitted => only_passes(&[
+                Degradations,
+                HeldFailures,
+                Election,
+                NeededEndpoints,
+                PlannedFailures,
+                FailbackByOrder,
+                SlowStart,
+            ]),
+            Self::FailuresKnown => only_sites(SwitchCause::Failure),
+            // The site decision must see that the failures are no longer held.
+            Self::BrakeAccepted => Row {
+                first: &[HeldFailures, PlannedFailures, FailbackByOrder],
+                active_sites: Some(SwitchCause::Failure),
+                last: &[SlowStart],
+            },
+            // A site can lose an address family. Slow start counts only whole endpoints.
+            Self::AddressHealthChanged => Row {
+                first: &[FailbackByOrder],
+                active_sites: Some(SwitchCause::Failure),
+                last: &[],
+            },
+            // Slow start waits while a region is avoided, so it follows the degradations.
+            Self::AddressesDegraded => only_passes(&[Degradations, SlowStart]),
+            Self::AvoidanceChanged => only_passes(&[SlowStart]),
+            // No vote has changed, so there is no new failure to classify as planned. A drain can make a new endpoint
+            // needed, which all later passes must see.
+            Self::SettingsChanged => Row {
+                first: &[NeededEndpoints, FailbackByOrder, Election, SlowStart],
+                active_sites: Some(SwitchCause::Configuration),
+                last: &[],
+            },
+            Self::FailedBack => only_sites(SwitchCause::Failback),
+            Self::SwitchedOver => only_sites(SwitchCause::Switchover),
+            Self::Upgraded => only_sites(SwitchCause::Upgrade),
+        }
+    }
+}
+
+impl State {
+    /// Runs the passes that follow a trigger, for these pools.
+    pub(crate) fn settle<'p, P: Borrow<Pool> + 'p>(
+        &mut self,
+        trigger: Trigger,
+        pools: impl IntoIterator<Item = &'p P>,
+    ) {
+        let pools: Vec<&Pool> = pools.into_iter().map(P::borrow).collect();
+        let row = trigger.row();
+
+        self.run_passes(row.first, &pools);
+        if let Some(cause) = row.active_sites {
+            self.update_active_sites(Scheduled(()), &pools, cause);
+        }
+        self.run_passes(row.last, &pools);
+    }
+
+    /// Like [`Self::settle`], for the pools with these IDs. Skips the pools that no longer exist.
+    pub(crate) fn settle_ids<'p>(
+        &mut self,
+        trigger: Trigger,
+        ids: impl IntoIterator<Item = &'p PoolId>,
+    ) {
+        let config = Arc::clone(&self.config);
+        let pools = ids.into_iter().filter_map(|id| config.pools.get(id));
+        self.settle(trigger, pools);
+    }
+
+    fn run_passes(&mut self, passes: &[Pass], pools: &[&Pool]) {
+        for pool in pools {
+            for pass in passes {
+                self.run_pass(*pass, pool);
+            }
+        }
+    }
+
+    fn run_pass(&mut self, pass: Pass, pool: &Pool) {
+        let scheduled = Scheduled(());
+        match pass {
+            Pass::Degradations => self.update_degradations(scheduled, pool),
+            Pass::HeldFailures => self.update_held(scheduled, pool),
+            Pass::Election => self.update_election(scheduled, pool),
+            Pass::NeededEndpoints => self.release_needed(scheduled, pool),
+            Pass::PlannedFailures => self.update_planned_failures(scheduled, pool),
+            Pass::FailbackByOrder => self.update_failback_before_active_sites(scheduled, pool),
+            Pass::SlowStart => self.update_slow_starts(scheduled, pool),
+        }
+    }
+
+    /// Settles the state after an audited `command` was applied to the state `before`.
+    pub(crate) fn settle_after_command(&mut self, before: &Self, command: &Command) {
+        // Any such command can change the votes that count, or the sites that confirm a failure.
+        self.update_all_held(Scheduled(()));
+        self.settle_settings_of(before, command);
+    }
+
+    /// Settles the pools whose settings `command` has changed since the state `before`.
+    pub(crate) fn settle_settings_of(&mut self, before: &Self, command: &Command) {
+        if !command.moves_traffic() {
+            return;
+        }
+        match command {
+            Command::PutConfig(_) if Arc::ptr_eq(&before.config, &self.config) => {}
+            Command::PutConfig(_) => self.settle_settings(&Scope::Cluster),
+            other => self.settle_settings(&other.scope(before)),
+        }
+    }
+
+    /// Settles the pools in a scope, after their settings have changed.
+    pub(crate) fn settle_settings(&mut self, scope: &Scope) {
+        let config = Arc::clone(&self.config);
+        let pools = if self.has(Feature::ScopedReconciliation) {
+            scope.pools(&config)
+        } else {
+            // The first two format generations recompute every pool.
+            Scope::Cluster.pools(&config)
+        };
+
+        self.prune_slow_starts(Scheduled(()));
+        self.settle(Trigger::SettingsChanged, pools);
+    }
+
+    /// Recomputes the part of a decoded snapshot that its format generation does not store.
+    pub(crate) fn settle_after_decoding(&mut self) {
+        if !self.has(Feature::HeldInFeed) {
+            self.update_all_held(Scheduled(()));
+        }
+    }
+
+    /// Returns whether the derived state is fully up to date, which must be true after every command.
+    pub fn is_up_to_date(&self) -> bool {
+        let mut all = self.clone();
+        all.settle_settings(&Scope::Cluster);
+        all.awaiting_failback == self.awaiting_failback
+            && all.active_sites == self.active_sites
+            && all.slow_starts == self.slow_starts
+    }
+}
