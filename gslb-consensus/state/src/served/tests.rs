@@ -1,6 +1,7 @@
 //! Tests the timing and the safeguards that the steering examples in `tests/model` cannot express.
 
 use super::*;
+use crate::Replica;
 use crate::bench::{Bench, drain, region};
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
@@ -201,11 +202,14 @@ fn starting_member_adopts_everything_but_a_manual_failover() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test starts from a given failover")]
 fn adopted_failover_outlasts_an_old_failure_until_the_node_has_probed() {
     let mut node = Node::new(TRAFFIC);
     (1..=3).for_each(|voter| node.bench.vote(voter, false, &["i"]));
     let key = ("db".parse().unwrap(), "fra".parse().unwrap());
-    Arc::make_mut(&mut node.bench.state.awaiting_failback).insert(key, node.bench.now_ms);
+    Arc::make_mut(&mut node.bench.state.awaiting_failback)
+        .content_of_copy()
+        .insert(key, node.bench.now_ms);
     node.survivor.advance(&node.bench.state, node.facts.clone());
     assert_eq!([node.after(60_000, ""), node.after(60_000, "i")], ["i", "f"]);
 }

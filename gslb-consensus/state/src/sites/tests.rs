@@ -1,6 +1,7 @@
 use super::*;
 use crate::bench::{Bench, drain, drill, read, region};
 use crate::command::{FinishUpgrade, SetGeneration};
+use crate::traffic::{LocalFailover, RecordFailovers};
 use crate::{Command, EndpointState, Generation, StateSource};
 use std::sync::Arc;
 

@@ -5,6 +5,7 @@ use geo::PlaceTable;
 use gslb_data_path::compile::Compiler;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::document;
+use gslb_state::Replica;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::{Command, Generation, Health, OverrideKind, OverrideTarget, State};
 use gslb_test_traffic::TrafficFile;
@@ -244,12 +245,13 @@ fn empty_fence_affects_only_its_clients() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test starts from a given failover")]
 fn fenced_clients_get_region_awaiting_failback() {
     let fence = "filters = [{ kind = \"fence\", rules = [{ country = \"DE\", regions = [\"fra\"] }] }, \
                  { kind = \"failover\", order = [\"fra\", \"iad\"], resume = \"manual\" }]";
     let mut world = World::new(fence);
     let pair = ("web".parse().unwrap(), "fra".parse().unwrap());
-    world.state.awaiting_failback = Arc::new([(pair, 1)].into());
+    Arc::make_mut(&mut world.state.awaiting_failback).content_of_copy().insert(pair, 1);
     world.compile();
     assert_eq!(world.ask("10.1.2.0/24", rtype::A).0, set(&["192.0.2.11", "192.0.2.12"]));
     assert_eq!(world.ask("10.2.2.0/24", rtype::A).0, set(&["192.0.2.21"]));

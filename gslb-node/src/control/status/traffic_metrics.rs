@@ -64,6 +64,7 @@ mod tests {
     use crate::telemetry::{Metrics, Source};
     use gslb_model::EndpointId;
     use gslb_state::Health;
+    use gslb_state::Replica;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
@@ -104,13 +105,14 @@ mod tests {
 
     /// Returns the metric lines while the endpoints in `down` are down. If `awaits_failback` is set, region `fra`
     /// awaits manual failback.
+    #[expect(clippy::disallowed_methods, reason = "the test starts from a given failover")]
     fn metric_lines(down: &[&str], awaits_failback: bool) -> Vec<String> {
         let mut state = State { config: parse_config(&traffic_file()), ..State::default() };
         let failed = |id: &&str| (id.parse::<EndpointId>().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
         if awaits_failback {
             let key = ("web".parse().unwrap(), "fra".parse().unwrap());
-            Arc::make_mut(&mut state.awaiting_failback).insert(key, 1);
+            Arc::make_mut(&mut state.awaiting_failback).content_of_copy().insert(key, 1);
         }
         let metrics = Metrics::default();
         metrics.attach(Box::new(StateSource(state)));

@@ -180,6 +180,7 @@ pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
+    use gslb_state::Replica;
     use gslb_state::addresses::Exclusion;
     use gslb_state::{Generation, Health};
     use gslb_test_traffic::TrafficFile;
@@ -225,6 +226,7 @@ mod tests {
     }
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "the test starts from a given failover")]
     fn failback_is_advised_once_all_linked_pools_have_recovered() {
         let mut file = TrafficFile::default();
         file.zone("a.example").records("@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53");
@@ -247,7 +249,9 @@ pools = [{ pool = "web" }, { pool = "office", sources = ["10.0.0.0/8"] }]
         let mut state =
             State { generation: Generation::NEWEST, ..declared(&(file.finish() + name)) };
         let waiting = |pool: &str| ((pool.parse().unwrap(), "fra".parse().unwrap()), 1);
-        state.awaiting_failback = Arc::new(["web", "office"].map(waiting).into());
+        Arc::make_mut(&mut state.awaiting_failback)
+            .content_of_copy()
+            .extend(["web", "office"].map(waiting));
         for (is_up, advised) in [(false, 0), (true, 2)] {
             let health = &mut Arc::make_mut(&mut state.health).agreed;
             health.insert("office-fra".parse().unwrap(), Health::new(is_up, 1));

@@ -9,6 +9,7 @@ use super::{DAY_MS, History, Span};
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
+use gslb_state::Replica;
 use gslb_state::traffic::SettledFailover;
 use gslb_state::{
     Command, Degradation, ErrorStep, Generation, OverrideKind, ShedErrors, UndoMoves, UndoneMove,
@@ -97,13 +98,14 @@ fn a_move_during_a_gap_is_listed_at_its_end() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "the test starts from a given failover")]
 fn the_majority_lists_a_node_that_answered_with_another_site() {
     let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(2));
     let mut node = Node::start(dir.path());
     node.look(&scene);
     let (key, at_ms) = (("a0".parse().unwrap(), "fra".parse().unwrap()), scene.0.time_ms);
     let settled = SettledFailover { at_ms, overruled: Some(3), split_since_ms: at_ms };
-    Arc::make_mut(&mut scene.0.settled_failovers).insert(key, settled);
+    Arc::make_mut(&mut scene.0.settled_failovers).content_of_copy().insert(key, settled);
     node.wait(&mut scene, 20);
     let events = node.events(&scene, "a0.g.example");
     assert!(matches!(&events[..], [it] if it.contains("another site of pool a0")), "{events:?}");
