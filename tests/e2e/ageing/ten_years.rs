@@ -177,6 +177,8 @@ fn failover_time_excludes_a_corrected_clock_error() {
     clock.set_day(2);
     cluster.start();
     cluster.apply(&traffic::file(&servers));
+    // The history samples the state up to a second apart. Only a name that it has seen healthy can fail over.
+    cluster.operator.wait_for("report --json", "www.shop.example");
     clock.set_day(0);
     cluster.operator.wait_for("status", "behind cluster time");
     servers[0].answer_with(500);
