@@ -67,22 +67,26 @@ impl State {
     }
 
     /// Returns the index of the first failover tier that has an eligible region that is up. Regions of weight 0 count
-    /// only if no tier has such a region with a weight.
+    /// only if no tier has such a region with a weight. Returns `None` if no eligible region is up.
     fn first_up(
         &self,
         pool: &Pool,
         tiers: &[Vec<&RegionId>],
         is_eligible: impl Fn(&RegionId) -> bool,
     ) -> Option<usize> {
-        let first = |min_weight: u16| {
-            let takes = |region: &&RegionId| {
-                is_eligible(region)
-                    && self.share(pool, region) >= min_weight
-                    && self.site(pool, region).is_up()
-            };
-            tiers.iter().position(|tier| tier.iter().any(takes))
-        };
-        first(1).or_else(|| first(0))
+        for min_weight in [1, 0] {
+            for (position, tier) in tiers.iter().enumerate() {
+                let can_serve = tier.iter().any(|region| {
+                    is_eligible(region)
+                        && self.share(pool, region) >= min_weight
+                        && self.site(pool, region).is_up()
+                });
+                if can_serve {
+                    return Some(position);
+                }
+            }
+        }
+        None
     }
 
     /// Returns whether the regions that await failback have lost the regions that took over their traffic. This is the

@@ -41,36 +41,36 @@ impl State {
 
     /// Returns the region from which the pool's names with `single_site` answer, or `None` if it has no such name.
     pub fn single_site<'s>(&'s self, pool: &'s Pool) -> Option<&'s RegionId> {
-        self.is_single_site(&pool.id).then(|| self.active_regions_in(pool).pop())?
+        if !self.is_single_site(&pool.id) {
+            return None;
+        }
+        self.active_regions_in(pool).pop()
     }
 
     /// Returns the state of an endpoint at a single site. A drain applies only if the site can do without the endpoint.
     pub fn state_at_single_site(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
-        match self.state_without_nesting(pool, endpoint).0 {
-            EndpointState::Drained if self.site(pool, &endpoint.region).is_eligible() => {
-                EndpointState::Drained
-            }
-            _ => self.undrained_state(pool, endpoint),
+        let is_drained = self.state_without_nesting(pool, endpoint).0 == EndpointState::Drained;
+        if is_drained && self.site(pool, &endpoint.region).is_eligible() {
+            return EndpointState::Drained;
         }
+        self.undrained_state(pool, endpoint)
     }
 
+    /// Returns the state that an endpoint would have without drains and drills. `force down` precedes `force up`.
     fn undrained_state(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
-        match () {
-            () if self.is_forced(pool, endpoint, OverrideKind::ForceDown) => {
-                EndpointState::ForcedDown
-            }
-            () if self.is_forced(pool, endpoint, OverrideKind::ForceUp)
-                || self.is_healthy(pool, endpoint) =>
-            {
-                EndpointState::Up
-            }
-            () => EndpointState::Sick,
+        if self.is_forced(pool, endpoint, OverrideKind::ForceDown) {
+            return EndpointState::ForcedDown;
         }
+        if self.is_forced(pool, endpoint, OverrideKind::ForceUp) || self.is_healthy(pool, endpoint)
+        {
+            return EndpointState::Up;
+        }
+        EndpointState::Sick
     }
 
-    /// Returns whether an endpoint has an override of this kind, even behind a drain.
+    /// Returns whether an endpoint has an override of this kind, even behind the drain of a narrower target.
     pub fn is_forced(&self, pool: &Pool, endpoint: &Endpoint, kind: OverrideKind) -> bool {
-        self.overrides_for(pool, endpoint).any(|(set, _)| set.kind == kind)
+        self.overrides_for(pool, endpoint).any(|(entry, _)| entry.kind == kind)
     }
 
     /// Makes the failovers that follow from assumed failures. Other names need no record to leave a failed region.
@@ -111,20 +111,28 @@ impl State {
     /// Returns the standbys that failovers since `before` have skipped. A node without a quorum must bar them too,
     /// because a remembered failover does not name its destination.
     pub(crate) fn skipped_standbys(&self, before: &Self) -> Vec<LocalFailover> {
-        let mut found = Vec::new();
-        for (id, site) in self.active_sites.iter().filter(|(id, _)| self.is_single_site(id)) {
-            if before.active_sites.get(id).is_some_and(|it| it.regions != site.regions) {
-                let linked = before.linked_pools(id);
-                let passed = Choice { chosen: linked.chosen(), ..Choice::default() }
-                    .ranked_regions(&linked.orders())
-                    .into_iter()
-                    .take_while(|it| !site.regions.contains(*it));
-                let new = passed.filter(|it| !self.awaits_failback(id, it));
-                found.extend(
-                    new.map(|it| LocalFailover::new((id.clone(), it.clone()), site.since_ms)),
-                );
+        let mut skipped = Vec::new();
+        for (pool, site) in self.active_sites.iter() {
+            if !self.is_single_site(pool) {
+                continue;
+            }
+            let Some(old_site) = before.active_sites.get(pool) else { continue };
+            if old_site.regions == site.regions {
+                continue;
+            }
+
+            // The failover has passed every region that ranked before the new active site.
+            let linked = before.linked_pools(pool);
+            let old_choice = Choice { chosen: linked.chosen(), ..Choice::default() };
+            for region in old_choice.ranked_regions(&linked.orders()) {
+                if site.regions.contains(region) {
+                    break;
+                }
+                if !self.awaits_failback(pool, region) {
+                    skipped.push(LocalFailover::new((pool.clone(), region.clone()), site.since_ms));
+                }
             }
         }
-        found
+        skipped
     }
 }
