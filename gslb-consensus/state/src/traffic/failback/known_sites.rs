@@ -3,6 +3,7 @@
 //! A file can disable a site, rename or copy a name with its pool, or lack the name for a while. The data stays on the
 //! servers, so a new name gets the sites of the earlier name that had one of its servers.
 
+use super::AbsentSites;
 use crate::{ActiveSite, Feature, State, SwitchCause, encode_message};
 use gslb_model::{Config, DnsName, Endpoint, PoolId, RegionId, SteeredName, Target};
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,7 @@ use std::sync::Arc;
 /// Maximum number of names whose sites are remembered while the file lacks them. The oldest are forgotten first.
 const ABSENT_NAMES_MAX: usize = 10_000;
 
+/// The role of a site. If several sites are merged into one, the greatest role applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum SiteRole {
     Standby,
@@ -24,6 +26,7 @@ pub enum SiteRole {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownSite {
     pub role: SiteRole,
+    /// The time at which the site got its role, in ms of cluster time. 0 for a standby.
     since_ms: u64,
     servers: BTreeSet<Target>,
 }
@@ -37,15 +40,18 @@ pub struct Inheritance {
     pub sites: KnownSites,
 }
 
+/// Returns the endpoints of all pools of a name, including the disabled ones.
 fn endpoints<'c>(config: &'c Config, name: &'c SteeredName) -> impl Iterator<Item = &'c Endpoint> {
     config.pools_of(name).flat_map(|pool| pool.declared())
 }
 
-/// Several databases can share their servers, so a new name needs one of these links to an earlier name too.
+/// A reason to regard a new name as the continuation of an earlier one. A common server is not enough, because several
+/// databases can share their servers.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Link<'c> {
+    /// Both names have this pool.
     Pool(&'c PoolId),
-    /// The encoded check of the first endpoint.
+    /// The first endpoints of both names have this check, in encoded form.
     Check(Vec<u8>),
     /// The apply that adds the new name also removes the earlier name.
     Removed,
@@ -54,45 +60,165 @@ enum Link<'c> {
 }
 
 impl Link<'_> {
+    /// Returns the link that consists of the check of a name's first endpoint. Names without a check are linked too.
     fn check(config: &Config, name: &SteeredName) -> Self {
-        let pool = config.pools.get(&name.pool);
-        let monitor = pool.and_then(|it| config.monitor_of(it, it.declared().next()?));
-        Self::Check(encode_message(&monitor.map(|it| &it.check)))
+        let monitor = config.pools.get(&name.pool).and_then(|pool| {
+            let first = pool.declared().next()?;
+            config.monitor_of(pool, first)
+        });
+        Self::Check(encode_message(&monitor.map(|monitor| &monitor.check)))
     }
 }
 
-/// Returns the sites under the IDs of the regions that have their servers now.
+/// Finds the earlier names that the names of the `next` configuration continue.
+struct Origins<'c> {
+    state: &'c State,
+    next: &'c Config,
+    /// The sites of all earlier names.
+    known: &'c BTreeMap<DnsName, KnownSites>,
+    /// The preferred earlier name for each combination of a server and a link.
+    by_server: BTreeMap<(&'c Target, Link<'c>), &'c DnsName>,
+}
+
+impl<'c> Origins<'c> {
+    /// Indexes the `known` names of `state` by their servers and links.
+    fn new(state: &'c State, next: &'c Config, known: &'c BTreeMap<DnsName, KnownSites>) -> Self {
+        let mut origins = Self { state, next, known, by_server: BTreeMap::new() };
+
+        // A name that is being renamed is inserted last, so that it is preferred to the names that stay.
+        let (staying, gone): (Vec<_>, Vec<_>) =
+            known.iter().partition(|(name, _)| next.names.contains_key(*name));
+        for (name, sites) in staying.into_iter().chain(gone) {
+            let links = origins.links_to(name);
+            for server in sites.values().flat_map(|site| &site.servers) {
+                for link in &links {
+                    origins.by_server.insert((server, link.clone()), name);
+                }
+            }
+        }
+        origins
+    }
+
+    /// Returns the links by which a new name can continue an earlier name.
+    fn links_to(&self, earlier: &DnsName) -> Vec<Link<'c>> {
+        let config = &self.state.config;
+        let Some(steered) = config.names.get(earlier) else { return vec![Link::Absent] };
+
+        let mut links = vec![Link::Pool(&steered.pool), Link::check(config, steered)];
+        if !self.next.names.contains_key(earlier) {
+            links.push(Link::Removed);
+        }
+        links
+    }
+
+    /// Returns the earlier name whose sites `name` inherits, which may be the name itself. Returns `None` if the name
+    /// continues no earlier name.
+    fn origin_of(&self, name: &'c SteeredName) -> Option<&'c DnsName> {
+        if self.keeps_own_sites(name) {
+            return self.known.contains_key(&name.name).then_some(&name.name);
+        }
+
+        // The links are tried from the strongest to the weakest.
+        let servers: BTreeSet<&Target> =
+            endpoints(self.next, name).map(|endpoint| &endpoint.target).collect();
+        self.find(&servers, &Link::Pool(&name.pool))
+            .or_else(|| self.find(&servers, &Link::check(self.next, name)))
+            .or_else(|| self.find(&servers, &Link::Removed))
+            .or_else(|| self.had_any_of(&name.name, &servers).then_some(&name.name))
+            .or_else(|| self.find(&servers, &Link::Absent))
+    }
+
+    /// Returns whether a name already has `single_site`, and does not join the pool of another database. A name that
+    /// joins such a pool adopts the sites of that pool.
+    fn keeps_own_sites(&self, name: &SteeredName) -> bool {
+        let Some(old) = self.state.config.names.get(&name.name) else { return false };
+        let joins_other_database = old.pool != name.pool && self.state.is_single_site(&name.pool);
+        old.single_site && !joins_other_database
+    }
+
+    /// Returns an earlier name that has this link and one of these servers, or `None` if there is none.
+    fn find(&self, servers: &BTreeSet<&'c Target>, link: &Link<'c>) -> Option<&'c DnsName> {
+        servers.iter().find_map(|server| self.by_server.get(&(*server, link.clone())).copied())
+    }
+
+    /// Returns whether the known sites of a name include one of these servers.
+    fn had_any_of(&self, name: &DnsName, servers: &BTreeSet<&Target>) -> bool {
+        let Some(sites) = self.known.get(name) else { return false };
+        sites.values().flat_map(|site| &site.servers).any(|server| servers.contains(server))
+    }
+}
+
+/// Returns the sites under the IDs of the regions that have their servers now. A site keeps its ID if that region still
+/// has one of its servers, or if no region has any. Otherwise, the last endpoint with such a server decides.
 fn renamed(sites: &KnownSites, config: &Config, name: &SteeredName) -> KnownSites {
-    let rename = |(id, site): (&RegionId, &KnownSite)| {
-        let same = endpoints(config, name).filter(|it| site.servers.contains(&it.target));
-        let region = same.map(|it| &it.region).max_by_key(|it| *it == id).unwrap_or(id);
-        (region.clone(), site.clone())
-    };
-    // If sites are merged, the stale one decides.
-    let mut all = Vec::from_iter(sites.iter().map(rename));
-    all.sort_by_key(|(_, site)| site.role);
-    all.into_iter().collect()
+    let mut renamed = Vec::new();
+    for (old_id, site) in sites {
+        let mut new_id = old_id;
+        for endpoint in endpoints(config, name) {
+            if site.servers.contains(&endpoint.target) {
+                new_id = &endpoint.region;
+                if new_id == old_id {
+                    break;
+                }
+            }
+        }
+        renamed.push((new_id.clone(), site.clone()));
+    }
+
+    // If sites are merged, the stale one decides: the map keeps the last entry for each ID.
+    renamed.sort_by_key(|(_, site)| site.role);
+    renamed.into_iter().collect()
+}
+
+/// Returns whether a site other than the first of the failover order is active or stale.
+fn has_switched(sites: &KnownSites, config: &Config, name: &SteeredName) -> bool {
+    let first = config.manual_order(name).and_then(|order| order.regions().next());
+    sites.iter().any(|(region, site)| site.role != SiteRole::Standby && Some(region) != first)
+}
+
+/// Returns the last time at which one of these sites got its role, or `None` if there are no sites.
+fn last_change_ms(sites: &KnownSites) -> Option<u64> {
+    sites.values().map(|site| site.since_ms).max()
+}
+
+/// Forgets the names beyond `ABSENT_NAMES_MAX`, oldest first. Names of the same age as the oldest kept one all stay.
+fn forget_oldest(absent: &mut BTreeMap<DnsName, KnownSites>) {
+    let mut times: Vec<Option<u64>> = absent.values().map(last_change_ms).collect();
+    times.sort_unstable();
+    if let Some(oldest_kept_ms) = times.into_iter().nth_back(ABSENT_NAMES_MAX - 1) {
+        absent.retain(|_, sites| last_change_ms(sites) >= oldest_kept_ms);
+    }
 }
 
 impl State {
     /// Returns the sites of the present names, together with those that the file lacks.
     fn known_sites(&self) -> BTreeMap<DnsName, KnownSites> {
-        let mut all = BTreeMap::clone(&self.absent_sites);
-        for name in self.config.names.values().filter(|it| it.single_site) {
-            let (sites, active) =
-                (all.entry(name.name.clone()).or_default(), self.active_sites.get(&name.pool));
+        let mut known = BTreeMap::clone(&self.absent_sites);
+        for name in self.config.names.values().filter(|name| name.single_site) {
+            let sites = known.entry(name.name.clone()).or_default();
             for Endpoint { region, target, .. } in endpoints(&self.config, name) {
-                let stale_ms = self.awaiting_failback.get(&(name.pool.clone(), region.clone()));
-                let (role, since_ms) = match (stale_ms, active) {
-                    (Some(at_ms), _) => (SiteRole::Stale, *at_ms),
-                    (_, Some(it)) if it.regions.contains(region) => (SiteRole::Active, it.since_ms),
-                    _ => (SiteRole::Standby, 0),
-                };
-                let new = || KnownSite { role, since_ms, servers: BTreeSet::new() };
-                sites.entry(region.clone()).or_insert_with(new).servers.insert(target.clone());
+                // A remembered site keeps its role, and only gains servers.
+                let site = sites
+                    .entry(region.clone())
+                    .or_insert_with(|| self.site_without_servers(&name.pool, region));
+                site.servers.insert(target.clone());
             }
         }
-        all
+        known
+    }
+
+    /// Returns a record of the present role of a site, to which the caller adds the servers.
+    fn site_without_servers(&self, pool: &PoolId, region: &RegionId) -> KnownSite {
+        let servers = BTreeSet::new();
+        if let Some(left_ms) = self.awaiting_failback.get(&(pool.clone(), region.clone())) {
+            return KnownSite { role: SiteRole::Stale, since_ms: *left_ms, servers };
+        }
+        if let Some(active) = self.active_sites.get(pool)
+            && active.regions.contains(region)
+        {
+            return KnownSite { role: SiteRole::Active, since_ms: active.since_ms, servers };
+        }
+        KnownSite { role: SiteRole::Standby, since_ms: 0, servers }
     }
 
     /// Returns the sites that each name with `single_site` inherits if `next` replaces the configuration.
@@ -100,49 +226,17 @@ impl State {
         if !self.has(Feature::StaleSites) || next.names.index().single_site.is_empty() {
             return BTreeMap::new();
         }
-        let (known, old_names) = (self.known_sites(), &self.config.names);
-        let is_gone = |name: &DnsName| !next.names.contains_key(name);
-        let mut by_server = BTreeMap::new();
-        // A name that is being renamed is inserted last, so that it is preferred to the names that stay.
-        let (gone, staying) = known.iter().partition::<Vec<_>, _>(|(name, _)| is_gone(name));
-        for (name, sites) in staying.into_iter().chain(gone) {
-            let links = match old_names.get(name) {
-                Some(old) => [Link::Pool(&old.pool), Link::check(&self.config, old)]
-                    .into_iter()
-                    .chain(is_gone(name).then_some(Link::Removed))
-                    .collect(),
-                None => vec![Link::Absent],
-            };
-            for server in sites.values().flat_map(|it| &it.servers) {
-                by_server.extend(links.iter().map(|link| ((server, link.clone()), name)));
-            }
+        let known = self.known_sites();
+        let origins = Origins::new(self, next, &known);
+
+        let mut inheritances = BTreeMap::new();
+        for name in next.names.values().filter(|name| name.single_site) {
+            let Some(origin) = origins.origin_of(name) else { continue };
+            let Some(sites) = known.get(origin) else { continue };
+            let sites = renamed(sites, next, name);
+            inheritances.insert(name.name.clone(), Inheritance { origin: origin.clone(), sites });
         }
-        let origin = |name: &SteeredName| {
-            let own = known.get_key_value(&name.name);
-            // A name that joins the pool of another database adopts the sites of that pool.
-            let joins =
-                |old: &SteeredName| old.pool != name.pool && self.is_single_site(&name.pool);
-            if old_names.get(&name.name).is_some_and(|it| it.single_site && !joins(it)) {
-                return own.map(|(name, _)| name);
-            }
-            let servers = BTreeSet::from_iter(endpoints(next, name).map(|it| &it.target));
-            let is_here = |site: &KnownSite| site.servers.iter().any(|it| servers.contains(it));
-            let own = own.filter(|(_, sites)| sites.values().any(is_here)).map(|(name, _)| name);
-            let find = |link: Link<'_>| {
-                servers.iter().find_map(|it| by_server.get(&(*it, link.clone())).copied())
-            };
-            find(Link::Pool(&name.pool))
-                .or_else(|| find(Link::check(next, name)))
-                .or_else(|| find(Link::Removed))
-                .or(own)
-                .or_else(|| find(Link::Absent))
-        };
-        let inherit = |name: &Arc<SteeredName>| {
-            let origin = origin(name)?.clone();
-            let sites = renamed(known.get(&origin)?, next, name);
-            Some((name.name.clone(), Inheritance { origin, sites }))
-        };
-        next.names.values().filter(|it| it.single_site).filter_map(inherit).collect()
+        inheritances
     }
 
     /// Gives the names of a new configuration their inherited sites, and remembers the sites that it lacks.
@@ -150,62 +244,97 @@ impl State {
         if !self.has(Feature::StaleSites) {
             return;
         }
-        let (config, mut absent) = (Arc::clone(&self.config), before.known_sites());
-        // A removed name needs no record while another name has its database. That record would become outdated.
-        let twins = LazyCell::new(|| self.inheritances(&before.config));
-        absent.retain(|name, sites| {
-            let Some(old) = before.config.names.get(name) else {
-                return !config.names.contains_key(name);
-            };
-            let first = before.config.manual_order(old).and_then(|it| it.regions().next());
-            let has_switched =
-                sites.iter().any(|(id, it)| it.role != SiteRole::Standby && Some(id) != first);
-            let is_continued =
-                || twins.get(name).is_some_and(|it| config.names.contains_key(&it.origin));
-            has_switched && !config.names.contains_key(name) && !is_continued()
-        });
-        drop(twins);
-        for (name, Inheritance { origin, mut sites }) in before.inheritances(&config) {
+        let config = Arc::clone(&self.config);
+        let mut absent = self.sites_of_missing_names(before);
+
+        for (name, Inheritance { origin, sites }) in before.inheritances(&config) {
             let Some(steered) = config.names.get(&name) else { continue };
+
+            // The record of a missing name passes to the name that continues it.
             if !config.names.contains_key(&origin) {
                 absent.remove(&origin);
             }
+
+            // A new name on a pool that already has an active site follows that site.
             let is_new = !before.config.names.contains_key(&name)
                 && !before.active_sites.contains_key(&steered.pool);
-            for (region, site) in sites.extract_if(.., |_, it| it.role == SiteRole::Active) {
-                if is_new && self.can_be_active(steered, &region) {
-                    let (regions, cause) = ([region.clone()].into(), SwitchCause::Configuration);
-                    let (since_ms, chosen) = (site.since_ms, Some(region));
-                    let site = ActiveSite { regions, since_ms, cause, outage: None, chosen };
-                    self.active_sites_mut().insert(steered.pool.clone(), site);
-                }
+            if is_new {
+                self.inherit_active_site(steered, &sites);
             }
-            sites.retain(|region, site| {
-                site.role == SiteRole::Stale && !self.bar_again(steered, region, site.since_ms)
-            });
-            absent.extend((!sites.is_empty()).then_some((name, sites)));
+
+            let missing_sites = self.inherit_stale_sites(steered, sites);
+            if !missing_sites.is_empty() {
+                absent.insert(name, missing_sites);
+            }
         }
-        let last_ms = |sites: &KnownSites| sites.values().map(|it| it.since_ms).max();
-        let mut times = Vec::from_iter(absent.values().map(last_ms));
-        times.sort_unstable();
-        let oldest_kept_ms = times.iter().rev().nth(ABSENT_NAMES_MAX - 1).copied().flatten();
-        absent.retain(|_, sites| last_ms(sites) >= oldest_kept_ms);
-        self.absent_sites = Arc::new(super::AbsentSites(absent));
+
+        forget_oldest(&mut absent);
+        self.absent_sites = Arc::new(AbsentSites(absent));
+    }
+
+    /// Returns the sites of the names that the new configuration lacks, as far as they need a record. `before` is the
+    /// state before the apply.
+    fn sites_of_missing_names(&self, before: &Self) -> BTreeMap<DnsName, KnownSites> {
+        // The inheritances of the reverse apply show which present name has the database of a removed name.
+        let reverse = LazyCell::new(|| self.inheritances(&before.config));
+
+        let mut missing = before.known_sites();
+        missing.retain(|name, sites| {
+            if self.config.names.contains_key(name) {
+                return false;
+            }
+            // A name that an earlier apply has removed keeps its record.
+            let Some(removed) = before.config.names.get(name) else { return true };
+            if !has_switched(sites, &before.config, removed) {
+                return false;
+            }
+
+            // A removed name needs no record while another name has its database. That record would become outdated.
+            let is_continued =
+                reverse.get(name).is_some_and(|twin| self.config.names.contains_key(&twin.origin));
+            !is_continued
+        });
+        missing
+    }
+
+    /// Makes the active site among the inherited `sites` the chosen site of a name, if its pool has that region.
+    fn inherit_active_site(&mut self, name: &SteeredName, sites: &KnownSites) {
+        for (region, site) in sites {
+            if site.role != SiteRole::Active || !self.can_be_active(name, region) {
+                continue;
+            }
+            let active = ActiveSite {
+                regions: BTreeSet::from([region.clone()]),
+                since_ms: site.since_ms,
+                cause: SwitchCause::Configuration,
+                outage: None,
+                chosen: Some(region.clone()),
+            };
+            self.active_sites_mut().insert(name.pool.clone(), active);
+        }
     }
 
     fn can_be_active(&self, name: &SteeredName, region: &RegionId) -> bool {
-        self.config.pools.get(&name.pool).is_some_and(|it| it.regions().contains(region))
+        self.config.pools.get(&name.pool).is_some_and(|pool| pool.regions().contains(region))
     }
 
-    /// Lets a site await failback. Returns false if the file lacks the site, so that it must be remembered.
-    fn bar_again(&mut self, name: &SteeredName, region: &RegionId, at_ms: u64) -> bool {
-        let is_present = self.can_await_failback(&name.pool, region);
-        if is_present && self.chosen_site(&name.pool) != Some(region) {
-            for pool in name.pool_ids() {
-                let key = (pool.clone(), region.clone());
-                self.awaiting_failback_mut().entry(key).or_insert(at_ms);
+    /// Lets the stale sites among the inherited `sites` await failback in all pools of a name, except for its chosen
+    /// site. Returns the stale sites that the file lacks, which must be remembered.
+    fn inherit_stale_sites(&mut self, name: &SteeredName, sites: KnownSites) -> KnownSites {
+        let mut missing = KnownSites::new();
+        for (region, site) in sites {
+            if site.role != SiteRole::Stale {
+                continue;
+            }
+            if !self.can_await_failback(&name.pool, &region) {
+                missing.insert(region, site);
+            } else if self.chosen_site(&name.pool) != Some(&region) {
+                for pool in name.pool_ids() {
+                    let key = (pool.clone(), region.clone());
+                    self.awaiting_failback_mut().entry(key).or_insert(site.since_ms);
+                }
             }
         }
-        is_present
+        missing
     }
 }
