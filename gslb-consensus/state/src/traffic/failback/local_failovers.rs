@@ -7,6 +7,7 @@ use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A switch that a node has made by itself, and remembers until a quorum keeps or reverses it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalFailover {
     /// The pool, and the region that its clients have left.
@@ -29,23 +30,39 @@ impl LocalFailover {
 
     /// Adds failovers to those that a node remembers as its `own`. A return replaces a failover, and the reverse.
     pub(crate) fn remember(own: &mut Vec<Self>, new: impl Iterator<Item = Self>) {
-        let mut all = BTreeMap::from_iter(own.drain(..).map(|it| (it.key.clone(), it)));
-        for it in new {
+        let mut by_site = BTreeMap::new();
+        for failover in own.drain(..) {
+            by_site.insert(failover.key.clone(), failover);
+        }
+
+        for failover in new {
             // A later time for the same failover would let a quorum that has only just formed overrule it.
-            if all.get(&it.key).is_none_or(|known| known.is_return != it.is_return) {
-                all.insert(it.key.clone(), it);
+            let is_known = by_site
+                .get(&failover.key)
+                .is_some_and(|known| known.is_return == failover.is_return);
+            if !is_known {
+                by_site.insert(failover.key.clone(), failover);
             }
         }
-        own.extend(all.into_values());
+        own.extend(by_site.into_values());
     }
 
+    /// Lets the region await failback from `at_ms` on, or ends its wait if this is a return.
     pub(crate) fn write(&self, state: &mut State, at_ms: u64) {
-        let all = state.awaiting_failback_mut();
-        _ = if self.is_return {
-            all.remove(&self.key)
+        let waiting = state.awaiting_failback_mut();
+        if self.is_return {
+            waiting.remove(&self.key);
         } else {
-            all.insert(self.key.clone(), at_ms)
-        };
+            waiting.insert(self.key.clone(), at_ms);
+        }
+    }
+
+    fn pool(&self) -> &PoolId {
+        &self.key.0
+    }
+
+    fn region(&self) -> &RegionId {
+        &self.key.1
     }
 }
 
@@ -79,71 +96,113 @@ impl Change for RecordFailovers {
         )
     }
 
+    /// Lists the regions that await failback as a result, and those that serve again. The old value is empty.
     fn before_and_after(&self, _: &State, _: &State) -> (String, String) {
-        let regions = |waits: bool| {
-            let kept = self.kept.iter().filter(|it| it.is_return != waits);
-            let all = kept.chain(self.overruled.iter().filter(|it| it.is_return == waits));
-            Vec::from_iter(BTreeSet::from_iter(all.map(|it| it.key.1.as_str()))).join(", ")
-        };
-        (
-            String::new(),
-            format!("awaiting failback: [{}]; serving again: [{}]", regions(true), regions(false)),
-        )
+        let mut waiting = BTreeSet::new();
+        let mut serving = BTreeSet::new();
+        for failover in &self.kept {
+            let regions = if failover.is_return { &mut serving } else { &mut waiting };
+            regions.insert(failover.region().as_str());
+        }
+        // An overruled failover or return has the opposite result.
+        for failover in &self.overruled {
+            let regions = if failover.is_return { &mut waiting } else { &mut serving };
+            regions.insert(failover.region().as_str());
+        }
+
+        let waiting = Vec::from_iter(waiting).join(", ");
+        let serving = Vec::from_iter(serving).join(", ");
+        (String::new(), format!("awaiting failback: [{waiting}]; serving again: [{serving}]"))
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let overruled = self.overruled.iter().map(|failover| (failover, Some(self.node)));
-        for (failover, overruled) in
-            self.kept.iter().map(|failover| (failover, None)).chain(overruled)
-        {
-            let is_split = overruled.is_some() && state.is_unrecorded_split(failover);
-            if !is_split && !state.is_unsettled(failover) {
-                continue;
-            }
-            if overruled.is_none() {
-                failover.write(state, failover.at_ms.min(state.time_ms));
-            }
-            let is_single = state.guards_against_two_sites(&failover.key.0);
-            let overruled = overruled.filter(|_| is_single || !failover.is_return);
-            let since_ms =
-                state.awaiting_failback.get(&failover.key).copied().unwrap_or(failover.at_ms);
-            state.settle_failovers(&failover.key, failover.at_ms.max(state.time_ms), overruled);
-            if is_single && overruled.is_some() {
-                state
-                    .settled_failovers_mut()
-                    .entry(failover.key.clone())
-                    .and_modify(|it| it.split_since_ms = since_ms);
-            }
+        for failover in &self.kept {
+            state.keep_local_failover(failover);
         }
-        state.settle_ids(Trigger::FailuresKnown, self.kept.iter().map(|it| &it.key.0));
+        for failover in &self.overruled {
+            state.overrule_local_failover(failover, self.node);
+        }
+
+        state.settle_ids(Trigger::FailuresKnown, self.kept.iter().map(LocalFailover::pool));
         state.settle_settings(&Scope::Cluster);
         Ok(None)
     }
 }
 
 impl State {
+    /// Commits a failover or a return, unless it is already settled.
+    fn keep_local_failover(&mut self, failover: &LocalFailover) {
+        if !self.is_unsettled(failover) {
+            return;
+        }
+
+        // The node's clock can be ahead of the cluster time. The wait must not start in the future, and the decision
+        // must not be older than the failover that it settles.
+        let left_ms = failover.at_ms.min(self.time_ms);
+        let settled_ms = failover.at_ms.max(self.time_ms);
+        failover.write(self, left_ms);
+        self.settle_failovers(&failover.key, settled_ms, None);
+    }
+
+    /// Records that the majority has overruled a failover or a return of `node`. The waiting regions do not change.
+    fn overrule_local_failover(&mut self, failover: &LocalFailover, node: u64) {
+        if !self.is_unrecorded_split(failover) && !self.is_unsettled(failover) {
+            return;
+        }
+        let key = &failover.key;
+        let settled_ms = failover.at_ms.max(self.time_ms);
+
+        if !self.guards_against_two_sites(failover.pool()) {
+            let overruled = if failover.is_return { None } else { Some(node) };
+            self.settle_failovers(key, settled_ms, overruled);
+            return;
+        }
+
+        // Both sites were served since the majority left the region, or else since the node left it.
+        let split_since_ms = self.awaiting_failback.get(key).copied().unwrap_or(failover.at_ms);
+        self.settle_failovers(key, settled_ms, Some(node));
+        if let Some(settled) = self.settled_failovers_mut().get_mut(key) {
+            settled.split_since_ms = split_since_ms;
+        }
+    }
+
     /// Returns whether a single site was still served after its failover, and this state has yet to record that.
-    pub fn is_unrecorded_split(
-        &self,
-        LocalFailover { key, at_ms, is_return }: &LocalFailover,
-    ) -> bool {
-        let left_ms =
-            self.awaiting_failback.get(key).filter(|left_ms| *is_return && *left_ms <= at_ms);
-        let is_new = |left_ms: &u64| {
-            self.settled_failovers
-                .get(key)
-                .is_none_or(|it| it.overruled.is_none() || it.at_ms < *left_ms)
-        };
-        self.guards_against_two_sites(&key.0) && left_ms.is_some_and(is_new)
+    pub fn is_unrecorded_split(&self, failover: &LocalFailover) -> bool {
+        if !failover.is_return || !self.guards_against_two_sites(failover.pool()) {
+            return false;
+        }
+        let Some(&left_ms) = self.awaiting_failback.get(&failover.key) else { return false };
+        if failover.at_ms < left_ms {
+            return false;
+        }
+
+        let is_recorded = self
+            .settled_failovers
+            .get(&failover.key)
+            .is_some_and(|settled| settled.overruled.is_some() && settled.at_ms >= left_ms);
+        !is_recorded
     }
 
     /// Returns whether this state has yet to accept or reverse a failover.
-    pub fn is_unsettled(&self, LocalFailover { key, at_ms, is_return }: &LocalFailover) -> bool {
-        self.awaiting_failback.get(key).map_or(!is_return, |left_ms| *is_return && left_ms <= at_ms)
-            && self.settled_failovers.get(key).is_none_or(|settled| settled.at_ms < *at_ms)
-            && self.can_await_failback(&key.0, &key.1)
+    pub fn is_unsettled(&self, failover: &LocalFailover) -> bool {
+        let would_change_wait = match self.awaiting_failback.get(&failover.key) {
+            // A return cannot end a wait that began after it.
+            Some(&left_ms) => failover.is_return && left_ms <= failover.at_ms,
+            None => !failover.is_return,
+        };
+        if !would_change_wait {
+            return false;
+        }
+
+        let is_settled = self
+            .settled_failovers
+            .get(&failover.key)
+            .is_some_and(|settled| settled.at_ms >= failover.at_ms);
+        !is_settled && self.can_await_failback(failover.pool(), failover.region())
     }
 
+    /// Records that the failovers from a site up to `at_ms` are decided. `overruled` is the node that answered with
+    /// another site than the majority did, if any.
     pub(crate) fn settle_failovers(
         &mut self,
         key: &(PoolId, RegionId),
@@ -151,8 +210,8 @@ impl State {
         overruled: Option<u64>,
     ) {
         if self.has(Feature::RememberedFailovers) {
-            self.settled_failovers_mut()
-                .insert(key.clone(), SettledFailover { at_ms, overruled, split_since_ms: 0 });
+            let settled = SettledFailover { at_ms, overruled, split_since_ms: 0 };
+            self.settled_failovers_mut().insert(key.clone(), settled);
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use super::decision::{Choice, Sites};
 use super::linked_pools::has_region;
+use super::lists;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::schedule::Trigger;
 use crate::{Generation, Reply, State};
@@ -10,6 +11,7 @@ use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Failover, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 
+/// The command that makes `region` the active site of `name`, and of the names that are linked to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Switchover {
     pub name: DnsName,
@@ -24,12 +26,13 @@ impl Change for Switchover {
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
         describe_both(before, after, |state| {
-            let active =
-                state.config.names.get(&self.name).and_then(|it| state.active_regions_of(it));
-            format!("active site {}", abbreviated_list(active.unwrap_or_default(), usize::MAX))
+            let steered = state.config.names.get(&self.name);
+            let active = steered.and_then(|name| state.active_regions_of(name)).unwrap_or_default();
+            format!("active site {}", abbreviated_list(active, usize::MAX))
         })
     }
 
+    /// Switches all linked pools to the region, or refuses if any of them cannot follow.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let Self { name, region, reason } = self;
         if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
@@ -47,33 +50,28 @@ impl Change for Switchover {
                 "{name} has no manual failback, and so no active site: use drain or set-weight"
             );
         };
-        if order.regions().all(|it| it != region) {
+        if !lists(order, region) {
             let listed = abbreviated_list(order.regions(), usize::MAX);
             refuse!(NotFound, "the failover order of {name} has {listed}, but not {region}");
         }
-        let mut keys = Vec::new();
-        for pool @ Pool { id, .. } in state.linked_pools(&steered.pool).pools {
-            if !has_region(pool, region) {
-                refuse!(
-                    Conflict,
-                    "pool {id} has no endpoint in {region}, so its clients could not follow"
-                );
-            } else if state.may_have_stale_sites(id) && state.awaits_failback(id, region) {
-                refuse!(
-                    Conflict,
-                    "region {region} may have stale data since a failover; once it has caught up, readmit it with \
-                     gslbctl failback {region} --pool {id} --standby --reason \"...\""
-                );
-            }
-            state.check_can_take_over(pool, region)?;
-            keys.push((id.clone(), region.clone()));
-        }
-        // A return to the first tier also gives linked names their own orders back.
+
         let linked = state.linked_pools(&steered.pool);
+        let mut sites = Vec::new();
+        for pool in &linked.pools {
+            state.check_can_switch(pool, region)?;
+            sites.push((pool.id.clone(), region.clone()));
+        }
+
+        // A return to the first tier clears the chosen site, so that linked names follow their own orders again. A
+        // single site is always chosen explicitly.
         let first_tier = Choice::default().active_tier(&linked, &linked.order(order));
-        let is_usual = !linked.is_single_site() && first_tier.regions.contains(&region);
-        keys.iter().for_each(|(pool, _)| state.choose_site(pool, (!is_usual).then_some(region)));
-        state.readmit(&keys, Trigger::SwitchedOver);
+        let returns_to_order = !linked.is_single_site() && first_tier.regions.contains(&region);
+        let chosen = if returns_to_order { None } else { Some(region) };
+
+        for (pool, _) in &sites {
+            state.choose_site(pool, chosen);
+        }
+        state.readmit(&sites, Trigger::SwitchedOver);
         Ok(None)
     }
 }
@@ -82,27 +80,52 @@ impl Switchover {
     /// Returns all regions of the linked pools, because the command also takes clients from the other regions.
     pub(crate) fn scope(&self, state: &State) -> Scope {
         let Some(name) = state.config.names.get(&self.name) else { return Scope::Cluster };
-        let pools = state.linked_pools(&name.pool).pools.into_iter();
-        Scope::Pools(
-            pools
-                .flat_map(|pool| pool.regions().into_iter().map(|id| (pool.id.clone(), id.clone())))
-                .collect(),
-        )
+
+        let mut sites = Vec::new();
+        for pool in state.linked_pools(&name.pool).pools {
+            for region in pool.regions() {
+                sites.push((pool.id.clone(), region.clone()));
+            }
+        }
+        Scope::Pools(sites)
     }
 }
 
 impl State {
+    /// Refuses a switchover to a region that the pool lacks, that may have stale data, or that cannot serve clients.
+    fn check_can_switch(&self, pool: &Pool, region: &RegionId) -> Result<(), Reply> {
+        let id = &pool.id;
+        if !has_region(pool, region) {
+            refuse!(
+                Conflict,
+                "pool {id} has no endpoint in {region}, so its clients could not follow"
+            );
+        }
+        if self.may_have_stale_sites(id) && self.awaits_failback(id, region) {
+            refuse!(
+                Conflict,
+                "region {region} may have stale data since a failover; once it has caught up, readmit it with \
+                 gslbctl failback {region} --pool {id} --standby --reason \"...\""
+            );
+        }
+        self.check_can_take_over(pool, region)
+    }
+
+    /// Returns the region that precedes the failover order of a pool, or `None` if the order alone applies.
     pub(crate) fn chosen_site(&self, pool: &PoolId) -> Option<&RegionId> {
         self.active_sites.get(pool)?.chosen.as_ref()
     }
 
+    /// Sets or clears the chosen site of a pool. Also clears its outage, which would postpone the switch.
     pub(super) fn choose_site(&mut self, pool: &PoolId, region: Option<&RegionId>) {
         if let Some(site) = self.active_sites_mut().get_mut(pool) {
-            (site.chosen, site.outage) = (region.cloned(), None);
+            site.chosen = region.cloned();
+            site.outage = None;
         }
     }
 
-    /// Returns the regions that precede a failover order in the answers.
+    /// Returns the regions that precede a failover order in the answers: the single site, or else the tier of the chosen
+    /// site. The result is empty if the pool has neither.
     pub fn chosen_tier(&self, pool: &Pool, order: &Failover) -> Vec<RegionId> {
         if let Some(region) = self.single_site(pool) {
             return vec![region.clone()];
@@ -111,6 +134,7 @@ impl State {
 
         let order = self.pool_alone(pool).order(order);
         let tiers = Choice { chosen: Some(chosen), ..Choice::default() }.tiers(&order);
-        tiers.into_iter().take(1).flatten().map(|&region| region.clone()).collect()
+        let Some(first_tier) = tiers.first() else { return Vec::new() };
+        first_tier.iter().copied().cloned().collect()
     }
 }
