@@ -1,17 +1,29 @@
 //! Slow start: recovered regions get their traffic in steps, so that cold caches are not overloaded.
 //!
 //! ```text
-//! in --[too few endpoints are up, or an operator took it out]--> out --[enough are up]--> starting --> in
-//!                                                                 ^-----------------------------|
+//!      +----------------------------- the last step is due -------------------------------+
+//!      v                                                                                  |
+//!   in service ---[goes down]---> out ---[recovers, and clients have an alternative]---> ramping
+//!      ^  |                       | ^                                                     |  ^
+//!      |  |                       | +--------------------[goes down]----------------------+  |
+//!      +--|--[recovers alone, or -+                                                          |
+//!         |   a false alarm ends]                                                            |
+//!         +-----------------------[an operator fails back to the region]---------------------+
 //! ```
 //!
-//! A region that recovers while no other region or pool of its names is up receives all traffic at once, because there is no
-//! alternative.
+//! | state | entry in `State::slow_starts` | share that slow start allows |
+//! |---|---|---|
+//! | in service | none | all |
+//! | out | `keep` is 0 | all, because other rules keep the clients away |
+//! | ramping | `keep` is above 0, and `ahead` has the remaining steps | `keep`, from 10 % upwards |
+//!
+//! A region goes down when too few of its endpoints are up and not avoided, whether because of probes or an operator.
+//! Drills do not count. A region that recovers while no other region or pool of its names is up receives all traffic at
+//! once, because there is no alternative. An entry is dropped when its pool loses the region or the `slow_start` field.
 
 #[cfg(test)]
 mod tests;
 
-use super::region_in_pool::RegionInPool;
 use crate::drill::PlannedStep;
 use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::schedule::Scheduled;
@@ -34,7 +46,16 @@ owned_table! {
 pub struct SlowStart {
     /// Share of its traffic that the region currently receives, per mille. 0 while it is out of service.
     pub keep: u16,
+    /// The remaining steps of the ramp, earliest first.
     pub ahead: Vec<PlannedStep>,
+}
+
+/// Whether a region is in service now, and whether it was at the last update.
+struct RegionChange<'p> {
+    region: &'p RegionId,
+    is_in_service: bool,
+    /// Also true for a region that was ramping up.
+    was_in_service: bool,
 }
 
 impl State {
@@ -43,8 +64,10 @@ impl State {
         if self.slow_starts.is_empty() {
             return FULL_SHARE;
         }
-        let start = self.slow_starts.get(&(pool.clone(), region.clone()));
-        start.map(|start| start.keep).filter(|keep| *keep > 0).unwrap_or(FULL_SHARE)
+        match self.slow_starts.get(&(pool.clone(), region.clone())) {
+            Some(start) if !start.is_out() => start.keep,
+            _ => FULL_SHARE,
+        }
     }
 
     /// Returns a copy of the state in which all slow starts have finished.
@@ -52,26 +75,27 @@ impl State {
         Self { slow_starts: Arc::default(), ..self.clone() }
     }
 
-    /// Returns when the next slow start step is due, in cluster time (ms since 1970).
+    /// Returns when the next slow start step is due, in cluster time (ms since 1970), or `None` if no region ramps up.
     pub(crate) fn next_slow_start_step_ms(&self) -> Option<u64> {
-        self.slow_starts.values().filter_map(|start| start.ahead.first()).map(|s| s.at_ms).min()
+        let next_steps = self.slow_starts.values().filter_map(|start| start.ahead.first());
+        next_steps.map(|step| step.at_ms).min()
     }
 
     /// Executes the slow start steps that are due in cluster time.
     pub(crate) fn advance_slow_starts(&mut self) {
-        let now = self.time_ms;
-        if self.next_slow_start_step_ms().is_none_or(|at| at > now) {
+        let now_ms = self.time_ms;
+        if self.next_slow_start_step_ms().is_none_or(|due_ms| due_ms > now_ms) {
             return;
         }
+
+        // A region that has reached its full share needs no entry.
         self.slow_starts_mut().retain(|_, start| {
-            let due = start.ahead.iter().take_while(|step| step.at_ms <= now).count();
-            if let Some(step) = start.ahead.drain(..due).next_back() {
-                start.keep = step.keep;
-            }
+            start.advance(now_ms);
             start.keep < FULL_SHARE
         });
     }
 
+    /// Begins the slow start of a region now. Does nothing if its pool has no `slow_start`.
     pub(crate) fn start_slowly(&mut self, pool: &PoolId, region: &RegionId) {
         let duration_ms = self.config.pools.get(pool).map_or(0, |pool| pool.slow_start_ms);
         if duration_ms > 0 {
@@ -83,7 +107,7 @@ impl State {
     /// Forgets which regions of a pool were out of service, so that they return without a slow start. The mass-failure
     /// brake calls this after a false alarm.
     pub(crate) fn forget_outages(&mut self, pool: &PoolId) {
-        let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.keep == 0;
+        let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.is_out();
         if self.slow_starts.iter().any(|((id, _), start)| is_out(id, start)) {
             self.slow_starts_mut().retain(|(id, _), start| !is_out(id, start));
         }
@@ -103,43 +127,64 @@ impl State {
         if pool.slow_start_ms == 0 {
             return;
         }
-        let key = |region: &RegionId| (pool.id.clone(), region.clone());
-        let was_out = |region: &RegionId| {
-            self.slow_starts.get(&key(region)).is_some_and(|start| start.keep == 0)
-        };
+        let changes = self.region_changes(pool);
+        let can_ramp = self.can_take_remaining_traffic(pool, &changes);
+
+        for RegionChange { region, is_in_service, was_in_service } in changes {
+            if is_in_service == was_in_service {
+                continue;
+            }
+            let key = (pool.id.clone(), region.clone());
+            if !is_in_service {
+                self.slow_starts_mut().insert(key, SlowStart::OUT);
+            } else if can_ramp {
+                let start = SlowStart::begin(self.time_ms, pool.slow_start_ms);
+                self.slow_starts_mut().insert(key, start);
+            } else {
+                self.slow_starts_mut().remove(&key);
+            }
+        }
+    }
+
+    /// Returns for each region of a pool whether it is in service, and whether it was at the last update.
+    fn region_changes<'p>(&self, pool: &'p Pool) -> Vec<RegionChange<'p>> {
         // An avoided region gets no traffic, so its slow start waits. Names with manual failback do not avoid it.
         let mut avoided = self.avoided(pool);
         if !avoided.is_empty() && self.has_manual_failback(&pool.id) {
             avoided.clear();
         }
-        // Ignore drills, which have their own ramp.
-        let is_up = |endpoint: &Endpoint| {
-            let (state, source) = self.state_without_drill(pool, endpoint);
-            state == EndpointState::Up
-                && (source.is_override() || self.nested_failure(pool, endpoint).is_none())
-                && !avoided.contains_key(&endpoint.id)
-        };
-        let of_region = |(region, here): (_, RegionInPool)| (region, here.is_up(), was_out(region));
-        let regions: Vec<(&RegionId, bool, bool)> =
-            self.regions_if(pool, is_up).into_iter().map(of_region).collect();
-        // A slow start requires another region that is already in service and can take the remaining traffic. Without
-        // one, a recovering region must take all traffic at once.
-        let is_served = regions.iter().any(|(_, is_in, was_out)| *is_in && !was_out)
-            || (regions.iter().any(|(_, is_in, _)| *is_in) && self.has_alternative(pool, |_| true));
-        for (region, is_in, was_out) in regions {
-            if is_in != was_out {
-                continue;
-            }
-            let now_ms = self.time_ms;
-            let starts = self.slow_starts_mut();
-            if !is_in {
-                starts.insert(key(region), SlowStart::default());
-            } else if is_served {
-                starts.insert(key(region), SlowStart::begin(now_ms, pool.slow_start_ms));
-            } else {
-                starts.remove(&key(region));
-            }
+        let regions = self.regions_if(pool, |endpoint| {
+            self.is_up_without_drill(pool, endpoint) && !avoided.contains_key(&endpoint.id)
+        });
+
+        let mut changes = Vec::new();
+        for (region, status) in regions {
+            let start = self.slow_starts.get(&(pool.id.clone(), region.clone()));
+            let was_out = start.is_some_and(SlowStart::is_out);
+            changes.push(RegionChange {
+                region,
+                is_in_service: status.is_up(),
+                was_in_service: !was_out,
+            });
         }
+        changes
+    }
+
+    /// Returns whether an endpoint is up if drills are ignored, which have their own ramp. An alias also needs the
+    /// steered name behind it, unless the alias is forced up.
+    fn is_up_without_drill(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let (state, source) = self.state_without_drill(pool, endpoint);
+        state == EndpointState::Up
+            && (source.is_override() || self.nested_failure(pool, endpoint).is_none())
+    }
+
+    /// Returns whether a region that stays in service, or another pool, can take the traffic that a ramp withholds from
+    /// a recovered region. Returns false if no region of the pool is in service.
+    fn can_take_remaining_traffic(&self, pool: &Pool, changes: &[RegionChange<'_>]) -> bool {
+        if changes.iter().any(|change| change.is_in_service && change.was_in_service) {
+            return true;
+        }
+        changes.iter().any(|change| change.is_in_service) && self.has_alternative(pool, |_| true)
     }
 
     fn slow_starts_mut(&mut self) -> &mut BTreeMap<(PoolId, RegionId), SlowStart> {
@@ -148,13 +193,29 @@ impl State {
 }
 
 impl SlowStart {
+    /// The entry of a region that is out of service.
+    const OUT: Self = Self { keep: 0, ahead: Vec::new() };
+
     /// Begins a slow start with a non-zero share, so that a region that is up is never excluded.
     fn begin(now_ms: u64, duration_ms: u64) -> Self {
         Self { keep: INITIAL_SHARE, ahead: ramp(now_ms, duration_ms, INITIAL_SHARE, FULL_SHARE) }
     }
+
+    fn is_out(&self) -> bool {
+        self.keep == 0
+    }
+
+    /// Removes the steps that are due at `now_ms`, and takes the share of the last one.
+    fn advance(&mut self, now_ms: u64) {
+        let due = self.ahead.iter().take_while(|step| step.at_ms <= now_ms).count();
+        if let Some(last_due) = self.ahead.drain(..due).next_back() {
+            self.keep = last_due.keep;
+        }
+    }
 }
 
+/// Returns whether a pool exists, has `slow_start`, and has endpoints in the region.
 fn uses_slow_start(config: &Config, pool: &PoolId, region: &RegionId) -> bool {
-    let pool = config.pools.get(pool).filter(|pool| pool.slow_start_ms > 0);
-    pool.is_some_and(|pool| pool.regions().contains(region))
+    let Some(pool) = config.pools.get(pool) else { return false };
+    pool.slow_start_ms > 0 && pool.regions().contains(region)
 }
