@@ -1,7 +1,7 @@
 //! The effective state of an endpoint and its cause.
 
 use crate::{Override, OverrideKind, OverrideTarget, State};
-use gslb_model::{Endpoint, Pool, RegionId, Target};
+use gslb_model::{Endpoint, Pool, Target};
 use std::fmt;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,6 +40,13 @@ pub enum StateSource {
     Deleted,
     /// The pool has `expect = "one"`, and the endpoint is not its leader.
     NotLeader,
+}
+
+impl EndpointState {
+    /// Returns whether an override, a drill or a site's weight has taken the endpoint out.
+    fn is_taken_out(self) -> bool {
+        matches!(self, Self::Drained | Self::ForcedDown)
+    }
 }
 
 impl StateSource {
@@ -95,16 +102,26 @@ impl OverrideTarget {
         pool: &Pool,
         endpoint: &Endpoint,
     ) -> impl Iterator<Item = (Self, StateSource)> + use<> {
-        let (region, site) = (&endpoint.region, endpoint.site.as_ref());
-        let in_pool = |region: &RegionId| Self::Pool(pool.id.clone(), region.clone());
+        let region = &endpoint.region;
+        let site = endpoint.site.as_ref();
         let targets = [
             Some((Self::Endpoint(endpoint.id.clone()), StateSource::OwnOverride)),
-            Some((in_pool(region), StateSource::PoolOverride)),
-            site.map(|site| (in_pool(site), StateSource::SitePoolOverride)),
+            Some((Self::Pool(pool.id.clone(), region.clone()), StateSource::PoolOverride)),
+            site.map(|site| {
+                (Self::Pool(pool.id.clone(), site.clone()), StateSource::SitePoolOverride)
+            }),
             Some((Self::Region(region.clone()), StateSource::RegionOverride)),
             site.map(|site| (Self::Region(site.clone()), StateSource::SiteOverride)),
         ];
         targets.into_iter().flatten()
+    }
+}
+
+/// Returns whether two endpoints have the same address family. An alias matches both families.
+fn is_same_family(endpoint: &Endpoint, other: &Endpoint) -> bool {
+    match (&endpoint.target, &other.target) {
+        (Target::Address(own), Target::Address(other)) => own.is_ipv4() == other.is_ipv4(),
+        _ => true,
     }
 }
 
@@ -115,34 +132,43 @@ impl State {
     /// A drill that has fully removed the endpoint's region or site takes precedence, unless the endpoint is forced
     /// down anyway. An alias to a steered name is down with that name, unless the alias is forced up.
     pub fn endpoint_state(&self, pool: &Pool, endpoint: &Endpoint) -> (EndpointState, StateSource) {
-        let own = self.state_without_nesting(pool, endpoint);
-        if own.0 > EndpointState::Sick || own.1.is_override() {
-            return own;
+        let (state, source) = self.state_without_nesting(pool, endpoint);
+        if state.is_taken_out() || source.is_override() {
+            return (state, source);
         }
-        self.nested_failure(pool, endpoint).map_or(own, |source| (EndpointState::Sick, source))
+
+        match self.nested_failure(pool, endpoint) {
+            Some(failure) => (EndpointState::Sick, failure),
+            None => (state, source),
+        }
     }
 
-    /// Like `endpoint_state`, but ignores the steered name behind an alias.
+    /// Returns the same as [`Self::endpoint_state`], but ignores the steered name behind an alias.
+    ///
+    /// Applies drills, the weight of the endpoint's site and failed uplinks to the result of overrides and probes.
     pub fn state_without_nesting(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,
     ) -> (EndpointState, StateSource) {
-        let without = self.state_without_drill(pool, endpoint);
-        if without.0 != EndpointState::ForcedDown && self.is_removed_by_drill(pool, endpoint) {
+        let (state, source) = self.state_without_drill(pool, endpoint);
+        if state != EndpointState::ForcedDown && self.is_removed_by_drill(pool, endpoint) {
             return (EndpointState::Drained, StateSource::Drill);
         }
-        if without.0 == EndpointState::Up && self.is_removed_by_site_weight(pool, endpoint) {
+        if state != EndpointState::Up {
+            return (state, source);
+        }
+
+        if self.is_removed_by_site_weight(pool, endpoint) {
             return (EndpointState::Drained, StateSource::SiteWeight);
         }
-        if without.0 == EndpointState::Up
-            && !without.1.is_override()
-            && self.is_offline(endpoint)
-            && self.has_replacement(pool, endpoint, |_| true)
-        {
+
+        // A force-up beats a failed uplink, but neither a drill nor a weight of 0.
+        let is_forced_up = source.is_override();
+        if !is_forced_up && self.is_removed_by_uplink(pool, endpoint) {
             return (EndpointState::Sick, StateSource::Uplink);
         }
-        without
+        (state, source)
     }
 
     /// Returns whether an endpoint works, regardless of its overrides.
@@ -151,26 +177,32 @@ impl State {
             && self.nested_failure(pool, endpoint).is_none()
     }
 
-    /// Returns the endpoints of a pool that are more than a last resort.
+    /// Returns the endpoints of a pool that are more than a last resort. Such an endpoint is up, and its region is up,
+    /// has a weight above 0, and is not excluded by manual failback.
     pub(crate) fn in_service<'p>(&self, pool: &'p Pool) -> Vec<&'p Endpoint> {
         let regions = self.regions_in(pool);
-        pool.endpoints
-            .iter()
-            .filter(|endpoint| {
-                self.endpoint_state(pool, endpoint).0 == EndpointState::Up
-                    && !self.is_held_back(&pool.id, &endpoint.region)
-                    && regions
-                        .get(&endpoint.region)
-                        .is_some_and(|it| it.is_up() && it.weight > 0 && !it.awaits_failback)
-            })
-            .collect()
+
+        let mut in_service = Vec::new();
+        for endpoint in &pool.endpoints {
+            let (state, _) = self.endpoint_state(pool, endpoint);
+            if state != EndpointState::Up || self.is_held_back(&pool.id, &endpoint.region) {
+                continue;
+            }
+            let Some(region) = regions.get(&endpoint.region) else { continue };
+            if region.is_up() && region.weight > 0 && !region.awaits_failback {
+                in_service.push(endpoint);
+            }
+        }
+        in_service
     }
 
+    /// Returns whether the `uplink` of the endpoint's region or site has failed.
     pub fn is_offline(&self, endpoint: &Endpoint) -> bool {
         !self.offline_regions.is_empty()
             && endpoint.regions().any(|region| self.offline_regions.contains(region))
     }
 
+    /// Returns whether the endpoint's region or site keeps no traffic, which only a drill can cause.
     fn is_removed_by_drill(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         endpoint.regions().any(|region| self.kept_share(&pool.id, region) == 0)
     }
@@ -178,31 +210,37 @@ impl State {
     /// Returns whether a runtime weight of 0 on the endpoint's site takes the endpoint out. Like a region of weight 0,
     /// the site remains the last resort: it serves while no other endpoint of the same address family can.
     fn is_removed_by_site_weight(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        let is_zero = |region: &RegionId| self.has_runtime_weight_0(&pool.id, region);
-        endpoint.site.as_ref().is_some_and(is_zero)
-            && self.has_replacement(pool, endpoint, |other| {
-                !other.regions().any(is_zero) && !self.is_removed_by_drill(pool, other)
-            })
+        let Some(site) = &endpoint.site else { return false };
+        if !self.has_runtime_weight_0(&pool.id, site) {
+            return false;
+        }
+
+        pool.endpoints.iter().any(|other| {
+            is_same_family(endpoint, other)
+                && !other.regions().any(|region| self.has_runtime_weight_0(&pool.id, region))
+                && !self.is_removed_by_drill(pool, other)
+                && self.is_up_and_online(pool, other)
+        })
     }
 
-    /// Returns whether an eligible endpoint of the same address family can take the clients of `endpoint`.
-    fn has_replacement(
-        &self,
-        pool: &Pool,
-        endpoint: &Endpoint,
-        is_eligible: impl Fn(&Endpoint) -> bool,
-    ) -> bool {
-        let can_replace = |other: &Endpoint| {
-            let is_same_family = match (&endpoint.target, &other.target) {
-                (Target::Address(a), Target::Address(b)) => a.is_ipv4() == b.is_ipv4(),
-                _ => true,
-            };
-            is_same_family
-                && is_eligible(other)
-                && !self.is_offline(other)
-                && self.state_without_drill(pool, other).0 == EndpointState::Up
-        };
-        pool.endpoints.iter().any(can_replace)
+    /// Returns whether a failed uplink takes the endpoint out. That needs another endpoint of the same address family
+    /// that is up and online.
+    fn is_removed_by_uplink(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        if !self.is_offline(endpoint) {
+            return false;
+        }
+        pool.endpoints
+            .iter()
+            .any(|other| is_same_family(endpoint, other) && self.is_up_and_online(pool, other))
+    }
+
+    /// Returns whether an endpoint is up by its overrides and probes, and has no failed uplink.
+    fn is_up_and_online(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        if self.is_offline(endpoint) {
+            return false;
+        }
+        let (state, _) = self.state_without_drill(pool, endpoint);
+        state == EndpointState::Up
     }
 
     /// Returns the states of a pool's endpoints, in pool order.
@@ -211,23 +249,24 @@ impl State {
     /// to prefer working endpoints. An endpoint counts as drained if it would be up without the override of its region.
     /// All other endpoints count as forced down, which makes them the last choice.
     pub fn endpoint_states(&self, pool: &Pool) -> Vec<EndpointState> {
-        let states = pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0);
-        let states: Vec<EndpointState> = states.collect();
-        if states.iter().any(|state| *state <= EndpointState::Sick) {
+        let states: Vec<EndpointState> =
+            pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0).collect();
+        if !states.iter().all(|state| state.is_taken_out()) {
             return states;
         }
-        let is_up = |endpoint: &Endpoint| {
-            let own = self.overrides.get(&OverrideTarget::Endpoint(endpoint.id.clone()));
-            own.map_or_else(
-                || self.is_healthy(pool, endpoint),
-                |own| own.kind == OverrideKind::ForceUp,
-            )
+
+        pool.endpoints.iter().map(|endpoint| self.state_as_last_resort(pool, endpoint)).collect()
+    }
+
+    /// Ranks an endpoint of a pool in which all endpoints are taken out. Returns `Drained`, the better rank, if the
+    /// endpoint's own override is a force-up, or if the endpoint is healthy and has no override of its own.
+    fn state_as_last_resort(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
+        let target = OverrideTarget::Endpoint(endpoint.id.clone());
+        let would_be_up = match self.overrides.get(&target) {
+            Some(own) => own.kind == OverrideKind::ForceUp,
+            None => self.is_healthy(pool, endpoint),
         };
-        let last = |endpoint| match is_up(endpoint) {
-            true => EndpointState::Drained,
-            false => EndpointState::ForcedDown,
-        };
-        pool.endpoints.iter().map(last).collect()
+        if would_be_up { EndpointState::Drained } else { EndpointState::ForcedDown }
     }
 
     /// Returns the override that applies to an endpoint. The narrowest override takes precedence: first the endpoint's,
@@ -243,43 +282,58 @@ impl State {
         if self.overrides.is_empty() {
             return None;
         }
-        let mut matching = self.overrides_for(pool, endpoint);
-        let first = matching.next()?;
-        let takes_out = |(entry, _): &(&Override, StateSource)| entry.kind != OverrideKind::ForceUp;
-        if takes_out(&first) { Some(first) } else { matching.find(takes_out).or(Some(first)) }
+
+        let mut narrowest_force_up = None;
+        for (entry, source) in self.overrides_for(pool, endpoint) {
+            if entry.kind != OverrideKind::ForceUp {
+                return Some((entry, source));
+            }
+            if narrowest_force_up.is_none() {
+                narrowest_force_up = Some((entry, source));
+            }
+        }
+        narrowest_force_up
     }
 
-    /// Returns all overrides that apply to an endpoint, narrowest first.
+    /// Returns the override in force on each target that covers an endpoint, narrowest first.
+    ///
+    /// If a node without a quorum has rescued the endpoint, omits the overrides that expire by the time of the rescue.
     pub(super) fn overrides_for(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,
     ) -> impl Iterator<Item = (&Override, StateSource)> + use<'_> {
         let rescued_ms = self.rescued.get(&endpoint.id);
-        OverrideTarget::covering(pool, endpoint)
-            .filter_map(|(target, source)| Some((self.overrides.get(&target)?, source)))
-            .filter(move |(set, _)| !rescued_ms.is_some_and(|at_ms| set.has_expired(*at_ms)))
+        OverrideTarget::covering(pool, endpoint).filter_map(move |(target, source)| {
+            let entry = self.overrides.get(&target)?;
+            let counts_as_expired = rescued_ms.is_some_and(|at_ms| entry.has_expired(*at_ms));
+            if counts_as_expired { None } else { Some((entry, source)) }
+        })
     }
 
+    /// Returns an endpoint's state by its overrides and its committed health alone. Ignores drills, weights, uplinks
+    /// and the steered name behind an alias.
     pub(crate) fn state_without_drill(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,
     ) -> (EndpointState, StateSource) {
-        let state_for = |kind: OverrideKind| match kind {
-            OverrideKind::ForceUp => EndpointState::Up,
-            OverrideKind::ForceDown => EndpointState::ForcedDown,
-            OverrideKind::Drain => EndpointState::Drained,
-        };
         if let Some((entry, source)) = self.override_for(pool, endpoint) {
-            return (state_for(entry.kind), source);
+            let state = match entry.kind {
+                OverrideKind::ForceUp => EndpointState::Up,
+                OverrideKind::ForceDown => EndpointState::ForcedDown,
+                OverrideKind::Drain => EndpointState::Drained,
+            };
+            return (state, source);
         }
         if !pool.is_monitored(endpoint) {
             return (EndpointState::Up, StateSource::NoMonitor);
         }
+
         match self.health.agreed.get(&endpoint.id) {
             None => (EndpointState::Up, StateSource::NoVerdictYet),
             Some(health) if health.up => (EndpointState::Up, StateSource::Probes),
+            // A new endpoint that has to wait for its first verdict is stored as down.
             Some(_) if self.awaiting_verdict.contains(&endpoint.id) => {
                 (EndpointState::Sick, StateSource::NoVerdictYet)
             }

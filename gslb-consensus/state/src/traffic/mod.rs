@@ -1,5 +1,24 @@
-//! Traffic controls for regions (weights, shifts, overrides, manual failback, slow start and load shedding), and the effective
-//! endpoint state that results from them.
+//! The controls that move traffic at run time, and the effective state of endpoints and regions that results from them.
+//!
+//! ```text
+//! sender    command                          stored by         combined by
+//!
+//! operator  set_override, clear_override, -> overrides, stack -> endpoint_state -+
+//!           by_address, by_app                                   (with health)   |
+//! operator  set_weight --------------------> weights, weight_expiry -------------+
+//! leader    set_load_shedding -------------> load_shedding -+                    +-> region_in_pool
+//! leader    error_shares (ShedErrors) -----> error_shares --+--> reductions -----+
+//! schedule  -------------------------------> slow_start ----+    (with drills)   |
+//! schedule  -------------------------------> failback ---------------------------+
+//!
+//! operator  shift_pool --------------------> shifts -> the share of each pool in a name's answers
+//! ```
+//!
+//! A command checks its input and changes a table of `State`. `crate::schedule` then recomputes the derived tables of
+//! `failback` and `slow_start`. Overrides, weights and shifts can also expire in cluster time.
+//!
+//! `endpoint_state`, `reductions` and `region_in_pool` store nothing. They compute their results from the tables, for
+//! answers, status reports and safety rules.
 
 pub(crate) mod endpoint_state;
 pub(crate) mod load_shedding;

@@ -1,7 +1,7 @@
 //! Health overrides, each with a reason, an owner and an optional expiry.
 
 use super::{ClearOverride, OverrideAddresses, SetOverride};
-use crate::command::change::{Scope, Sender, or_none};
+use crate::command::change::{NONE, Scope, Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::{Command, Feature, Reply, Revision, State};
@@ -56,8 +56,17 @@ pub struct Override {
 impl Override {
     /// Returns an override without an author, a reason or an expiry.
     pub fn anonymous(kind: OverrideKind) -> Self {
-        let (reason, owner, since_ms, expires_ms, changed, stacked, app) = Default::default();
-        Self { kind, reason, owner, since_ms, expires_ms, changed, stacked, app, for_app: None }
+        Self {
+            kind,
+            reason: String::new(),
+            owner: String::new(),
+            since_ms: 0,
+            expires_ms: None,
+            changed: Revision::default(),
+            stacked: Vec::new(),
+            app: None,
+            for_app: None,
+        }
     }
 
     /// Returns an override that the current command sets for `for_ms`, or until it is cleared.
@@ -78,10 +87,13 @@ impl Override {
         }
     }
 
-    /// Compares two overrides without their revisions, which an undo can renew.
+    /// Returns whether two overrides have the same kind, owner, reason and expiry. Ignores their revisions, which an
+    /// undo can renew.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        (self.kind, &self.owner, &self.reason, self.expires_ms)
-            == (other.kind, &other.owner, &other.reason, other.expires_ms)
+        self.kind == other.kind
+            && self.owner == other.owner
+            && self.reason == other.reason
+            && self.expires_ms == other.expires_ms
     }
 
     pub(crate) fn has_expired(&self, now_ms: u64) -> bool {
@@ -117,9 +129,9 @@ impl OverrideTarget {
             Self::Region(_) => Vec::new(),
             Self::Pool(_, region) => vec![Self::Region(region.clone())],
             Self::Endpoint(id) => {
-                let covering =
-                    config.endpoint(id).into_iter().flat_map(|(pool, it)| Self::covering(pool, it));
-                covering.skip(1).map(|(wider, _)| wider).collect()
+                let Some((pool, endpoint)) = config.endpoint(id) else { return Vec::new() };
+                // The first covering target is the endpoint itself.
+                Self::covering(pool, endpoint).skip(1).map(|(wider, _)| wider).collect()
             }
         }
     }
@@ -132,6 +144,7 @@ impl OverrideTarget {
         }
     }
 
+    /// Refuses a target that the configuration lacks.
     pub(super) fn check(&self, config: &Config) -> Result<(), Reply> {
         if self.exists(config) {
             return Ok(());
@@ -145,6 +158,7 @@ impl OverrideTarget {
         refuse!(NotFound, message)
     }
 
+    /// Returns the scope of a change to this target. The scope of an unknown endpoint is empty.
     pub(crate) fn scope(&self, state: &State) -> Scope {
         match self {
             Self::Region(region) => Scope::Traffic(region.clone(), None),
@@ -179,6 +193,24 @@ impl fmt::Display for OverrideKind {
     }
 }
 
+/// One override, with the targets that are reported together.
+struct OverrideGroup<'o> {
+    first_target: &'o OverrideTarget,
+    entry: &'o Override,
+    /// All endpoints of the group. Empty if the target cannot be grouped.
+    endpoints: Vec<&'o EndpointId>,
+}
+
+impl OverrideGroup<'_> {
+    fn describe_targets(&self) -> String {
+        if self.endpoints.len() > 1 {
+            format!("endpoints {}", OverrideAddresses::list(&self.endpoints))
+        } else {
+            self.first_target.to_string()
+        }
+    }
+}
+
 impl State {
     /// Resolves an ID to a region or an endpoint, which share one namespace.
     pub fn override_target(&self, id: &str) -> Option<OverrideTarget> {
@@ -198,29 +230,45 @@ impl State {
         self.all_overrides().filter_map(|(_, entry)| entry.expires_ms).min()
     }
 
+    /// Removes the expired overrides and settles the affected pools. Returns the expiries for the audit trail.
     pub(crate) fn expire_overrides(&mut self) -> Vec<Expired> {
-        let now = self.time_ms;
-        let has_ended = |o: &Override| o.expires_ms.is_some_and(|at| at <= now);
-        let ended = self.all_overrides().filter(|(_, entry)| has_ended(entry));
-        let scopes: Vec<Scope> = ended.clone().map(|(target, _)| target.scope(self)).collect();
-        let expired = |(targets, entry): (String, &Override)| {
-            let mut staying = self.overrides.values().filter(|top| !has_ended(top));
-            let after = staying.find(|top| top.stacked.contains(entry)).map(Override::describe);
-            let object = format!("{} {targets}", entry.kind);
-            Expired { object, before: entry.describe(), after: or_none(after) }
-        };
-        let ended: Vec<Expired> = self.group_overrides(ended).into_iter().map(expired).collect();
-        if !ended.is_empty() {
-            Arc::make_mut(&mut self.overrides).retain(|_, top| {
-                top.stacked.retain(|entry| !has_ended(entry));
-                !has_ended(top)
-            });
-            match scopes.as_slice() {
-                [one] => self.settle_settings(one),
-                _ => self.settle_settings(&Scope::Cluster),
-            }
+        let now_ms = self.time_ms;
+        let expired: Vec<(&OverrideTarget, &Override)> =
+            self.all_overrides().filter(|(_, entry)| entry.has_expired(now_ms)).collect();
+        if expired.is_empty() {
+            return Vec::new();
         }
-        ended
+
+        let scope = match expired.as_slice() {
+            [(target, _)] => target.scope(self),
+            _ => Scope::Cluster,
+        };
+        let mut records = Vec::new();
+        for (targets, entry) in self.group_overrides(expired.into_iter()) {
+            records.push(self.describe_override_expiry(&targets, entry));
+        }
+
+        // No stacked override outlasts the one in force, so the whole stack ends with that override.
+        Arc::make_mut(&mut self.overrides).retain(|_, top| {
+            top.stacked.retain(|entry| !entry.has_expired(now_ms));
+            !top.has_expired(now_ms)
+        });
+        self.settle_settings(&scope);
+        records
+    }
+
+    /// Describes the expiry of an override that is still stored. If it is stacked below an override that stays, the
+    /// record names that override as the result.
+    fn describe_override_expiry(&self, targets: &str, expired: &Override) -> Expired {
+        let staying = self
+            .overrides
+            .values()
+            .find(|top| !top.has_expired(self.time_ms) && top.stacked.contains(expired));
+        Expired {
+            object: format!("{} {targets}", expired.kind),
+            before: expired.describe(),
+            after: or_none(staying.map(Override::describe)),
+        }
     }
 
     /// Returns each override with a description of its target. From format generation 15 on, the endpoints that got the
@@ -229,59 +277,68 @@ impl State {
         &self,
         overrides: impl Iterator<Item = (&'o OverrideTarget, &'o Override)>,
     ) -> Vec<(String, &'o Override)> {
-        let mut groups: Vec<(&OverrideTarget, &Override, Vec<&EndpointId>)> = Vec::new();
+        let mut groups: Vec<OverrideGroup<'o>> = Vec::new();
         let mut positions = BTreeMap::new();
         for (target, entry) in overrides {
-            match target {
-                OverrideTarget::Endpoint(id) if self.has(Feature::AddressOverrides) => {
-                    let key = (entry.changed, entry.describe());
-                    let at = *positions.entry(key).or_insert(groups.len());
-                    match groups.get_mut(at) {
-                        Some((_, _, ids)) => ids.push(id),
-                        None => groups.push((target, entry, vec![id])),
-                    }
+            let mut new_group =
+                OverrideGroup { first_target: target, entry, endpoints: Vec::new() };
+            if let OverrideTarget::Endpoint(id) = target
+                && self.has(Feature::AddressOverrides)
+            {
+                // The revision identifies the command. A new key gets the position of the group that is added below.
+                let key = (entry.changed, entry.describe());
+                let position = *positions.entry(key).or_insert(groups.len());
+                if let Some(group) = groups.get_mut(position) {
+                    group.endpoints.push(id);
+                    continue;
                 }
-                _ => groups.push((target, entry, Vec::new())),
+                new_group.endpoints.push(id);
             }
+            groups.push(new_group);
         }
-        let described = groups.into_iter().map(|(target, entry, ids)| match ids.len() {
-            0 | 1 => (target.to_string(), entry),
-            _ => (format!("endpoints {}", OverrideAddresses::list(&ids)), entry),
-        });
-        described.collect()
+
+        groups.iter().map(|group| (group.describe_targets(), group.entry)).collect()
     }
 
     /// Describes the overrides of a target for the audit trail. Returns "none" if it has none.
     pub(crate) fn describe_override(&self, target: &OverrideTarget) -> String {
-        let describe = |top: &Override| Vec::from_iter(top.all().map(Override::describe));
-        or_none(self.overrides.get(target).map(|top| describe(top).join("; and ")))
+        let Some(top) = self.overrides.get(target) else { return NONE.to_owned() };
+        let texts: Vec<String> = top.all().map(Override::describe).collect();
+        texts.join("; and ")
     }
 
     /// Describes the overrides of several targets for the audit trail. Targets with the same overrides share an entry.
     pub(super) fn describe_overrides(&self, targets: &[OverrideTarget]) -> String {
-        let mut groups: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let mut names_by_text: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for target in targets {
-            groups.entry(self.describe_override(target)).or_default().push(target.in_list());
+            let text = self.describe_override(target);
+            names_by_text.entry(text).or_default().push(target.in_list());
         }
-        let describe = |(text, names): (&String, &Vec<String>)| {
-            format!("{}: {text}", OverrideAddresses::list(names))
-        };
-        let mut parts: Vec<String> = groups.iter().take(DESCRIBED_MAX).map(describe).collect();
-        let omitted: usize = groups.values().skip(DESCRIBED_MAX).map(Vec::len).sum();
-        parts.extend((omitted > 0).then(|| format!("{omitted} more with other overrides")));
+
+        let mut parts = Vec::new();
+        for (text, names) in names_by_text.iter().take(DESCRIBED_MAX) {
+            parts.push(format!("{}: {text}", OverrideAddresses::list(names)));
+        }
+        let omitted: usize = names_by_text.values().skip(DESCRIBED_MAX).map(Vec::len).sum();
+        if omitted > 0 {
+            parts.push(format!("{omitted} more with other overrides"));
+        }
         parts.join("; ")
     }
 
+    /// Returns the command that sets the override in force on a target again, for its remaining duration. Returns a
+    /// `clear` if the target has no override.
     pub(super) fn override_command(&self, target: &OverrideTarget) -> Command {
         let target = target.clone();
-        match self.overrides.get(&target) {
-            None => Command::ClearOverride(ClearOverride { target, reason: String::new() }),
-            Some(entry) => {
-                let (kind, reason) = (entry.kind, entry.reason.clone());
-                let for_ms = entry.expires_ms.map(|at| at.saturating_sub(self.time_ms));
-                Command::SetOverride(SetOverride { target, kind, reason, for_ms })
-            }
-        }
+        let Some(entry) = self.overrides.get(&target) else {
+            return Command::ClearOverride(ClearOverride { target, reason: String::new() });
+        };
+        Command::SetOverride(SetOverride {
+            target,
+            kind: entry.kind,
+            reason: entry.reason.clone(),
+            for_ms: entry.expires_ms.map(|at_ms| at_ms.saturating_sub(self.time_ms)),
+        })
     }
 
     /// Returns a description of the override and the revision of its last change.

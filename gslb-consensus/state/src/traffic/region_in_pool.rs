@@ -12,7 +12,9 @@ pub struct RegionInPool {
     pub up: usize,
     /// Number of endpoints that pass their probes, ignoring overrides.
     pub healthy: usize,
+    /// Number of endpoints that the region has in the pool.
     pub declared: usize,
+    /// Number of endpoints that must be up for the region to be up.
     pub needs: usize,
     /// The effective weight, either configured or set at run time.
     pub weight: u16,
@@ -45,12 +47,16 @@ impl RegionInPool {
         self.healthy >= self.needs
     }
 
+    /// Returns why no client is steered to the region, or `None` if it is up and awaits no failback.
     pub fn out_reason(&self) -> Option<OutReason> {
-        match (self.is_up(), self.is_healthy(), self.awaits_failback) {
-            (true, _, false) => None,
-            (_, false, _) => Some(OutReason::Down),
-            (_, true, true) => Some(OutReason::AwaitsFailback),
-            (false, true, false) => Some(OutReason::TakenOut),
+        if self.is_up() && !self.awaits_failback {
+            None
+        } else if !self.is_healthy() {
+            Some(OutReason::Down)
+        } else if self.awaits_failback {
+            Some(OutReason::AwaitsFailback)
+        } else {
+            Some(OutReason::TakenOut)
         }
     }
 
@@ -58,9 +64,16 @@ impl RegionInPool {
     pub fn has_full_traffic(&self) -> bool {
         self.out_reason().is_none() && self.kept >= FULL_SHARE
     }
+
+    fn count_endpoint(&mut self, is_up: bool, is_healthy: bool) {
+        self.up += usize::from(is_up);
+        self.healthy += usize::from(is_healthy);
+        self.declared += 1;
+    }
 }
 
 impl State {
+    /// Returns the status of each region that has endpoints in a pool.
     pub fn regions_in<'p>(&self, pool: &'p Pool) -> BTreeMap<&'p RegionId, RegionInPool> {
         self.regions_if(pool, |endpoint| self.is_endpoint_served(pool, endpoint))
     }
@@ -74,38 +87,36 @@ impl State {
         let mut regions: BTreeMap<&RegionId, RegionInPool> = BTreeMap::new();
         for endpoint in &pool.endpoints {
             let region = &endpoint.region;
-            let found = regions.entry(region).or_insert_with(|| self.empty_region(pool, region));
-            found.up += usize::from(is_up(endpoint));
-            found.healthy += usize::from(self.is_healthy(pool, endpoint));
-            found.declared += 1;
+            let status = regions.entry(region).or_insert_with(|| self.empty_region(pool, region));
+            status.count_endpoint(is_up(endpoint), self.is_healthy(pool, endpoint));
         }
-        regions
-            .values_mut()
-            .for_each(|region| region.needs = pool.required_endpoints(region.declared));
+
+        // The minimum can be a share of the region's endpoints, so it needs their final number.
+        for status in regions.values_mut() {
+            status.needs = pool.required_endpoints(status.declared);
+        }
         regions
     }
 
     /// Returns the status of one region of a pool. A region without endpoints in the pool is not up.
     pub fn region_in(&self, pool: &Pool, region: &RegionId) -> RegionInPool {
-        let mut found = self.empty_region(pool, region);
+        let mut status = self.empty_region(pool, region);
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region) {
-            found.up += usize::from(self.is_endpoint_served(pool, endpoint));
-            found.healthy += usize::from(self.is_healthy(pool, endpoint));
-            found.declared += 1;
+            let is_up = self.is_endpoint_served(pool, endpoint);
+            status.count_endpoint(is_up, self.is_healthy(pool, endpoint));
         }
-        found.needs = pool.required_endpoints(found.declared);
-        found
+        status.needs = pool.required_endpoints(status.declared);
+        status
     }
 
     /// Returns the status of the endpoints of a pool that declare `site`. One of them is enough for the site to be up.
     pub fn site_in(&self, pool: &Pool, site: &RegionId) -> RegionInPool {
-        let mut found = RegionInPool { needs: 1, ..self.empty_region(pool, site) };
+        let mut status = RegionInPool { needs: 1, ..self.empty_region(pool, site) };
         for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.has_site(site)) {
-            found.up += usize::from(self.is_endpoint_served(pool, endpoint));
-            found.healthy += usize::from(self.is_healthy(pool, endpoint));
-            found.declared += 1;
+            let is_up = self.is_endpoint_served(pool, endpoint);
+            status.count_endpoint(is_up, self.is_healthy(pool, endpoint));
         }
-        found
+        status
     }
 
     /// Returns a region's status with all endpoint counts at zero.

@@ -39,14 +39,21 @@ impl RuntimeWeight {
     pub(crate) fn plain(&self) -> Self {
         Self { is_dial: false, expiry: None, ..self.clone() }
     }
+
+    /// Returns whether the region exists, and still has the configured weight on which this weight is based.
+    fn matches_configured(&self, config: &Config, region: &RegionId) -> bool {
+        config.regions.get(region).is_some_and(|region| region.weight == self.declared)
+    }
 }
 
 /// The target of a runtime weight: a region, optionally limited to one pool.
 pub type WeightKey = (Option<PoolId>, RegionId);
 
 pub(crate) fn describe_weight((pool, region): &WeightKey, weight: u16) -> String {
-    let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
-    format!("weight {weight} of region {region}{pool}")
+    match pool {
+        Some(pool) => format!("weight {weight} of region {region} in pool {pool}"),
+        None => format!("weight {weight} of region {region}"),
+    }
 }
 
 /// The runtime weights of regions, either for all pools or for one pool.
@@ -79,17 +86,20 @@ impl Weights {
 
     /// Changes a runtime weight, if it is set.
     pub(crate) fn update(&mut self, key: WeightKey, change: impl FnOnce(&mut RuntimeWeight)) {
-        let mut weight = self.get(&key).cloned();
-        weight.as_mut().map(change);
-        self.put(key, weight);
+        let Some(mut weight) = self.get(&key).cloned() else { return };
+        change(&mut weight);
+        self.put(key, Some(weight));
     }
 
     /// Returns all runtime weights in the order of their keys.
     pub fn iter(&self) -> impl Iterator<Item = (WeightKey, &RuntimeWeight)> {
-        let regions = self.regions.iter().map(|(region, set)| ((None, region.clone()), set));
-        let pools = self.pools.iter();
-        regions
-            .chain(pools.map(|((pool, region), set)| ((Some(pool.clone()), region.clone()), set)))
+        let of_regions =
+            self.regions.iter().map(|(region, weight)| ((None, region.clone()), weight));
+        let of_pools = self
+            .pools
+            .iter()
+            .map(|((pool, region), weight)| ((Some(pool.clone()), region.clone()), weight));
+        of_regions.chain(of_pools)
     }
 
     pub fn is_dial(&self, key: &WeightKey) -> bool {
@@ -108,25 +118,27 @@ impl Weights {
         self.iter().filter_map(|(key, set)| Some((key, set.expiry.as_deref()?)))
     }
 
+    /// Stores a runtime weight as it is. `None` clears the weight.
     pub fn put(&mut self, key: WeightKey, weight: Option<RuntimeWeight>) {
         match (key, weight) {
-            ((None, region), Some(weight)) => drop(self.regions.insert(region, weight)),
-            ((None, region), None) => drop(self.regions.remove(&region)),
-            ((Some(pool), region), Some(weight)) => {
-                self.pools.insert((pool, region), weight);
-            }
-            ((Some(pool), region), None) => drop(self.pools.remove(&(pool, region))),
-        }
+            ((None, region), Some(weight)) => self.regions.insert(region, weight),
+            ((None, region), None) => self.regions.remove(&region),
+            ((Some(pool), region), Some(weight)) => self.pools.insert((pool, region), weight),
+            ((Some(pool), region), None) => self.pools.remove(&(pool, region)),
+        };
+    }
+
+    /// Returns the runtime weight that applies to a region in a pool: the pool's own, or else the region's.
+    fn in_effect(&self, pool: &PoolId, region: &RegionId) -> Option<&RuntimeWeight> {
+        let of_pool = self.pools.get(&(pool.clone(), region.clone()));
+        of_pool.or_else(|| self.regions.get(region))
     }
 
     /// Drops the runtime weights whose configured weight has changed or whose region or pool was removed.
     pub(crate) fn reconcile(&mut self, config: &Config) {
-        let is_valid = |region: &RegionId, weight: &RuntimeWeight| {
-            config.regions.get(region).is_some_and(|r| r.weight == weight.declared)
-        };
-        self.regions.retain(|region, weight| is_valid(region, weight));
+        self.regions.retain(|region, weight| weight.matches_configured(config, region));
         self.pools.retain(|(pool, region), weight| {
-            is_valid(region, weight) && config.pool_reaches(pool, region)
+            weight.matches_configured(config, region) && config.pool_reaches(pool, region)
         });
     }
 }
@@ -139,17 +151,18 @@ impl Dial {
     pub const WHOLE: Self = Self(1_000_000);
     pub const ZERO: Self = Self(0);
 
-    /// Computes the dial as the ratio of the runtime weight to the configured weight. If the configured weight is 0,
-    /// any non-zero runtime weight keeps all traffic.
+    /// Computes the dial as the ratio of the runtime weight to the configured weight, at most [`Self::WHOLE`]. If the
+    /// configured weight is 0, any non-zero runtime weight keeps all traffic.
     pub fn from_weights(runtime: u16, declared: u16) -> Self {
-        match (runtime, declared) {
-            (0, _) => Self(0),
-            (_, 0) => Self::WHOLE,
-            _ => {
-                let part = u64::from(runtime) * u64::from(Self::WHOLE.0) / u64::from(declared);
-                Self(u32::try_from(part).unwrap_or(u32::MAX)).min(Self::WHOLE)
-            }
+        if runtime == 0 {
+            return Self::ZERO;
         }
+        if declared == 0 {
+            return Self::WHOLE;
+        }
+
+        let millionths = u64::from(runtime) * u64::from(Self::WHOLE.0) / u64::from(declared);
+        Self(u32::try_from(millionths).unwrap_or(u32::MAX)).min(Self::WHOLE)
     }
 
     /// Returns the dial for `part` of `whole`. The result is never 0, because only weight 0 makes a region a last
@@ -162,7 +175,10 @@ impl Dial {
     /// Returns the fraction of `value` that the dial keeps, rounded down. The result is 0 only if a factor is 0.
     pub fn scale(self, value: u64) -> u64 {
         let product = value * u64::from(self.0);
-        (product / u64::from(Self::WHOLE.0)).max(product.min(1))
+        if product == 0 {
+            return 0;
+        }
+        (product / u64::from(Self::WHOLE.0)).max(1)
     }
 
     /// Returns the product of two dials.
@@ -177,9 +193,12 @@ impl Dial {
 }
 
 impl State {
+    /// Returns a region's effective weight in a pool: its runtime weight, or else its configured weight.
     pub fn weight(&self, pool: &PoolId, region: &RegionId) -> u16 {
-        let of_pool = self.weights.pools.get(&(pool.clone(), region.clone()));
-        of_pool.map_or_else(|| self.region_weight(region), |w| w.weight)
+        match self.weights.in_effect(pool, region) {
+            Some(runtime) => runtime.weight,
+            None => self.configured_region_weight(region),
+        }
     }
 
     /// Returns the weight that determines a region's share of a pool's traffic. By default, this is the region's
@@ -189,37 +208,57 @@ impl State {
     /// scales it proportionally: for example, halving the region's weight also halves its weight in the pool.
     pub fn share(&self, pool: &Pool, region: &RegionId) -> u16 {
         let weight = self.weight(&pool.id, region);
-        let Some(share) = pool.weights.get(region) else { return weight };
-        let declared = self.config.regions.get(region).map_or(0, |region| region.weight);
-        // Scale all weights up when any runtime weight is set, so that fractions are not lost to rounding.
-        let is_declared = self.weights.regions.is_empty() && self.weights.pools.is_empty();
+        let Some(&weight_in_pool) = pool.weights.get(region) else { return weight };
+        if weight == 0 || weight_in_pool == 0 {
+            return 0;
+        }
+
+        let mut share = self.pool_weight_factor(pool) * u64::from(weight_in_pool);
+        let declared = self.configured_region_weight(region);
+        if declared > 0 {
+            share = share * u64::from(weight) / u64::from(declared);
+        }
+
+        // Rounding must not lead to 0, which would make the region a last resort.
+        u16::try_from(share.max(1)).unwrap_or(u16::MAX)
+    }
+
+    /// Returns the factor for all weights that the traffic file sets in a pool. While any runtime weight is set, the
+    /// factor scales them up, so that fractions are not lost to rounding.
+    fn pool_weight_factor(&self, pool: &Pool) -> u64 {
+        if self.weights.regions.is_empty() && self.weights.pools.is_empty() {
+            return 1;
+        }
         let largest = pool.weights.values().copied().max().unwrap_or(1).max(1);
-        let unit = if is_declared { 1 } else { u64::from((WEIGHT_MAX / largest).max(1)) };
-        let part = match (weight, declared) {
-            (0, _) => return 0,
-            (_, 0) => unit * u64::from(*share),
-            _ => unit * u64::from(*share) * u64::from(weight) / u64::from(declared),
-        };
-        u16::try_from(part.max(u64::from(*share > 0))).unwrap_or(u16::MAX)
+        u64::from((WEIGHT_MAX / largest).max(1))
     }
 
     /// Returns the fraction of its steered traffic that a region keeps in a pool.
     pub fn dial(&self, pool: &PoolId, region: &RegionId) -> Dial {
-        let own = self.weights.pools.get(&(pool.clone(), region.clone()));
-        let runtime = own.or_else(|| self.weights.regions.get(region)).filter(|set| set.is_dial);
-        runtime.map_or(Dial::WHOLE, |runtime| Dial::from_weights(runtime.weight, runtime.declared))
+        match self.weights.in_effect(pool, region) {
+            Some(runtime) if runtime.is_dial => {
+                Dial::from_weights(runtime.weight, runtime.declared)
+            }
+            _ => Dial::WHOLE,
+        }
     }
 
     /// Returns whether an operator has set a region's weight in a pool to 0.
     pub fn has_runtime_weight_0(&self, pool: &PoolId, region: &RegionId) -> bool {
-        let own = self.weights.pools.get(&(pool.clone(), region.clone()));
-        own.or_else(|| self.weights.regions.get(region)).is_some_and(|runtime| runtime.weight == 0)
+        self.weights.in_effect(pool, region).is_some_and(|runtime| runtime.weight == 0)
     }
 
     /// Returns a region's effective weight in pools that have no runtime weight of their own.
     pub fn region_weight(&self, region: &RegionId) -> u16 {
-        let declared = || self.config.regions.get(region).map_or(0, |r| r.weight);
-        self.weights.regions.get(region).map_or_else(declared, |w| w.weight)
+        match self.weights.regions.get(region) {
+            Some(runtime) => runtime.weight,
+            None => self.configured_region_weight(region),
+        }
+    }
+
+    /// Returns a region's weight in the traffic file, or 0 if the region does not exist.
+    fn configured_region_weight(&self, region: &RegionId) -> u16 {
+        self.config.regions.get(region).map_or(0, |region| region.weight)
     }
 }
 

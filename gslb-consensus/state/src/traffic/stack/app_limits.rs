@@ -2,7 +2,7 @@
 
 use crate::command::change::Sender;
 use crate::settings::{Setting, SettingTarget};
-use crate::{Command, Override, OverrideKind, OverrideTarget, Reply, State};
+use crate::{Command, Grant, Override, OverrideKind, OverrideTarget, RefusalCode, Reply, State};
 use gslb_model::AppId;
 use gslb_model::limits::OVERRIDES_MAX;
 
@@ -32,7 +32,10 @@ impl Edit {
 
 impl State {
     /// Checks a change that turned `before` into this state, if its caller is limited to apps. Marks the new overrides
-    /// as those of the app, and puts back the overrides of others that a `clear` has ended.
+    /// as those of the app, and puts back the overrides of others that the change has ended.
+    ///
+    /// Refuses a change that ends an override of others, unless it is a `clear` that also has another effect. A refusal
+    /// does not revert this state.
     pub(crate) fn confine_to_apps(
         &mut self,
         before: &Self,
@@ -41,37 +44,31 @@ impl State {
         by: Sender<'_>,
     ) -> Result<(), Reply> {
         let Some(grant) = before.app_grant(by) else { return Ok(()) };
-        let mut skipped = None;
+
+        let mut first_refusal = None;
         for target in targets {
-            let named = SettingTarget::Endpoints(target.clone());
-            let app =
-                named.app_and_region(before).0.filter(|_| before.acts_for_app(&grant, &named));
-            let Some(app) = app else { continue };
-            let is_foreign = |it: &Override| {
-                !before.may_end(
-                    &grant,
-                    &named,
-                    Setting::of_override(target, it, before).origin.is_protected,
-                )
-            };
-            let (old, mut new) = (before.overrides_on(target), self.overrides_on(target));
-            for added in new.iter_mut().filter(|it| !old.contains(it)) {
-                if edit == Edit::Restore && is_foreign(added) {
-                    return forbid(by, app, "restore", added, target);
-                }
-                if added.kind == OverrideKind::ForceUp
-                    && let Some((wider, set)) = self.wider_drain(target, app)
-                {
-                    return forbid(by, app, "overrule", set, &wider);
-                }
+            let setting_target = SettingTarget::Endpoints(target.clone());
+            let (Some(app), _) = setting_target.app_and_region(before) else { continue };
+            if !before.acts_for_app(&grant, &setting_target) {
+                continue;
+            }
+            let access = AppAccess { before, by, grant: &grant, app, target };
+
+            let old = before.overrides_on(target);
+            let mut new = self.overrides_on(target);
+            for added in new.iter_mut().filter(|entry| !old.contains(entry)) {
+                access.check_added(self, added, edit)?;
                 added.app = Some(app.clone());
             }
-            for ended in old.iter().filter(|it| is_foreign(it)) {
-                if !new.contains(ended) {
-                    skipped = skipped.or_else(|| forbid(by, app, "end", ended, target).err());
-                    new.push(ended.clone());
+
+            // Put back the overrides that the caller may not end.
+            for entry in &old {
+                if access.is_foreign(entry) && !new.contains(entry) {
+                    first_refusal.get_or_insert_with(|| access.refusal("end", entry, target));
+                    new.push(entry.clone());
                 }
             }
+
             self.put_overrides(target, new);
             if self.overrides.len() > before.overrides.len().max(APP_OVERRIDES_MAX) {
                 refuse!(
@@ -80,38 +77,71 @@ impl State {
                 );
             }
         }
-        skipped
-            .filter(|_| edit != Edit::Clear || self.overrides == before.overrides)
-            .map_or(Ok(()), Err)
+
+        let Some(refusal) = first_refusal else { return Ok(()) };
+        let has_cleared_some = edit == Edit::Clear && self.overrides != before.overrides;
+        if has_cleared_some { Ok(()) } else { Err(refusal) }
     }
 
-    /// Returns an override from outside `app` that takes out `target` as part of a wider target.
+    /// Returns an override from outside `app` that takes out `target` as part of a wider target, with that wider target.
     fn wider_drain(
         &self,
         target: &OverrideTarget,
         app: &AppId,
     ) -> Option<(OverrideTarget, &Override)> {
-        let wider = target.wider(&self.config);
-        wider.into_iter().find_map(|wider| {
-            let mut all = self.overrides.get(&wider)?.all();
-            let set =
-                all.find(|it| it.kind != OverrideKind::ForceUp && it.app.as_ref() != Some(app))?;
-            Some((wider, set))
-        })
+        for wider in target.wider(&self.config) {
+            let Some(top) = self.overrides.get(&wider) else { continue };
+            for entry in top.all() {
+                if entry.kind != OverrideKind::ForceUp && entry.app.as_ref() != Some(app) {
+                    return Some((wider, entry));
+                }
+            }
+        }
+        None
     }
 }
 
-fn forbid(
-    by: Sender<'_>,
-    app: &AppId,
-    verb: &str,
-    set: &Override,
-    target: &OverrideTarget,
-) -> Result<(), Reply> {
-    let (actor, Override { kind, owner, reason, .. }) = (by.name, set);
-    refuse!(
-        Forbidden,
-        "{actor} is limited to app {app}, and cannot {verb} the {kind} on {target} (by {owner}: {reason}): ask {owner} \
-         or an operator of that region"
-    )
+/// A caller's access to one target, which the caller may change only by the rights of an app.
+struct AppAccess<'a> {
+    /// The state before the change, which determines the caller's rights.
+    before: &'a State,
+    by: Sender<'a>,
+    grant: &'a Grant,
+    /// The app that owns the target.
+    app: &'a AppId,
+    target: &'a OverrideTarget,
+}
+
+impl AppAccess<'_> {
+    /// Returns whether an override of the target is protected from the caller.
+    fn is_foreign(&self, entry: &Override) -> bool {
+        let setting = Setting::of_override(self.target, entry, self.before);
+        !self.before.may_end(self.grant, &setting.target, setting.origin.is_protected)
+    }
+
+    /// Refuses an added override if it restores a protected override, or if it forces up a target that others have taken
+    /// out in the state `after`.
+    fn check_added(&self, after: &State, added: &Override, edit: Edit) -> Result<(), Reply> {
+        if edit == Edit::Restore && self.is_foreign(added) {
+            return Err(self.refusal("restore", added, self.target));
+        }
+        if added.kind == OverrideKind::ForceUp
+            && let Some((wider, drain)) = after.wider_drain(self.target, self.app)
+        {
+            return Err(self.refusal("overrule", drain, &wider));
+        }
+        Ok(())
+    }
+
+    /// Returns the refusal of an attempt to end, restore or overrule the override `entry` on `target`.
+    fn refusal(&self, verb: &str, entry: &Override, target: &OverrideTarget) -> Reply {
+        let actor = self.by.name;
+        let app = self.app;
+        let Override { kind, owner, reason, .. } = entry;
+        let message = format!(
+            "{actor} is limited to app {app}, and cannot {verb} the {kind} on {target} (by {owner}: {reason}): ask {owner} \
+             or an operator of that region"
+        );
+        Reply::refused(RefusalCode::Forbidden, message)
+    }
 }

@@ -34,7 +34,7 @@ impl Override {
 
     /// Returns whether an override of `kind` by `author` replaces this one, instead of being stacked with it.
     pub(crate) fn yields_to(&self, kind: OverrideKind, author: &str) -> bool {
-        self.owner == author || [self.kind, kind].contains(&OverrideKind::ForceUp)
+        self.owner == author || self.kind == OverrideKind::ForceUp || kind == OverrideKind::ForceUp
     }
 }
 
@@ -77,20 +77,26 @@ impl Command {
 }
 
 impl Proposal {
-    /// Returns the revision in `clear --expect`, if an override of that revision exists.
+    /// Returns the revision in `clear --expect`, if one of the command's targets has an override of that revision.
+    /// Returns `None` for any other command, and if overrides do not stack yet.
     pub(crate) fn cleared_revision(&self, state: &State) -> Option<Revision> {
         let Some(LastChange::At(revision)) = self.expect else { return None };
+        if !state.has(Feature::StackedOverrides) || !self.command.clears_overrides() {
+            return None;
+        }
+
         let targets = self.command.override_targets(state);
-        let mut all = targets.iter().flat_map(|target| state.overrides_on(target));
-        let is_clear = state.has(Feature::StackedOverrides) && self.command.clears_overrides();
-        (is_clear && all.any(|it| it.changed == revision)).then_some(revision)
+        let mut overrides = targets.iter().flat_map(|target| state.overrides_on(target));
+        overrides.any(|entry| entry.changed == revision).then_some(revision)
     }
 
     /// Returns the revision in `drain --expect` or `force --expect`.
     fn replaced_revision(&self, state: &State) -> Option<Revision> {
         let Some(LastChange::At(revision)) = self.expect else { return None };
-        (state.has(Feature::NamedReplacement) && !self.command.clears_overrides())
-            .then_some(revision)
+        if !state.has(Feature::NamedReplacement) || self.command.clears_overrides() {
+            return None;
+        }
+        Some(revision)
     }
 
     /// Applies the command, and keeps the overrides that `clear --expect` or an app's caller must not end.
@@ -104,46 +110,55 @@ impl Proposal {
             return self.command.change().apply(state, by);
         }
         let before = state.clone();
+
         // End the named override first, which makes room in a full stack.
-        if let Some(named) = self.replaced_revision(&before) {
-            state.end_revision(&before, &targets, named);
+        if let Some(replaced) = self.replaced_revision(&before) {
+            state.end_revision(&before, &targets, replaced);
             // The new override is stacked with those that the caller may not end, so a refusal is no error.
             let _ = state.confine_to_apps(&before, &targets, Edit::Clear, by);
         }
+
         self.command.change().apply(state, by)?;
-        if let Some(only) = self.cleared_revision(&before) {
-            state.end_revision(&before, &targets, only);
+
+        // A `clear` has ended all overrides of its targets. With `--expect`, those of other revisions return.
+        if let Some(cleared) = self.cleared_revision(&before) {
+            state.end_revision(&before, &targets, cleared);
         }
-        state.confine_to_apps(&before, &targets, Edit::of(&self.command), by).map(|()| None)
+        state.confine_to_apps(&before, &targets, Edit::of(&self.command), by)?;
+        Ok(None)
     }
 }
 
 impl State {
     /// Returns each override of a target on its own, starting with the one in force.
     pub fn overrides_on(&self, target: &OverrideTarget) -> Vec<Override> {
-        let all = self.overrides.get(target).into_iter().flat_map(Override::all);
-        all.map(|it| Override { stacked: Vec::new(), ..it.clone() }).collect()
+        let Some(top) = self.overrides.get(target) else { return Vec::new() };
+        top.all().map(|entry| Override { stacked: Vec::new(), ..entry.clone() }).collect()
     }
 
-    /// Replaces all overrides of a target.
+    /// Replaces all overrides of a target. The override that lasts longest comes into force. Among those with the same
+    /// expiry, a drain comes after the other kinds, and then the oldest comes first.
     pub(crate) fn put_overrides(&mut self, target: &OverrideTarget, mut all: Vec<Override>) {
-        all.sort_by_key(|it| {
-            (Reverse(it.expires_ms.unwrap_or(u64::MAX)), it.kind == OverrideKind::Drain, it.changed)
+        all.sort_by_key(|entry| {
+            let ends_ms = entry.expires_ms.unwrap_or(u64::MAX);
+            let is_drain = entry.kind == OverrideKind::Drain;
+            (Reverse(ends_ms), is_drain, entry.changed)
         });
-        let (overrides, mut all) = (Arc::make_mut(&mut self.overrides), all.into_iter());
-        match all.next() {
-            Some(top) => {
-                overrides.insert(target.clone(), Override { stacked: all.collect(), ..top })
-            }
-            None => overrides.remove(target),
-        };
+
+        let overrides = Arc::make_mut(&mut self.overrides);
+        let mut sorted = all.into_iter();
+        if let Some(top) = sorted.next() {
+            overrides.insert(target.clone(), Override { stacked: sorted.collect(), ..top });
+        } else {
+            overrides.remove(target);
+        }
     }
 
     /// Gives each target the overrides that it has in `before`, except those that were set at `revision`.
     fn end_revision(&mut self, before: &Self, targets: &[OverrideTarget], revision: Revision) {
         for target in targets {
             let mut kept = before.overrides_on(target);
-            kept.retain(|it| it.changed != revision);
+            kept.retain(|entry| entry.changed != revision);
             self.put_overrides(target, kept);
         }
     }
@@ -155,12 +170,15 @@ impl State {
         kind: OverrideKind,
         author: &str,
     ) -> Vec<Override> {
+        if !self.has(Feature::StackedOverrides) {
+            return Vec::new();
+        }
         let mut others = self.overrides_on(target);
-        others.retain(|it| self.has(Feature::StackedOverrides) && !it.yields_to(kind, author));
+        others.retain(|entry| !entry.yields_to(kind, author));
         others
     }
 
-    /// Sets an override, and ends those that it replaces.
+    /// Sets an override, and ends those that it replaces. Refuses the override if the target's stack is full.
     pub(crate) fn add_override(
         &mut self,
         target: &OverrideTarget,
@@ -181,16 +199,18 @@ impl State {
 
     /// Returns the scope of a change to targets that each lie within one pool.
     pub(crate) fn scope_of_targets(&self, targets: &[OverrideTarget]) -> Scope {
-        let pools = targets.iter().filter_map(|target| match target.scope(self).within() {
-            Scope::Within(region, pool) => Some((pool?, region)),
-            _ => None,
-        });
-        Scope::Pools(pools.collect::<BTreeSet<_>>().into_iter().collect())
+        let mut pools = BTreeSet::new();
+        for target in targets {
+            if let Scope::Within(region, Some(pool)) = target.scope(self).within() {
+                pools.insert((pool, region));
+            }
+        }
+        Scope::Pools(pools.into_iter().collect())
     }
 
     /// Returns the revision of the newest override of a target.
     pub(crate) fn newest_override(&self, target: &OverrideTarget) -> Option<Revision> {
-        self.overrides.get(target)?.all().map(|it| it.changed).max()
+        self.overrides.get(target)?.all().map(|entry| entry.changed).max()
     }
 
     /// Puts back the overrides that an apply dropped at `ended_ms`, each for the duration that it had left.
@@ -198,11 +218,19 @@ impl State {
         // A cluster that was restored from an older backup format cannot store a stack or an app yet.
         let stacked = std::mem::take(&mut top.stacked);
         let mut all = vec![top];
-        all.extend(stacked.into_iter().filter(|_| self.has(Feature::StackedOverrides)));
-        for at_ms in all.iter_mut().filter_map(|it| it.expires_ms.as_mut()) {
-            *at_ms = self.time_ms.saturating_add(at_ms.saturating_sub(ended_ms));
+        if self.has(Feature::StackedOverrides) {
+            all.extend(stacked);
         }
-        all.iter_mut().for_each(|it| it.app = it.app.take().filter(|_| self.has(Feature::Apps)));
+        if !self.has(Feature::Apps) {
+            for entry in &mut all {
+                entry.app = None;
+            }
+        }
+
+        for expires_ms in all.iter_mut().filter_map(|entry| entry.expires_ms.as_mut()) {
+            let remaining_ms = expires_ms.saturating_sub(ended_ms);
+            *expires_ms = self.time_ms.saturating_add(remaining_ms);
+        }
         self.renew_revision(&mut all);
         self.put_overrides(target, all);
     }

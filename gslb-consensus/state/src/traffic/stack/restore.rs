@@ -16,7 +16,9 @@ type Groups = Vec<(Override, Vec<OverrideTarget>)>;
 pub struct RestoreOverrides {
     /// The target as the change named it, such as `region fra` or `address 192.0.2.1`.
     subject: String,
+    /// The overrides that the change has set.
     ends: Groups,
+    /// The overrides that the change has ended.
     restores: Groups,
     /// If the change named an app: that app, the region, and the pools that the app had there.
     #[serde(with = "optional")]
@@ -41,20 +43,23 @@ impl Change for RestoreOverrides {
         })
     }
 
+    /// Ends the overrides in `ends`, and then adds those in `restores`.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         for (ended, target) in pairs(&self.ends) {
             let mut kept = state.overrides_on(target);
-            kept.retain(|it| !it.is_same(ended));
+            kept.retain(|entry| !entry.is_same(ended));
             state.put_overrides(target, kept);
         }
-        let mut by_target: BTreeMap<&OverrideTarget, Vec<Override>> = BTreeMap::new();
-        for (restored, target) in pairs(&self.restores) {
-            by_target.entry(target).or_default().push(restored.clone());
-        }
-        for (target, mut restored) in by_target {
+
+        // Whether an override gets a new revision depends on how many return to its target.
+        for (target, entries) in by_target(&self.restores) {
+            let mut restored: Vec<Override> = entries.into_iter().cloned().collect();
             state.renew_revision(&mut restored);
-            restored.into_iter().try_for_each(|it| state.add_override(target, it))?;
+            for entry in restored {
+                state.add_override(target, entry)?;
+            }
         }
+
         if state.overrides.len() > OVERRIDES_MAX {
             refuse!(Limit, "there would be more than {OVERRIDES_MAX} overrides");
         }
@@ -77,12 +82,16 @@ impl RestoreOverrides {
             Command::RestoreOverrides(restore) => restore.subject.clone(),
             _ => return None,
         };
+
         // An emergency change keeps the endpoints that its node found, which can differ from those of `command`.
         let targets = before.overrides.keys().chain(after.overrides.keys());
-        let changed = targets.filter(|it| before.overrides.get(it) != after.overrides.get(it));
-        let changed = changed.collect();
-        let (ends, restores) = (only_in(after, before, &changed), only_in(before, after, &changed));
-        let app = match command {
+        let changed: BTreeSet<&OverrideTarget> = targets
+            .filter(|target| before.overrides.get(target) != after.overrides.get(target))
+            .collect();
+        let ends = only_in(after, before, &changed);
+        let restores = only_in(before, after, &changed);
+
+        let named_app = match command {
             Command::OverrideApp(change) if after.has(Feature::AppSettings) => {
                 Some((&change.app, &change.region))
             }
@@ -91,8 +100,8 @@ impl RestoreOverrides {
             }
             _ => None,
         };
-        let app =
-            app.map(|(app, region)| (app.clone(), region.clone(), after.app_pools_in(app, region)));
+        let app = named_app
+            .map(|(app, region)| (app.clone(), region.clone(), after.app_pools_in(app, region)));
         Some(Self { subject, ends, restores, app })
     }
 
@@ -102,30 +111,48 @@ impl RestoreOverrides {
         if !state.has(Feature::StackedOverrides) || undo.override_targets(state).is_empty() {
             return Ok(undo);
         }
+
+        // Apply the undo to a copy in which overrides do not stack.
         let mut undone = State { generation: Generation::FIFTEENTH, ..state.clone() };
         undo.change().apply(&mut undone, Sender { name: actor, caller: None })?;
-        Ok(Self::undoing(&undo, &undone, state).map_or(undo, Command::RestoreOverrides))
+
+        // The command that reverts a change from `undone` to `state` has the effect of the old undo.
+        match Self::undoing(&undo, &undone, state) {
+            Some(restore) => Ok(Command::RestoreOverrides(restore)),
+            None => Ok(undo),
+        }
     }
 
     /// Drops the overrides that cannot return, because they have expired or their target is gone. The overrides of an app
     /// follow its pools.
     #[must_use]
     pub(crate) fn in_state(mut self, state: &State) -> Self {
-        if let Some((app, region, known)) = &self.app {
-            let later =
-                state.app_pools_in(app, region).into_iter().filter(|pool| !known.contains(pool));
-            let later =
-                Vec::from_iter(later.map(|pool| OverrideTarget::Pool(pool, region.clone())));
-            for (set, targets) in self.ends.iter_mut().chain(&mut self.restores) {
-                targets.retain(|target| target.exists(&state.config));
-                targets.extend(later.iter().filter(|_| set.for_app.as_ref() == Some(app)).cloned());
-            }
-        }
+        self.follow_pools_of_app(state);
         self.restores.retain_mut(|(restored, targets)| {
             targets.retain(|target| target.exists(&state.config));
             !targets.is_empty() && !restored.has_expired(state.time_ms)
         });
         self
+    }
+
+    /// Drops the targets that are gone, and extends the overrides of the whole app to the pools that the app has gained
+    /// since the change. Does nothing if the change named no app.
+    fn follow_pools_of_app(&mut self, state: &State) {
+        let Some((app, region, known_pools)) = &self.app else { return };
+
+        let mut new_targets = Vec::new();
+        for pool in state.app_pools_in(app, region) {
+            if !known_pools.contains(&pool) {
+                new_targets.push(OverrideTarget::Pool(pool, region.clone()));
+            }
+        }
+
+        for (entry, targets) in self.ends.iter_mut().chain(&mut self.restores) {
+            targets.retain(|target| target.exists(&state.config));
+            if entry.for_app.as_ref() == Some(app) {
+                targets.extend_from_slice(&new_targets);
+            }
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -134,22 +161,24 @@ impl RestoreOverrides {
 
     /// Returns whether an override to end is gone, or one to restore would replace a newer one.
     pub(crate) fn conflicts_with(&self, state: &State) -> bool {
-        let ends: BTreeMap<&OverrideTarget, Vec<&Override>> =
-            pairs(&self.ends).fold(BTreeMap::new(), |mut all, (ended, target)| {
-                all.entry(target).or_default().push(ended);
-                all
-            });
-        let is_gone = |(ended, target): (&Override, &OverrideTarget)| {
-            !state.overrides_on(target).iter().any(|it| it.is_same(ended))
-        };
-        let replaces = |(restored, target): (&Override, &OverrideTarget)| {
-            let ends = |it: &Override| {
-                ends.get(target).into_iter().flatten().any(|ended| it.is_same(ended))
-            };
-            let all = state.overrides.get(target).into_iter().flat_map(Override::all);
-            all.filter(|it| !ends(it)).any(|it| it.yields_to(restored.kind, &restored.owner))
-        };
-        pairs(&self.ends).any(is_gone) || pairs(&self.restores).any(replaces)
+        for (ended, target) in pairs(&self.ends) {
+            if !state.overrides_on(target).iter().any(|entry| entry.is_same(ended)) {
+                return true;
+            }
+        }
+
+        let ends_by_target = by_target(&self.ends);
+        for (restored, target) in pairs(&self.restores) {
+            let Some(top) = state.overrides.get(target) else { continue };
+            let ends = ends_by_target.get(target).map(Vec::as_slice).unwrap_or_default();
+            for current in top.all() {
+                let ends_anyway = ends.iter().any(|ended| current.is_same(ended));
+                if !ends_anyway && current.yields_to(restored.kind, &restored.owner) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     pub(crate) fn only_clears(&self) -> bool {
@@ -158,8 +187,8 @@ impl RestoreOverrides {
 
     /// Returns the target that the command takes out, if the change named one target.
     pub(crate) fn taken_out(&self) -> Option<&OverrideTarget> {
-        let takes_out = self.restores.iter().any(|(it, _)| it.kind != OverrideKind::ForceUp);
-        self.named_target().filter(|_| takes_out)
+        let takes_out = self.restores.iter().any(|(entry, _)| entry.kind != OverrideKind::ForceUp);
+        if takes_out { self.named_target() } else { None }
     }
 
     pub(super) fn targets(&self) -> Vec<OverrideTarget> {
@@ -168,11 +197,11 @@ impl RestoreOverrides {
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        match self.named_target().map(|target| target.scope(state)) {
-            Some(scope) if self.only_clears() => scope.within(),
-            Some(scope) => scope,
-            None => state.scope_of_targets(&self.targets()),
-        }
+        let Some(target) = self.named_target() else {
+            return state.scope_of_targets(&self.targets());
+        };
+        let scope = target.scope(state);
+        if self.only_clears() { scope.within() } else { scope }
     }
 
     /// Returns the target if the change named it, and `None` if the change stood for a set of targets.
@@ -186,14 +215,28 @@ fn pairs(groups: &Groups) -> impl Iterator<Item = (&Override, &OverrideTarget)> 
     groups.iter().flat_map(|(entry, targets)| targets.iter().map(move |target| (entry, target)))
 }
 
-/// Returns the overrides of `targets` that `state` has and `other` lacks.
+/// Regroups overrides by their target.
+fn by_target(groups: &Groups) -> BTreeMap<&OverrideTarget, Vec<&Override>> {
+    let mut overrides: BTreeMap<&OverrideTarget, Vec<&Override>> = BTreeMap::new();
+    for (entry, target) in pairs(groups) {
+        overrides.entry(target).or_default().push(entry);
+    }
+    overrides
+}
+
+/// Returns the overrides of `targets` that `state` has and `other` lacks. Overrides with the same revision and
+/// description form one group.
 fn only_in(state: &State, other: &State, targets: &BTreeSet<&OverrideTarget>) -> Groups {
     let mut groups = BTreeMap::new();
     for &target in targets {
-        let others = other.overrides_on(target);
-        for entry in state.overrides_on(target).into_iter().filter(|it| !others.contains(it)) {
+        let in_other = other.overrides_on(target);
+        for entry in state.overrides_on(target) {
+            if in_other.contains(&entry) {
+                continue;
+            }
             let key = (entry.changed, entry.describe());
-            groups.entry(key).or_insert((entry, Vec::new())).1.push(target.clone());
+            let (_, group_targets) = groups.entry(key).or_insert((entry, Vec::new()));
+            group_targets.push(target.clone());
         }
     }
     groups.into_values().collect()
