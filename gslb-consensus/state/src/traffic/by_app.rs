@@ -32,26 +32,10 @@ impl Change for OverrideApp {
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let (targets, Self { app, region, .. }) = (self.targets(state), self);
-        state.check_app_in(Some(app), region)?;
-        let Some(kind) = self.kind else {
-            if self.reason.len() > REASON_LEN_MAX {
-                refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
-            } else if self.has_nothing_to_clear(state) {
-                refuse!(NotFound, "there is no override on {}", self.describe_target());
-            }
-            targets.iter().for_each(|target| state.put_overrides(target, Vec::new()));
-            return Ok(None);
-        };
-        check_reason_and_duration(&self.reason, self.for_ms)?;
-        let for_app = state.has(Feature::AppSettings).then(|| app.clone());
-        let new = Override { for_app, ..Override::new(kind, &self.reason, self.for_ms, state, by) };
-        targets.iter().try_for_each(|target| state.add_override(target, new.clone()))?;
-        if state.overrides.len() > OVERRIDES_MAX {
-            refuse!(
-                Limit,
-                "there would be more than {OVERRIDES_MAX} overrides, with one for each pool of the app"
-            );
+        state.check_app_in(Some(&self.app), &self.region)?;
+        match self.kind {
+            Some(kind) => self.set(kind, state, by)?,
+            None => self.clear(state)?,
         }
         Ok(None)
     }
@@ -64,8 +48,8 @@ impl OverrideApp {
     }
 
     pub(crate) fn targets(&self, state: &State) -> Vec<OverrideTarget> {
-        let target = |pool| OverrideTarget::Pool(pool, self.region.clone());
-        self.pools(state).into_iter().map(target).collect()
+        let pools = self.pools(state);
+        pools.into_iter().map(|pool| OverrideTarget::Pool(pool, self.region.clone())).collect()
     }
 
     /// Returns whether the command is a `clear` of existing pools without an override.
@@ -73,7 +57,7 @@ impl OverrideApp {
         let targets = self.targets(state);
         self.kind.is_none()
             && !targets.is_empty()
-            && !targets.iter().any(|it| state.overrides.contains_key(it))
+            && !targets.iter().any(|target| state.overrides.contains_key(target))
     }
 
     pub fn describe_target(&self) -> String {
@@ -82,5 +66,41 @@ impl OverrideApp {
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
         state.scope_of_targets(&self.targets(state))
+    }
+
+    /// Adds the same override to the region in each pool of the app.
+    fn set(&self, kind: OverrideKind, state: &mut State, by: Sender<'_>) -> Result<(), Reply> {
+        check_reason_and_duration(&self.reason, self.for_ms)?;
+
+        let mut new = Override::new(kind, &self.reason, self.for_ms, state, by);
+        if state.has(Feature::AppSettings) {
+            new.for_app = Some(self.app.clone());
+        }
+        for target in self.targets(state) {
+            state.add_override(&target, new.clone())?;
+        }
+
+        if state.overrides.len() > OVERRIDES_MAX {
+            refuse!(
+                Limit,
+                "there would be more than {OVERRIDES_MAX} overrides, with one for each pool of the app"
+            );
+        }
+        Ok(())
+    }
+
+    /// Ends all overrides of the region in each pool of the app. Refuses the command if there are none.
+    fn clear(&self, state: &mut State) -> Result<(), Reply> {
+        if self.reason.len() > REASON_LEN_MAX {
+            refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
+        }
+        if self.has_nothing_to_clear(state) {
+            refuse!(NotFound, "there is no override on {}", self.describe_target());
+        }
+
+        for target in self.targets(state) {
+            state.put_overrides(&target, Vec::new());
+        }
+        Ok(())
     }
 }

@@ -3,6 +3,7 @@
 use super::OverrideTarget;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Command, Feature, Generation, Reply, State};
+use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -43,13 +44,19 @@ impl ClearOverride {
 
 impl State {
     /// Returns a hint for an operator who tries to clear a region-wide override that does not exist. The hint names a
-    /// drill or a narrower override in that region, and explains how to end it.
+    /// drill or a narrower override in that region, and explains how to end it. Returns `None` if the region has
+    /// neither, or if the target is not a region.
     pub fn hint_for_clear(&self, target: &OverrideTarget) -> Option<String> {
         let OverrideTarget::Region(region) = target else { return None };
         if let Some(drill) = self.drills.running.values().find(|drill| drill.region == *region) {
             return Some(format!("; drill {0} runs on it: gslbctl drill stop {0}", drill.id));
         }
-        self.overrides.keys().find_map(|target| match target {
+        self.overrides.keys().find_map(|other| self.hint_about_override(other, region))
+    }
+
+    /// Returns the hint that names the override on `target`, or `None` if `target` is not a part of `region`.
+    fn hint_about_override(&self, target: &OverrideTarget, region: &RegionId) -> Option<String> {
+        match target {
             OverrideTarget::Pool(pool, other) if other == region => {
                 Some(format!("; one stands on pool {pool}: gslbctl clear {region} --pool {pool}"))
             }
@@ -61,6 +68,6 @@ impl State {
                 is_here.then(|| format!("; one stands on endpoint {id}: gslbctl clear {id}"))
             }
             _ => None,
-        })
+        }
     }
 }

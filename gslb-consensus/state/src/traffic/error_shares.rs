@@ -43,40 +43,63 @@ impl Change for ShedErrors {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let config = Arc::clone(&state.config);
-        for &ErrorStep { ref key, kept, errors_per_mille } in &self.steps {
-            let last = Arc::make_mut(&mut state.error_shares).remove(key);
-            let pool = config.pools.get(&key.0).filter(|it| it.reaches(&key.1));
-            let Some(pool) = pool.filter(|_| (1..FULL_SHARE).contains(&kept)) else { continue };
-            let share = match last {
-                Some(last) if last.kept <= kept => ErrorShare { kept, ..last },
-                Some(last) => ErrorShare { kept, errors_per_mille, ..last },
-                None => {
-                    pool.endpoints
-                        .iter()
-                        .filter(|it| it.region == key.1)
-                        .for_each(|it| state.start_settling(&it.id));
-                    ErrorShare { kept, errors_per_mille, since_ms: state.time_ms }
-                }
-            };
-            Arc::make_mut(&mut state.error_shares).insert(key.clone(), share);
-            state.watch_moves(pool);
+        for step in &self.steps {
+            step.apply(state);
         }
         Ok(None)
     }
 }
 
+impl ErrorStep {
+    /// Stores the region's new share. Ends the shedding instead if the share is not from 1 to 999, or if the pool no
+    /// longer reaches the region.
+    fn apply(&self, state: &mut State) {
+        let Self { kept, errors_per_mille, .. } = *self;
+        let (pool, region) = &self.key;
+        let previous = Arc::make_mut(&mut state.error_shares).remove(&self.key);
+
+        let config = Arc::clone(&state.config);
+        let Some(pool) = config.pools.get(pool) else { return };
+        if !pool.reaches(region) || !(1..FULL_SHARE).contains(&kept) {
+            return;
+        }
+
+        let share = match previous {
+            // Only a decrease records its error rate.
+            Some(previous) if previous.kept <= kept => ErrorShare { kept, ..previous },
+            Some(previous) => ErrorShare { kept, errors_per_mille, ..previous },
+            None => {
+                // The start of the shedding shortens the TTL, as a failure does.
+                for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region)
+                {
+                    state.start_settling(&endpoint.id);
+                }
+                ErrorShare { kept, errors_per_mille, since_ms: state.time_ms }
+            }
+        };
+        Arc::make_mut(&mut state.error_shares).insert(self.key.clone(), share);
+        state.watch_moves(pool);
+    }
+}
+
 impl State {
-    /// Returns the share that a region keeps because of failed requests, unless an operator has forced it up.
+    /// Returns the share that a region keeps because of failed requests. Returns `None` if the region sheds nothing, if
+    /// the pool has manual failback, or if all endpoints of the region are forced up.
     pub fn error_share(&self, pool: &PoolId, region: &RegionId) -> Option<ErrorShare> {
         if self.error_shares.is_empty() {
             return None;
         }
         let share = *self.error_shares.get(&(pool.clone(), region.clone()))?;
-        let pool = self.config.pools.get(pool).filter(|it| !self.has_manual_failback(&it.id))?;
-        pool.endpoints
+        let pool = self.config.pools.get(pool)?;
+        if self.has_manual_failback(&pool.id) {
+            return None;
+        }
+
+        let is_forced_up = pool
+            .endpoints
             .iter()
-            .any(|it| it.region == *region && !self.is_forced(pool, it, OverrideKind::ForceUp))
-            .then_some(share)
+            .filter(|endpoint| endpoint.region == *region)
+            .all(|endpoint| self.is_forced(pool, endpoint, OverrideKind::ForceUp));
+        if is_forced_up { None } else { Some(share) }
     }
 }

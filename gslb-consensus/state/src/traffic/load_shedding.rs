@@ -18,7 +18,10 @@ impl State {
     /// Like [`Self::load_shedding_share`], for one pool. A pool with manual failback may keep more.
     pub(super) fn load_shedding_share_in(&self, pool: &PoolId, region: &RegionId) -> u16 {
         let Some(kept) = self.load_shedding.get(region) else { return FULL_SHARE };
-        *self.manual_shares.get(region).filter(|_| self.has_manual_failback(pool)).unwrap_or(kept)
+        match self.manual_shares.get(region) {
+            Some(manual_share) if self.has_manual_failback(pool) => *manual_share,
+            _ => *kept,
+        }
     }
 
     /// Returns the shares that apply in pools with manual failback, for the regions that shed load there.
@@ -36,14 +39,14 @@ impl State {
 
     /// Ends load shedding for regions that no longer have a capacity or limits configured.
     pub(crate) fn forget_load_shedding(&mut self) {
-        if self.load_shedding.keys().any(|region| !self.can_shed_load(region)) {
-            let retained =
-                self.load_shedding.iter().filter(|(region, _)| self.can_shed_load(region));
-            self.load_shedding =
-                Arc::new(retained.map(|(region, kept)| (region.clone(), *kept)).collect());
-            Arc::make_mut(&mut self.manual_shares)
-                .retain(|region, _| self.load_shedding.contains_key(region));
+        if self.load_shedding.keys().all(|region| self.can_shed_load(region)) {
+            return;
         }
+
+        let mut shares = BTreeMap::clone(&self.load_shedding);
+        shares.retain(|region, _| self.can_shed_load(region));
+        Arc::make_mut(&mut self.manual_shares).retain(|region, _| shares.contains_key(region));
+        self.load_shedding = Arc::new(shares);
     }
 
     pub(super) fn can_shed_load(&self, region: &RegionId) -> bool {

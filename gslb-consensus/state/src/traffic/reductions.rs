@@ -40,7 +40,8 @@ impl State {
         let drill = self.drill_on(pool, region).map(|drill| (Cause::Drill(drill.id), drill.keep));
         let capacity = (Cause::Capacity, self.load_shedding_share_in(pool, region));
         let slow_start = (Cause::SlowStart, self.slow_start_share(pool, region));
-        let errors = self.error_share(pool, region).map(|it| (Cause::Errors(it), it.kept));
+        let errors = self.error_share(pool, region).map(|share| (Cause::Errors(share), share.kept));
+
         let all = [drill, errors, Some(capacity), Some(slow_start)];
         all.into_iter().flatten().filter(|(_, kept)| *kept < FULL_SHARE)
     }
@@ -49,12 +50,15 @@ impl State {
     /// reduce it to 0.
     pub fn kept_share(&self, pool: &PoolId, region: &RegionId) -> u16 {
         let whole = u32::from(FULL_SHARE);
-        let (mut kept, mut floor) = (whole, 1);
-        for (_, part) in self.reductions(pool, region) {
-            kept = kept * u32::from(part) / whole;
-            floor = floor.min(part);
+        let mut kept = whole;
+        for (_, share) in self.reductions(pool, region) {
+            if share == 0 {
+                return 0;
+            }
+            kept = kept * u32::from(share) / whole;
         }
-        // The product never exceeds the full share, so it fits in a `u16`.
-        u16::try_from(kept).unwrap_or(FULL_SHARE).max(floor)
+
+        // The product never exceeds the full share, so it fits in a `u16`. Rounding must not take the region out.
+        u16::try_from(kept).unwrap_or(FULL_SHARE).max(1)
     }
 }

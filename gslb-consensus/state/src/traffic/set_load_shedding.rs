@@ -23,11 +23,37 @@ pub struct SetLoadShedding {
 
 /// Describes how much traffic each region sheds.
 fn describe_shedding(kept: &BTreeMap<RegionId, u16>) -> String {
-    let shed = |(region, kept): (&RegionId, &u16)| {
+    let mut parts = Vec::new();
+    for (region, kept) in kept {
         let shed = FULL_SHARE.saturating_sub(*kept);
-        format!("{region} sheds {}.{} %", shed / 10, shed % 10)
-    };
-    kept.iter().map(shed).collect::<Vec<_>>().join(", ")
+        parts.push(format!("{region} sheds {}.{} %", shed / 10, shed % 10));
+    }
+    parts.join(", ")
+}
+
+/// Describes the load shedding of a state for the audit trail.
+fn describe_state(state: &State) -> String {
+    let kept = &state.load_shedding;
+    if !state.has(Feature::PlainWording) {
+        return describe_state_before_plain_wording(kept);
+    }
+    if kept.is_empty() { "no region sheds load".to_owned() } else { describe_shedding(kept) }
+}
+
+fn describe_state_before_plain_wording(kept: &BTreeMap<RegionId, u16>) -> String {
+    if kept.is_empty() {
+        "every region keeps all its answers".to_owned()
+    } else {
+        format!("kept, per mille: {kept:?}")
+    }
+}
+
+fn summary_before_plain_wording(kept: &BTreeMap<RegionId, u16>) -> String {
+    let mut parts = Vec::new();
+    for (region, kept) in kept {
+        parts.push(format!("{region} keeps {}.{} %", kept / 10, kept % 10));
+    }
+    format!("for their capacity {}", parts.join(", "))
 }
 
 impl SetLoadShedding {
@@ -37,6 +63,7 @@ impl SetLoadShedding {
 }
 
 impl Change for SetLoadShedding {
+    /// Describes the new shares in the wording of a format generation.
     fn summary(&self, generation: Generation) -> String {
         if self.kept.is_empty() {
             return worded!(
@@ -45,32 +72,17 @@ impl Change for SetLoadShedding {
                 "every region keeps all its answers again"
             );
         }
-        if generation.has(Feature::PlainWording) {
-            return format!("load shedding: {}", describe_shedding(&self.kept));
+        if !generation.has(Feature::PlainWording) {
+            return summary_before_plain_wording(&self.kept);
         }
-        let kept = self.kept.iter();
-        let kept =
-            kept.map(|(region, kept)| format!("{region} keeps {}.{} %", kept / 10, kept % 10));
-        format!("for their capacity {}", kept.collect::<Vec<_>>().join(", "))
+        format!("load shedding: {}", describe_shedding(&self.kept))
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let describe = |state: &State| {
-            let kept = &state.load_shedding;
-            if !state.has(Feature::PlainWording) {
-                return match kept.is_empty() {
-                    true => "every region keeps all its answers".to_owned(),
-                    false => format!("kept, per mille: {kept:?}"),
-                };
-            }
-            match kept.is_empty() {
-                true => "no region sheds load".to_owned(),
-                false => describe_shedding(kept),
-            }
-        };
-        describe_both(before, after, describe)
+        describe_both(before, after, describe_state)
     }
 
+    /// Replaces the shares of all regions. Refuses a region without a capacity or limits, and a share out of range.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         for (region, kept) in &self.kept {
             if !state.can_shed_load(region) {
@@ -85,6 +97,7 @@ impl Change for SetLoadShedding {
                 refuse!(Invalid, "{share} is not within the kept share of {region} and 1000");
             }
         }
+
         state.load_shedding = Arc::new(self.kept.clone());
         state.manual_shares = Arc::new(self.manual_shares.clone());
         Ok(None)

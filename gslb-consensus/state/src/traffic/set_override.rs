@@ -46,8 +46,8 @@ impl SetOverride {
     pub(crate) fn later_by(mut self, passed_ms: u64) -> Command {
         self.for_ms = self.for_ms.map(|ms| ms.saturating_sub(passed_ms));
         if self.for_ms == Some(0) {
-            let (target, reason) = (self.target, String::new());
-            return Command::ClearOverride(ClearOverride { target, reason });
+            let clear = ClearOverride { target: self.target, reason: String::new() };
+            return Command::ClearOverride(clear);
         }
         Command::SetOverride(self)
     }
@@ -62,6 +62,7 @@ impl SetOverride {
     }
 }
 
+/// Refuses an override whose reason is blank or too long, or whose duration is 0 or too long.
 pub(super) fn check_reason_and_duration(reason: &str, for_ms: Option<u64>) -> Result<(), Reply> {
     if reason.trim().is_empty() || reason.len() > REASON_LEN_MAX {
         refuse!(

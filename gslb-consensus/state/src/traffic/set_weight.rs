@@ -54,39 +54,51 @@ pub enum AfterExpiry {
 }
 
 impl Change for SetWeight {
+    /// Returns the change in the form of its command line.
     fn summary(&self, _: Generation) -> String {
-        let app = self.app.as_ref().map_or(String::new(), |app| format!(" for app {app}"));
-        let pool = self.pool.as_ref().map_or(app, |pool| format!(" for pool {pool}"));
-        let limit = self.limit.as_ref().map_or(String::new(), |limit| match limit.then {
-            AfterExpiry::Previous => format!(" --for {}", format_ms(limit.for_ms)),
-            AfterExpiry::Fixed(_) => " until its original expiry".to_owned(),
-        });
+        let scope = match (&self.pool, &self.app) {
+            (Some(pool), _) => format!(" for pool {pool}"),
+            (None, Some(app)) => format!(" for app {app}"),
+            (None, None) => String::new(),
+        };
+        let limit = match &self.limit {
+            Some(TimeLimit { for_ms, then: AfterExpiry::Previous }) => {
+                format!(" --for {}", format_ms(*for_ms))
+            }
+            Some(TimeLimit { then: AfterExpiry::Fixed(_), .. }) => {
+                " until its original expiry".to_owned()
+            }
+            None => String::new(),
+        };
+
         match self.weight {
-            Some(weight) => format!("set-weight {} {weight}{pool}{limit}", self.region),
+            Some(weight) => format!("set-weight {} {weight}{scope}{limit}", self.region),
             None if self.sets_any() => format!("restore the weights of {}", self.target()),
-            None => format!("set-weight {} --clear{pool}", self.region),
+            None => format!("set-weight {} --clear{scope}", self.region),
         }
     }
 
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
         describe_both(before, after, |state| {
-            let texts = BTreeSet::from_iter(
-                self.keys(state).iter().map(|key| state.describe_weight_of(key)),
-            );
-            OverrideAddresses::list(&Vec::from_iter(texts))
+            let distinct: BTreeSet<String> =
+                self.keys(state).iter().map(|key| state.describe_weight_of(key)).collect();
+            OverrideAddresses::list(&Vec::from_iter(distinct))
         })
     }
 
+    /// Sets or clears the weight of the region, or of the region in one pool or in each pool of an app.
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let Some(region) = state.config.regions.get(&self.region) else {
             refuse!(NotFound, "there is no region {}", self.region);
         };
         self.check(state)?;
         let declared = region.weight;
+
         if !self.earlier.is_empty() {
             self.restore(state, declared);
             return Ok(None);
         }
+
         let runtime = self.weight.map(|weight| RuntimeWeight {
             weight,
             declared,
@@ -96,27 +108,42 @@ impl Change for SetWeight {
             changed: state.revision(),
             ..RuntimeWeight::default()
         });
+
+        // The pools of an app share the new weight, but each returns to its own weight after the expiry.
         for part in self.parts(state) {
             let expiry = self.limit.as_ref().map(|limit| WeightExpiry {
                 at_ms: state.time_ms.saturating_add(limit.for_ms),
                 previous: part.returning_weight(state),
             });
-            Arc::make_mut(&mut state.weights).set(
-                part.key(),
-                runtime.clone(),
-                self.is_dial(),
-                expiry,
-            );
+            let weights = Arc::make_mut(&mut state.weights);
+            weights.set(part.key(), runtime.clone(), self.is_dial(), expiry);
         }
         Ok(None)
+    }
+}
+
+/// Returns a saved weight as of `now_ms`: the weight itself, or its previous weight if it has expired. Returns `None`
+/// if it has expired and has no previous weight.
+fn weight_at(saved: &RuntimeWeight, now_ms: u64) -> Option<RuntimeWeight> {
+    match saved.expiry.as_deref() {
+        Some(expiry) if expiry.at_ms <= now_ms => expiry.clone().into_previous(),
+        _ => Some(saved.clone()),
     }
 }
 
 impl SetWeight {
     /// Returns the command that sets or clears the traffic dial of a whole region.
     pub fn new(region: RegionId, weight: Option<u16>) -> Self {
-        let (pool, reason, limit, app, earlier) = Default::default();
-        Self { region, pool, weight, reason, dial: true, limit, app, earlier }
+        Self {
+            region,
+            pool: None,
+            weight,
+            reason: String::new(),
+            dial: true,
+            limit: None,
+            app: None,
+            earlier: Vec::new(),
+        }
     }
 
     pub fn target(&self) -> SettingTarget {
@@ -138,8 +165,9 @@ impl SetWeight {
         self.parts(state).iter().map(Self::key).collect()
     }
 
+    /// Returns whether the command sets or restores at least one runtime weight.
     pub(crate) fn sets_any(&self) -> bool {
-        self.weight.is_some() || self.earlier.iter().any(|(_, it)| it.is_some())
+        self.weight.is_some() || self.earlier.iter().any(|(_, weight)| weight.is_some())
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
@@ -149,48 +177,74 @@ impl SetWeight {
         }
     }
 
-    /// Gives each pool its earlier weight. A later pool of the app gets the earlier weight of the whole app.
+    /// Gives each pool its earlier weight. If that weight has expired since, the pool gets the weight that follows it.
     fn restore(&self, state: &mut State, declared: u16) {
-        let of_app = self
+        let now_ms = state.time_ms;
+        let changed = state.revision();
+
+        // A pool that has joined the app since the change gets the earlier weight of the whole app.
+        let of_whole_app = self
             .earlier
             .iter()
-            .find(|(_, it)| it.as_ref().is_some_and(|it| it.origin.for_app.is_some()));
-        let (now_ms, changed) = (state.time_ms, state.revision());
+            .filter_map(|(_, weight)| weight.as_ref())
+            .find(|weight| weight.origin.for_app.is_some());
+
         for key in self.keys(state) {
-            let found =
-                self.earlier.iter().find(|(pool, _)| key.0.as_ref() == Some(pool)).or(of_app);
-            let weight = found.and_then(|(_, it)| it.clone()).and_then(|mut it| {
-                match it.expiry.take_if(|end| end.at_ms <= now_ms) {
-                    Some(expired) => expired.into_previous(),
-                    None => Some(it),
-                }
-            });
-            Arc::make_mut(&mut state.weights)
-                .put(key, weight.map(|it| RuntimeWeight { declared, changed, ..it }));
+            let (pool, _) = &key;
+            let listed = self.earlier.iter().find(|(other, _)| pool.as_ref() == Some(other));
+            let earlier = match listed {
+                Some((_, weight)) => weight.as_ref(),
+                None => of_whole_app,
+            };
+            let restored = earlier
+                .and_then(|weight| weight_at(weight, now_ms))
+                .map(|weight| RuntimeWeight { declared, changed, ..weight });
+            Arc::make_mut(&mut state.weights).put(key, restored);
         }
     }
 
+    /// Returns the command that restores the weights of the state `before`. The result is never `None`.
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let is_in_app =
-            before.has(Feature::AppSettings) && self.target().app_and_region(before).0.is_some();
-        let keys = self.keys(before).into_iter().filter(|_| is_in_app);
-        let earlier = keys
-            .filter_map(|key| Some((key.0.clone()?, before.weights.get(&key).cloned())))
-            .collect();
+        let earlier = self.weights_within_app(before);
         if self.app.is_some() {
-            return Some(Command::SetWeight(Self {
-                app: self.app.clone(),
-                earlier,
-                ..Self::new(self.region.clone(), None)
-            }));
+            let clear = Self::new(self.region.clone(), None);
+            return Some(Command::SetWeight(Self { app: self.app.clone(), earlier, ..clear }));
         }
-        let dial = before.weights.is_dial(&self.key());
-        let (weight, reason) = (self.current(before).map(|was| was.weight), String::new());
-        let limit = before.weights.expiry(&self.key()).map(|expiry| TimeLimit {
+
+        let key = self.key();
+        let limit = before.weights.expiry(&key).map(|expiry| TimeLimit {
             for_ms: expiry.at_ms.saturating_sub(before.time_ms),
             then: AfterExpiry::Fixed(expiry.previous.clone().map(Box::new)),
         });
-        Some(Command::SetWeight(Self { weight, reason, dial, limit, earlier, ..self.clone() }))
+        Some(Command::SetWeight(Self {
+            weight: self.current(before).map(|current| current.weight),
+            reason: String::new(),
+            dial: before.weights.is_dial(&key),
+            limit,
+            earlier,
+            ..self.clone()
+        }))
+    }
+
+    /// Returns the runtime weight of each pool that the command changes, for [`Self::earlier`]. The result is empty if
+    /// no app owns the target, or if the format generation has no settings of apps.
+    fn weights_within_app(&self, state: &State) -> Vec<(PoolId, Option<RuntimeWeight>)> {
+        if !state.has(Feature::AppSettings) {
+            return Vec::new();
+        }
+        let target = self.target();
+        let (app, _) = target.app_and_region(state);
+        if app.is_none() {
+            return Vec::new();
+        }
+
+        let mut weights = Vec::new();
+        for key in self.keys(state) {
+            if let (Some(pool), _) = &key {
+                weights.push((pool.clone(), state.weights.get(&key).cloned()));
+            }
+        }
+        weights
     }
 
     /// Shortens the temporary weight of an undo by `passed_ms`, so that the weight keeps its original expiry. If that
@@ -203,6 +257,7 @@ impl SetWeight {
         if *for_ms > 0 {
             return self;
         }
+
         let weight = previous.as_ref().map(|previous| previous.runtime.weight);
         let dial = previous.as_ref().is_some_and(|previous| previous.is_dial);
         Self { weight, dial, limit: None, ..self }
@@ -227,11 +282,13 @@ impl SetWeight {
 
     /// Returns the newest of the weights that the command replaces.
     pub fn current<'s>(&self, state: &'s State) -> Option<&'s RuntimeWeight> {
-        self.keys(state).iter().filter_map(|key| state.weights.get(key)).max_by_key(|it| it.changed)
+        let keys = self.keys(state);
+        keys.iter().filter_map(|key| state.weights.get(key)).max_by_key(|weight| weight.changed)
     }
 
+    /// Refuses a weight that is too large, a pool or app without endpoints in the region, and an invalid time limit.
     fn check(&self, state: &State) -> Result<(), Reply> {
-        if self.weight.is_some_and(|w| w > WEIGHT_MAX) {
+        if self.weight.is_some_and(|weight| weight > WEIGHT_MAX) {
             refuse!(Invalid, "a weight is 0 to {WEIGHT_MAX}");
         }
         if let Some(pool) = &self.pool
@@ -240,6 +297,7 @@ impl SetWeight {
             refuse!(NotFound, "there is no pool {pool} with endpoints in region {}", self.region);
         }
         state.check_app_in(self.app.as_ref(), &self.region)?;
+
         let Some(limit) = &self.limit else { return Ok(()) };
         if !state.has(Feature::TemporaryWeights) {
             refuse!(

@@ -31,6 +31,7 @@ pub enum ShiftTo {
 }
 
 impl Change for ShiftPool {
+    /// Returns the change in the form of its command line.
     fn summary(&self, _: Generation) -> String {
         let to = match &self.to {
             ShiftTo::Share { per_mille, for_ms } => {
@@ -48,32 +49,22 @@ impl Change for ShiftPool {
         describe_both(before, after, |state| state.describe_shifts(&self.name, &self.pool))
     }
 
+    /// Replaces the shifts of the pool, together with those that were pinned to them.
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         self.check(state)?;
-        let (now_ms, changed) = (state.time_ms, state.revision());
-        let added = match &self.to {
-            ShiftTo::Share { per_mille, for_ms } => vec![Shift {
-                pool: self.pool.clone(),
-                per_mille: *per_mille,
-                expires_ms: for_ms.map(|ms| now_ms.saturating_add(ms)),
-                actor: by.name.to_owned(),
-                at_ms: now_ms,
-                changed,
-                origin: state.origin(
-                    by,
-                    &SettingTarget::Share(self.name.clone(), self.pool.clone()),
-                    &self.reason,
-                ),
-            }],
-            ShiftTo::Declared => Vec::new(),
-            ShiftTo::Earlier(shifts) => shifts.clone(),
-        };
-        let is_temporary = matches!(self.to, ShiftTo::Share { for_ms: Some(_), .. });
-        let own = self.own_shifts(state);
+
+        let mut added = self.new_shifts(state, by);
+        added.retain(|shift| !shift.has_expired(state.time_ms));
+
+        // A temporary shift only hides the permanent shifts, which return when it expires.
+        let mut replaced = self.own_shifts(state);
+        if matches!(self.to, ShiftTo::Share { for_ms: Some(_), .. }) {
+            replaced.retain(|shift| shift.expires_ms.is_some());
+        }
+
         state.edit_shifts(&self.name, |shifts| {
-            shifts.retain(|it| !own.contains(it) || (is_temporary && it.expires_ms.is_none()));
-            shifts
-                .extend(added.into_iter().filter(|it| it.expires_ms.is_none_or(|at| at > now_ms)));
+            shifts.retain(|shift| !replaced.contains(shift));
+            shifts.extend(added);
             shifts.sort_by_key(|shift| shift.changed);
         });
         Ok(None)
@@ -81,13 +72,34 @@ impl Change for ShiftPool {
 }
 
 impl ShiftPool {
+    /// Returns the shifts that the command sets or restores, including any that have expired.
+    fn new_shifts(&self, state: &State, by: Sender<'_>) -> Vec<Shift> {
+        match &self.to {
+            ShiftTo::Share { per_mille, for_ms } => {
+                let target = SettingTarget::Share(self.name.clone(), self.pool.clone());
+                vec![Shift {
+                    pool: self.pool.clone(),
+                    per_mille: *per_mille,
+                    expires_ms: for_ms.map(|ms| state.time_ms.saturating_add(ms)),
+                    actor: by.name.to_owned(),
+                    at_ms: state.time_ms,
+                    changed: state.revision(),
+                    origin: state.origin(by, &target, &self.reason),
+                }]
+            }
+            ShiftTo::Declared => Vec::new(),
+            ShiftTo::Earlier(shifts) => shifts.clone(),
+        }
+    }
+
     /// Returns the shifts of the pool, and those of other pools that were pinned to them.
     fn own_shifts(&self, state: &State) -> Vec<Shift> {
         let all = state.shifts_of(&self.name);
-        all.iter()
-            .filter(|it| all.iter().any(|own| own.pool == self.pool && own.changed == it.changed))
-            .cloned()
-            .collect()
+
+        // A pinned shift has the revision of its original.
+        let own_revisions: Vec<Revision> =
+            all.iter().filter(|shift| shift.pool == self.pool).map(|shift| shift.changed).collect();
+        all.iter().filter(|shift| own_revisions.contains(&shift.changed)).cloned().collect()
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
@@ -96,8 +108,8 @@ impl ShiftPool {
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let (to, reason) = (ShiftTo::Earlier(self.own_shifts(before)), String::new());
-        Some(Command::ShiftPool(Self { to, reason, ..self.clone() }))
+        let to = ShiftTo::Earlier(self.own_shifts(before));
+        Some(Command::ShiftPool(Self { to, reason: String::new(), ..self.clone() }))
     }
 
     /// Returns a description of the shift and the revision of its last change.
@@ -106,6 +118,8 @@ impl ShiftPool {
         (format!("shift of pool {} in {}", self.pool, self.name), changed)
     }
 
+    /// Refuses a pool that shares no group of the name with another pool, a `--clear` without a shift, and a share or
+    /// duration that is out of range.
     fn check(&self, state: &State) -> Result<(), Reply> {
         let Self { name, pool, .. } = self;
         let Some(steered) = state.config.names.get(name) else {
@@ -121,9 +135,11 @@ impl ShiftPool {
                 "no other pool of {name} serves the clients of pool {pool}: add one to `pools` in the traffic file"
             );
         }
+
         if self.to == ShiftTo::Declared && state.shift_of(name, pool).is_none() {
             refuse!(NotFound, "pool {pool} of {name} has no shift");
         }
+
         let ShiftTo::Share { per_mille, for_ms } = self.to else { return Ok(()) };
         if per_mille > WHOLE_SHARE {
             refuse!(Invalid, "a share is 0% to 100%");

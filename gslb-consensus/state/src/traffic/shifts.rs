@@ -20,6 +20,8 @@ pub(super) const WHOLE_SHARE: u16 = 1000;
 /// The precision of a shift. Shares that differ by no more than this count as equal.
 pub(crate) const STEP_MILLIONTHS: u32 = 1_000;
 
+const MILLIONTHS_PER_MILLE: u32 = 1_000;
+
 /// The shifts of each name, oldest first.
 pub type Shifts = BTreeMap<DnsName, Vec<Shift>>;
 
@@ -39,19 +41,22 @@ pub struct Shift {
 impl Shift {
     /// Creates shifts from their pools and shares, which are all that an observer receives.
     pub(crate) fn from_feed(shares: Vec<(PoolId, u16)>) -> Vec<Self> {
-        let shift = |(pool, per_mille)| {
-            let (actor, changed) = (String::new(), Revision::default());
-            Self {
+        shares
+            .into_iter()
+            .map(|(pool, per_mille)| Self {
                 pool,
                 per_mille,
                 expires_ms: None,
-                actor,
+                actor: String::new(),
                 at_ms: 0,
-                changed,
+                changed: Revision::default(),
                 origin: Origin::default(),
-            }
-        };
-        shares.into_iter().map(shift).collect()
+            })
+            .collect()
+    }
+
+    pub(super) fn has_expired(&self, now_ms: u64) -> bool {
+        self.expires_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
 
     /// Returns whether a change of its name leaves the pools and weights of the shift's groups as they are.
@@ -67,6 +72,7 @@ pub fn shifted_groups<'n>(name: &'n SteeredName, pool: &PoolId) -> Vec<PoolGroup
     groups
 }
 
+/// Returns the declared weights of all pools in the groups that a shift of `pool` applies to, including `pool` itself.
 fn weights_beside<'n>(name: &'n SteeredName, pool: &PoolId) -> BTreeMap<&'n PoolId, u16> {
     let entries = shifted_groups(name, pool).into_iter().flat_map(|group| group.entries);
     entries.map(|entry| (&entry.pool, entry.weight)).collect()
@@ -74,46 +80,149 @@ fn weights_beside<'n>(name: &'n SteeredName, pool: &PoolId) -> BTreeMap<&'n Pool
 
 /// Returns whether two sets of weights give each pool the same share.
 fn has_same_shares(old: &BTreeMap<&PoolId, u16>, new: &BTreeMap<&PoolId, u16>) -> bool {
-    let scaled = |own: &BTreeMap<&PoolId, u16>, other: &BTreeMap<&PoolId, u16>, pool: &PoolId| {
-        u32::from(own.get(pool).copied().unwrap_or(0))
-            * other.values().copied().map(u32::from).sum::<u32>().max(1)
-    };
-    old.keys().chain(new.keys()).all(|pool| scaled(old, new, pool) == scaled(new, old, pool))
+    let old_total = old.values().copied().map(u32::from).sum::<u32>().max(1);
+    let new_total = new.values().copied().map(u32::from).sum::<u32>().max(1);
+
+    // Cross-multiplication compares the fractions without rounding.
+    old.keys().chain(new.keys()).all(|pool| {
+        let old_weight = u32::from(old.get(pool).copied().unwrap_or(0));
+        let new_weight = u32::from(new.get(pool).copied().unwrap_or(0));
+        old_weight * new_total == new_weight * old_total
+    })
 }
 
+/// Returns the index of a pool's entry in a group, or `None` if the entry is not in that group.
 fn position(name: &SteeredName, group: &PoolGroup<'_>, pool: &PoolId) -> Option<usize> {
     let wanted: &PoolEntry = name.entry_of(pool)?;
     group.entries.iter().position(|entry| std::ptr::eq(*entry, wanted))
 }
 
-/// Returns the millionths of a group's answers that each entry gets while all are healthy.
+/// Returns the millionths of a group's answers that each entry gets while all are healthy. `shifts` must be ordered
+/// from oldest to newest.
 pub(crate) fn shares_under<'s>(
     name: &SteeredName,
     group: &PoolGroup<'_>,
     shifts: impl DoubleEndedIterator<Item = &'s Shift>,
 ) -> Vec<u32> {
-    let mut shifted: BTreeMap<usize, u16> = BTreeMap::new();
-    let (mut rest, mut oldest) = (WHOLE_SHARE, None);
-    for shift in shifts.rev() {
-        let at = position(name, group, &shift.pool).filter(|at| !shifted.contains_key(at));
-        let Some(at) = at else { continue };
-        let share = shift.per_mille.min(rest);
-        shifted.insert(at, share);
-        (rest, oldest) = (rest - share, Some(at));
+    let shifted = ShiftedShares::new(name, group, shifts);
+    let mut shares = shifted.divide_rest(group);
+    for (index, share) in shares.iter_mut().enumerate() {
+        if let Some(per_mille) = shifted.per_mille.get(&index) {
+            *share += u32::from(*per_mille) * MILLIONTHS_PER_MILLE;
+        }
     }
-    let by = |weight: &dyn Fn(usize, &PoolEntry) -> u16| -> Option<Vec<u32>> {
-        let weights = group.entries.iter().enumerate().map(|(at, it)| u32::from(weight(at, it)));
-        let sum: u32 = weights.clone().sum();
-        // Round up, because only a standby may have the share 0.
-        (sum > 0).then(|| weights.map(|it| (u32::from(rest) * 1_000 * it).div_ceil(sum)).collect())
-    };
-    // The rest goes to standby pools only if no other pool can take it.
-    let of_rest = by(&|at, entry| if shifted.contains_key(&at) { 0 } else { entry.weight })
-        .or_else(|| by(&|at, _| u16::from(shifted.len() > 1 && Some(at) == oldest)))
-        .or_else(|| by(&|at, _| u16::from(!shifted.contains_key(&at))))
-        .unwrap_or_else(|| vec![u32::from(rest) * 1_000]);
-    let own = |at| u32::from(shifted.get(&at).copied().unwrap_or(0)) * 1_000;
-    of_rest.into_iter().enumerate().map(|(at, part)| own(at) + part).collect()
+    shares
+}
+
+/// The part of a group's answers that its shifts assign.
+struct ShiftedShares {
+    /// The share of each entry with a shift, by its index in the group.
+    per_mille: BTreeMap<usize, u16>,
+    /// The index of the entry with the oldest shift in effect.
+    oldest: Option<usize>,
+    /// The share that the shifts leave.
+    rest_per_mille: u16,
+}
+
+impl ShiftedShares {
+    /// Gives each shift its share, newest first, as far as the newer shifts leave enough.
+    fn new<'s>(
+        name: &SteeredName,
+        group: &PoolGroup<'_>,
+        shifts: impl DoubleEndedIterator<Item = &'s Shift>,
+    ) -> Self {
+        let mut shares =
+            Self { per_mille: BTreeMap::new(), oldest: None, rest_per_mille: WHOLE_SHARE };
+        for shift in shifts.rev() {
+            let Some(index) = position(name, group, &shift.pool) else { continue };
+            // A newer shift of the same pool hides this one.
+            if shares.is_shifted(index) {
+                continue;
+            }
+
+            let share = shift.per_mille.min(shares.rest_per_mille);
+            shares.per_mille.insert(index, share);
+            shares.rest_per_mille -= share;
+            shares.oldest = Some(index);
+        }
+        shares
+    }
+
+    fn is_shifted(&self, index: usize) -> bool {
+        self.per_mille.contains_key(&index)
+    }
+
+    /// Returns the millionths of the group's answers that each entry gets from the rest.
+    fn divide_rest(&self, group: &PoolGroup<'_>) -> Vec<u32> {
+        let rest = u32::from(self.rest_per_mille) * MILLIONTHS_PER_MILLE;
+        let indices = 0..group.entries.len();
+
+        // The pools without a shift divide the rest by their declared weights.
+        let entries = group.entries.iter().enumerate();
+        let declared =
+            entries.map(|(index, entry)| if self.is_shifted(index) { 0 } else { entry.weight });
+        if let Some(parts) = divide(rest, declared) {
+            return parts;
+        }
+
+        // The rest goes to standby pools only if no other pool can take it. Of several shifts, the oldest takes it.
+        if self.per_mille.len() > 1 {
+            return indices
+                .map(|index| if Some(index) == self.oldest { rest } else { 0 })
+                .collect();
+        }
+
+        // The standby pools get equal parts. Without any, the shifted pool is alone in its group.
+        let standbys = indices.map(|index| u16::from(!self.is_shifted(index)));
+        divide(rest, standbys).unwrap_or_else(|| vec![rest])
+    }
+}
+
+/// Divides `millionths` in proportion to `weights`. Returns `None` if all weights are 0.
+fn divide(millionths: u32, weights: impl Iterator<Item = u16> + Clone) -> Option<Vec<u32>> {
+    let total: u32 = weights.clone().map(u32::from).sum();
+    if total == 0 {
+        return None;
+    }
+    // Round up, because only a standby may have the share 0.
+    Some(weights.map(|weight| (millionths * u32::from(weight)).div_ceil(total)).collect())
+}
+
+/// A change of the configuration, as it concerns one name with shifts.
+struct NameChange<'a> {
+    before: &'a State,
+    old: &'a SteeredName,
+    new: &'a SteeredName,
+    /// Whether the author is limited to apps, and the format generation has [`Feature::DeclaredShifts`].
+    is_team: bool,
+    is_rollback: bool,
+    /// Whether the format generation has [`Feature::KeptSettings`].
+    keeps_shares: bool,
+}
+
+impl NameChange<'_> {
+    /// Returns whether a shift of the name survives the change.
+    fn keeps(&self, shift: &Shift) -> bool {
+        let old_weights = weights_beside(self.old, &shift.pool);
+        let new_weights = weights_beside(self.new, &shift.pool);
+        if old_weights == new_weights {
+            return true;
+        }
+
+        // The team has declared the shares that the protected shift gives.
+        if self.is_team
+            && shift.origin.is_protected
+            && self.before.gives_shares_of(self.new, &shift.pool)
+        {
+            return true;
+        }
+
+        // Without new weights, the pool is no longer in a group with other pools.
+        if !self.keeps_shares || new_weights.is_empty() {
+            return false;
+        }
+        self.is_rollback || has_same_shares(&old_weights, &new_weights)
+    }
 }
 
 impl State {
@@ -140,13 +249,13 @@ impl State {
         }
     }
 
-    /// Returns the millionths that a pool gets of the group that its shift applies to.
+    /// Returns the millionths that a pool gets of the first group that its shift applies to, or 0 without such a group.
     pub(crate) fn millionths_of(&self, name: &DnsName, pool: &PoolId) -> u32 {
-        let share = |name: &Arc<SteeredName>| {
-            let group = shifted_groups(name, pool).into_iter().next()?;
-            self.pool_millionths(name, &group).get(position(name, &group, pool)?).copied()
-        };
-        self.config.names.get(name).and_then(share).unwrap_or(0)
+        let Some(name) = self.config.names.get(name) else { return 0 };
+        let groups = shifted_groups(name, pool);
+        let Some(group) = groups.first() else { return 0 };
+        let Some(index) = position(name, group, pool) else { return 0 };
+        self.pool_millionths(name, group).get(index).copied().unwrap_or(0)
     }
 
     /// Drops the shifts whose pools have other declared shares than in `before`. An automatic rollback drops no
@@ -156,24 +265,19 @@ impl State {
     /// cannot move the clients back.
     pub(crate) fn reconcile_shifts(&mut self, before: &Self, is_rollback: bool, by: Sender<'_>) {
         let is_team = self.has(Feature::DeclaredShifts) && before.app_grant(by).is_some();
-        let (config, keeps_shares) = (Arc::clone(&self.config), self.has(Feature::KeptSettings));
+        let keeps_shares = self.has(Feature::KeptSettings);
+        let config = Arc::clone(&self.config);
+
         for name in before.shifts.keys() {
-            let both = before.config.names.get(name).zip(config.names.get(name));
-            let survives = |shift: &Shift| {
-                both.is_some_and(|(old, new)| {
-                    let is_declared = is_team
-                        && shift.origin.is_protected
-                        && before.gives_shares_of(new, &shift.pool);
-                    let [old, new] = [old, new].map(|name| weights_beside(name, &shift.pool));
-                    old == new
-                        || is_declared
-                        || (keeps_shares
-                            && !new.is_empty()
-                            && (is_rollback || has_same_shares(&old, &new)))
-                })
+            let (Some(old), Some(new)) = (before.config.names.get(name), config.names.get(name))
+            else {
+                self.edit_shifts(name, Vec::clear);
+                continue;
             };
-            self.edit_shifts(name, |shifts| shifts.retain(survives));
-            if let Some((_, new)) = both.filter(|_| keeps_shares && !is_rollback) {
+
+            let change = NameChange { before, old, new, is_team, is_rollback, keeps_shares };
+            self.edit_shifts(name, |shifts| shifts.retain(|shift| change.keeps(shift)));
+            if keeps_shares && !is_rollback {
                 self.pin_standbys(before, new);
             }
         }
@@ -181,11 +285,13 @@ impl State {
 
     /// Returns whether the pools beside `pool` already get the shares that `declared` gives them without any shift.
     fn gives_shares_of(&self, declared: &SteeredName, pool: &PoolId) -> bool {
-        shifted_groups(declared, pool).first().is_some_and(|group| {
-            let mut shares = group.entries.iter().zip(shares_under(declared, group, [].iter()));
-            shares.all(|(entry, share)| {
-                self.millionths_of(&declared.name, &entry.pool).abs_diff(share) <= STEP_MILLIONTHS
-            })
+        let groups = shifted_groups(declared, pool);
+        let Some(group) = groups.first() else { return false };
+
+        let declared_shares = shares_under(declared, group, std::iter::empty());
+        group.entries.iter().zip(declared_shares).all(|(entry, declared_share)| {
+            let current_share = self.millionths_of(&declared.name, &entry.pool);
+            current_share.abs_diff(declared_share) <= STEP_MILLIONTHS
         })
     }
 
@@ -193,38 +299,41 @@ impl State {
     /// of the same revision, which ends with the original.
     fn pin_standbys(&mut self, before: &Self, name: &SteeredName) {
         let mut pins = Vec::new();
-        for entry in name
-            .pools
-            .iter()
-            .filter(|it| it.weight == 0 && self.shift_of(&name.name, &it.pool).is_none())
-        {
-            let [was, is] =
-                [before, self].map(|state| state.millionths_of(&name.name, &entry.pool));
+        for entry in &name.pools {
+            if entry.weight > 0 || self.shift_of(&name.name, &entry.pool).is_some() {
+                continue;
+            }
+            let old_share = before.millionths_of(&name.name, &entry.pool);
+            if self.millionths_of(&name.name, &entry.pool) >= old_share {
+                continue;
+            }
+
+            // The pin is a copy of the newest shift in the standby's groups.
             let beside = weights_beside(name, &entry.pool);
-            let cause = self
-                .shifts_of(&name.name)
-                .iter()
-                .rfind(|it| is < was && beside.contains_key(&it.pool));
-            pins.extend(cause.map(|it| Shift {
-                pool: entry.pool.clone(),
-                per_mille: was.div_ceil(1_000) as u16,
-                ..it.clone()
-            }));
+            let shifts = self.shifts_of(&name.name);
+            if let Some(cause) = shifts.iter().rfind(|shift| beside.contains_key(&shift.pool)) {
+                pins.push(Shift {
+                    pool: entry.pool.clone(),
+                    per_mille: old_share.div_ceil(MILLIONTHS_PER_MILLE) as u16,
+                    ..cause.clone()
+                });
+            }
         }
+
+        // The sort is stable, so a pin counts as older than the shift of the same revision.
         self.edit_shifts(&name.name, |shifts| {
             shifts.splice(..0, pins);
             shifts.sort_by_key(|shift| shift.changed);
         });
     }
 
-    /// Describes the shifts of one pool for the audit trail.
+    /// Describes the shifts of one pool for the audit trail, newest first.
     pub(crate) fn describe_shifts(&self, name: &DnsName, pool: &PoolId) -> String {
-        let describe = |shift: &Shift| {
+        let mut texts = Vec::new();
+        for shift in self.shifts_of(name).iter().rev().filter(|shift| shift.pool == *pool) {
             let until = shift.expires_ms.map(|at| format!(" until {at} ms")).unwrap_or_default();
-            format!("{}{until}", format_per_mille(shift.per_mille))
-        };
-        let own = self.shifts_of(name).iter().rev().filter(|shift| shift.pool == *pool);
-        let texts = Vec::from_iter(own.map(describe));
+            texts.push(format!("{}{until}", format_per_mille(shift.per_mille)));
+        }
         if texts.is_empty() { "share as declared".to_owned() } else { texts.join(", then ") }
     }
 
@@ -232,20 +341,21 @@ impl State {
         self.shifts.values().flatten().filter_map(|shift| shift.expires_ms).min()
     }
 
+    /// Removes the expired shifts, and returns the expiries for the audit trail.
     pub(crate) fn expire_shifts(&mut self) -> Vec<Expired> {
-        let (shifts, now_ms, mut ended) = (Arc::clone(&self.shifts), self.time_ms, Vec::new());
-        for (name, all) in shifts.iter() {
-            for shift in all.iter().filter(|it| it.expires_ms.is_some_and(|at| at <= now_ms)) {
-                let before = self.describe_shifts(name, &shift.pool);
-                self.edit_shifts(name, |shifts| shifts.retain(|other| other != shift));
-                let object = format!("shift of pool {} in {name}", shift.pool);
-                ended.push(Expired {
-                    object,
-                    before,
-                    after: self.describe_shifts(name, &shift.pool),
-                });
+        let shifts_by_name = Arc::clone(&self.shifts);
+        let now_ms = self.time_ms;
+
+        let mut records = Vec::new();
+        for (name, shifts) in shifts_by_name.iter() {
+            for expired in shifts.iter().filter(|shift| shift.has_expired(now_ms)) {
+                let object = format!("shift of pool {} in {name}", expired.pool);
+                let before = self.describe_shifts(name, &expired.pool);
+                self.edit_shifts(name, |shifts| shifts.retain(|shift| shift != expired));
+                let after = self.describe_shifts(name, &expired.pool);
+                records.push(Expired { object, before, after });
             }
         }
-        ended
+        records
     }
 }

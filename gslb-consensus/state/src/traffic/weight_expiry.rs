@@ -29,8 +29,10 @@ pub struct PreviousWeight {
 }
 
 impl WeightExpiry {
+    /// Returns the runtime weight that follows the expiry, or `None` if the expiry clears the weight.
     pub(crate) fn into_previous(self) -> Option<RuntimeWeight> {
-        self.previous.map(|it| RuntimeWeight { is_dial: it.is_dial, ..it.runtime })
+        let previous = self.previous?;
+        Some(RuntimeWeight { is_dial: previous.is_dial, ..previous.runtime })
     }
 }
 
@@ -40,11 +42,17 @@ impl State {
     /// Returns the weight that applies to `key` once its temporary weight has expired. Returns `None` if `key` has no
     /// temporary weight.
     pub fn weight_after_expiry(&self, key: &WeightKey) -> Option<u16> {
-        Some(match (&self.weights.expiry(key)?.previous, key) {
-            (Some(previous), _) => previous.runtime.weight,
-            (None, (Some(_), region)) => self.region_weight(region),
-            (None, (None, region)) => self.config.regions.get(region)?.weight,
-        })
+        if let Some(previous) = &self.weights.expiry(key)?.previous {
+            return Some(previous.runtime.weight);
+        }
+
+        // A pool falls back to the region's effective weight, and a region to its configured weight.
+        let (pool, region) = key;
+        if pool.is_some() {
+            Some(self.region_weight(region))
+        } else {
+            Some(self.config.regions.get(region)?.weight)
+        }
     }
 
     /// Returns the runtime weight that a new temporary weight for `key` must restore.
@@ -80,22 +88,27 @@ impl State {
 
     /// Replaces each expired weight with its previous weight. As with drains, no safety rule can prevent an expiry.
     pub(crate) fn expire_weights(&mut self) -> Vec<Expired> {
-        let (weights, now_ms) = (Arc::clone(&self.weights), self.time_ms);
-        let mut ended = Vec::new();
-        for (ref key, expiry) in weights.expiries().filter(|(_, expiry)| expiry.at_ms <= now_ms) {
-            let Some(temporary) = weights.get(key) else { continue };
-            let (object, before) =
-                (describe_weight(key, temporary.weight), self.describe_weight_of(key));
-            let is_dial = expiry.previous.as_ref().is_some_and(|previous| previous.is_dial);
+        let weights = Arc::clone(&self.weights);
+        let now_ms = self.time_ms;
+
+        let mut records = Vec::new();
+        for (key, expiry) in weights.expiries().filter(|(_, expiry)| expiry.at_ms <= now_ms) {
+            let Some(temporary) = weights.get(&key) else { continue };
+            let object = describe_weight(&key, temporary.weight);
+            let before = self.describe_weight_of(&key);
+
             // A rollback may have rebased the temporary weight on another declared weight.
             let runtime = expiry
                 .previous
                 .clone()
                 .map(|previous| RuntimeWeight { declared: temporary.declared, ..previous.runtime });
+            let is_dial = expiry.previous.as_ref().is_some_and(|previous| previous.is_dial);
             Arc::make_mut(&mut self.weights).set(key.clone(), runtime, is_dial, None);
-            self.settle_settings(&Scope::Traffic(key.1.clone(), key.0.clone()));
-            ended.push(Expired { object, before, after: self.describe_weight_of(key) });
+
+            let (pool, region) = key.clone();
+            self.settle_settings(&Scope::Traffic(region, pool));
+            records.push(Expired { object, before, after: self.describe_weight_of(&key) });
         }
-        ended
+        records
     }
 }

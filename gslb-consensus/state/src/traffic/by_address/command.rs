@@ -50,6 +50,18 @@ pub struct SavedOverride {
     for_ms: Option<u64>,
 }
 
+impl SavedOverride {
+    /// Saves the override in force on an endpoint. Returns `None` if the endpoint has no override of its own.
+    fn of_endpoint(state: &State, id: &EndpointId) -> Option<Self> {
+        let entry = state.overrides.get(&OverrideTarget::Endpoint(id.clone()))?;
+        Some(Self {
+            kind: entry.kind,
+            reason: entry.reason.clone(),
+            for_ms: entry.expires_ms.map(|at_ms| at_ms.saturating_sub(state.time_ms)),
+        })
+    }
+}
+
 impl Change for OverrideAddresses {
     fn summary(&self, _: Generation) -> String {
         let target = self.describe_target();
@@ -66,23 +78,28 @@ impl Change for OverrideAddresses {
         describe_both(before, after, |state| state.describe_overrides(&targets))
     }
 
+    /// Sets, clears or restores one override for each endpoint. Refuses a command that sets and removes no override, or
+    /// that leaves too many overrides.
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let endpoints = self.endpoints(state);
         self.check(state, &endpoints)?;
-        let mut has_changed = false;
-        match &self.action {
+
+        let has_changed = match &self.action {
             AddressAction::Set { kind, for_ms } => {
                 let new =
                     SavedOverride { kind: *kind, reason: self.reason.clone(), for_ms: *for_ms };
-                has_changed = replace(state, &endpoints, Some(&new), by)?;
+                replace(state, &endpoints, Some(&new), by)?
             }
-            AddressAction::Clear => has_changed = replace(state, &endpoints, None, by)?,
+            AddressAction::Clear => replace(state, &endpoints, None, by)?,
             AddressAction::Restore(groups) => {
+                let mut has_changed = false;
                 for (saved, endpoints) in groups {
                     has_changed |= replace(state, endpoints, saved.as_ref(), by)?;
                 }
+                has_changed
             }
-        }
+        };
+
         if !has_changed {
             let target = self.describe_target();
             refuse!(NotFound, "the overrides of {target} would have ended by now");
@@ -102,15 +119,15 @@ impl Change for OverrideAddresses {
 impl OverrideAddresses {
     /// Returns the endpoints whose overrides the command changes in `state`, sorted by ID.
     pub fn endpoints(&self, state: &State) -> Vec<EndpointId> {
-        let covered = || {
-            let found = self.matches(state).into_iter().filter(AddressMatch::is_covered);
-            found.map(|found| found.endpoint.id.clone())
-        };
-        let has_override =
-            |id: &EndpointId| state.overrides.contains_key(&OverrideTarget::Endpoint(id.clone()));
         let mut endpoints: Vec<EndpointId> = match &self.action {
-            AddressAction::Set { .. } => covered().collect(),
-            AddressAction::Clear => covered().filter(has_override).collect(),
+            AddressAction::Set { .. } => self.covered_endpoints(state),
+            AddressAction::Clear => {
+                let mut covered = self.covered_endpoints(state);
+                covered.retain(|id| {
+                    state.overrides.contains_key(&OverrideTarget::Endpoint(id.clone()))
+                });
+                covered
+            }
             AddressAction::Restore(groups) => {
                 groups.iter().flat_map(|(_, ids)| ids).cloned().collect()
             }
@@ -119,19 +136,30 @@ impl OverrideAddresses {
         endpoints
     }
 
+    /// Returns the matching endpoints that have no address of the range's family outside the range.
+    fn covered_endpoints(&self, state: &State) -> Vec<EndpointId> {
+        let covered = self.matches(state).into_iter().filter(AddressMatch::is_covered);
+        covered.map(|found| found.endpoint.id.clone()).collect()
+    }
+
     /// Returns the endpoints that have an address within the range, whether or not the command covers them.
     pub fn matches<'s>(&self, state: &'s State) -> Vec<AddressMatch<'s>> {
-        let mut found = state.endpoints_at(self.range, self.pool.as_ref());
-        found.retain(|it| {
-            self.app.is_none() || state.apps.owner_of_pool(&it.pool.id) == self.app.as_ref()
-        });
-        found
+        let mut matches = state.endpoints_at(self.range, self.pool.as_ref());
+        if let Some(app) = &self.app {
+            matches.retain(|found| state.apps.owner_of_pool(&found.pool.id) == Some(app));
+        }
+        matches
     }
 
     /// Returns the physical regions of [`Self::endpoints`].
     pub fn regions(&self, state: &State) -> BTreeSet<RegionId> {
-        let region = |id: &EndpointId| Some(state.config.endpoint(id)?.1.physical_region().clone());
-        self.endpoints(state).iter().filter_map(region).collect()
+        let mut regions = BTreeSet::new();
+        for id in self.endpoints(state) {
+            if let Some((_, endpoint)) = state.config.endpoint(&id) {
+                regions.insert(endpoint.physical_region().clone());
+            }
+        }
+        regions
     }
 
     /// Describes the range and the pool, such as `address 192.0.2.1 in pool web`.
@@ -165,33 +193,34 @@ impl OverrideAddresses {
         Scope::Regions(self.regions(state).into_iter().collect())
     }
 
+    /// Returns the command that gives each endpoint the override that was in force in the state `before`. The result is
+    /// never `None`.
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
-        let save = |ids: Vec<EndpointId>| {
-            let first = ids.first().map(|id| OverrideTarget::Endpoint(id.clone()));
-            let previous = first.and_then(|target| before.overrides.get(&target));
-            let saved = previous.map(|entry| SavedOverride {
-                kind: entry.kind,
-                reason: entry.reason.clone(),
-                for_ms: entry.expires_ms.map(|at| at.saturating_sub(before.time_ms)),
-            });
-            (saved, ids)
-        };
-        let groups = by_override(before, &self.endpoints(before)).into_values().map(save).collect();
-        let (action, pool) = (AddressAction::Restore(groups), self.pool.clone());
-        let inverse =
-            Self { range: self.range, pool, action, reason: String::new(), app: self.app.clone() };
-        Some(Command::OverrideAddresses(inverse))
+        let mut groups = Vec::new();
+        for ids in by_override(before, &self.endpoints(before)).into_values() {
+            // The endpoints of a group have the same override, so the first represents all.
+            let saved = ids.first().and_then(|id| SavedOverride::of_endpoint(before, id));
+            groups.push((saved, ids));
+        }
+
+        Some(Command::OverrideAddresses(Self {
+            range: self.range,
+            pool: self.pool.clone(),
+            action: AddressAction::Restore(groups),
+            reason: String::new(),
+            app: self.app.clone(),
+        }))
     }
 
     /// Shortens the overrides to restore by `passed_ms`, so that they keep their original expiry. Drops those that have
     /// expired.
     pub(crate) fn later_by(mut self, passed_ms: u64) -> Self {
-        if let AddressAction::Restore(groups) = &mut self.action {
-            for (saved, _) in groups {
-                saved.take_if(|saved| {
-                    saved.for_ms = saved.for_ms.map(|ms| ms.saturating_sub(passed_ms));
-                    saved.for_ms == Some(0)
-                });
+        let AddressAction::Restore(groups) = &mut self.action else { return self };
+        for (saved, _) in groups {
+            let Some(SavedOverride { for_ms: Some(for_ms), .. }) = saved else { continue };
+            *for_ms = for_ms.saturating_sub(passed_ms);
+            if *for_ms == 0 {
+                *saved = None;
             }
         }
         self
@@ -199,11 +228,12 @@ impl OverrideAddresses {
 
     /// Returns a description of the overrides and the revision of the newest one.
     pub(crate) fn last_change(&self, state: &State) -> (String, Option<Revision>) {
-        let changed = |id| state.newest_override(&OverrideTarget::Endpoint(id));
-        let newest = self.endpoints(state).into_iter().filter_map(changed).max();
+        let targets = self.endpoints(state).into_iter().map(OverrideTarget::Endpoint);
+        let newest = targets.filter_map(|target| state.newest_override(&target)).max();
         (format!("override on {}", self.describe_target()), newest)
     }
 
+    /// Refuses an invalid reason or duration, and a command that has no `endpoints` to change.
     fn check(&self, state: &State, endpoints: &[EndpointId]) -> Result<(), Reply> {
         if let AddressAction::Set { for_ms, .. } = self.action {
             check_reason_and_duration(&self.reason, for_ms)?;
@@ -213,10 +243,16 @@ impl OverrideAddresses {
         if !endpoints.is_empty() {
             return Ok(());
         }
-        if let Some(pool) = self.pool.as_ref().filter(|id| !state.config.pools.contains_key(*id)) {
+
+        // The command has no effect. The remaining checks only choose the message.
+        if let Some(pool) = &self.pool
+            && !state.config.pools.contains_key(pool)
+        {
             refuse!(NotFound, "there is no pool {pool}");
         }
-        let (target, found) = (self.describe_target(), self.matches(state));
+
+        let target = self.describe_target();
+        let found = self.matches(state);
         if found.is_empty() {
             if let Some(policy) = state.fallbacks_at(self.range).first() {
                 refuse!(
@@ -227,9 +263,12 @@ impl OverrideAddresses {
             }
             refuse!(NotFound, "no endpoint matches {target}: see gslbctl health");
         }
+
+        // Only a `clear` skips covered endpoints, namely those without an override.
         if found.iter().any(AddressMatch::is_covered) {
             refuse!(NotFound, "there is no override on {target}");
         }
+
         let ids: Vec<&EndpointId> = found.iter().map(|found| &found.endpoint.id).collect();
         refuse!(
             NotFound,
@@ -258,13 +297,17 @@ fn replace(
     by: Sender<'_>,
 ) -> Result<bool, Reply> {
     let new = new.map(|new| Override::new(new.kind, &new.reason, new.for_ms, state, by));
-    let (config, mut has_changed) = (Arc::clone(&state.config), false);
+    let config = Arc::clone(&state.config);
+
+    let mut has_changed = false;
     for id in endpoints.iter().filter(|id| config.endpoint(id).is_some()) {
         let target = OverrideTarget::Endpoint(id.clone());
-        has_changed |= new.is_some() || state.overrides.contains_key(&target);
-        match &new {
-            Some(new) => state.add_override(&target, new.clone())?,
-            None => state.put_overrides(&target, Vec::new()),
+        if let Some(new) = &new {
+            state.add_override(&target, new.clone())?;
+            has_changed = true;
+        } else {
+            has_changed |= state.overrides.contains_key(&target);
+            state.put_overrides(&target, Vec::new());
         }
     }
     Ok(has_changed)

@@ -5,7 +5,9 @@ use geo::Prefix;
 use gslb_model::document::input::Address;
 use gslb_model::filter::as_ipv4;
 use gslb_model::record::rtype;
-use gslb_model::{AllDown, DnsName, Endpoint, Fallback, PolicyId, Pool, PoolId, Target};
+use gslb_model::{
+    AllDown, DnsName, Endpoint, Fallback, PolicyId, Pool, PoolId, SteeredName, Target,
+};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -37,9 +39,10 @@ impl FromStr for AddressRange {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let prefix = match text.contains('/') {
-            true => text.trim().parse::<Prefix>().map_err(|error| error.to_string())?,
-            false => Prefix::host(text.parse::<Address>()?.0),
+        let prefix = if text.contains('/') {
+            text.trim().parse::<Prefix>().map_err(|error| error.to_string())?
+        } else {
+            Prefix::host(text.parse::<Address>()?.0)
         };
         Ok(Self(as_ipv4(prefix)))
     }
@@ -47,9 +50,11 @@ impl FromStr for AddressRange {
 
 impl fmt::Display for AddressRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0.address() {
-            address if self.0 == Prefix::host(address) => write!(f, "address {address}"),
-            _ => write!(f, "prefix {}", self.0),
+        let address = self.0.address();
+        if self.0 == Prefix::host(address) {
+            write!(f, "address {address}")
+        } else {
+            write!(f, "prefix {}", self.0)
         }
     }
 }
@@ -74,11 +79,15 @@ impl AddressMatch<'_> {
 impl State {
     /// Returns the policies whose `fallback` has an address within `range`. No override applies to such an address.
     pub fn fallbacks_at(&self, range: AddressRange) -> Vec<&PolicyId> {
-        let policies = self.config.policies.values().filter(|policy| match &policy.all_down {
-            AllDown::Fallback(Fallback::Addresses(all)) => all.iter().any(|it| range.contains(*it)),
-            _ => false,
-        });
-        policies.map(|policy| &policy.id).collect()
+        let mut policies = Vec::new();
+        for policy in self.config.policies.values() {
+            if let AllDown::Fallback(Fallback::Addresses(addresses)) = &policy.all_down
+                && addresses.iter().any(|address| range.contains(*address))
+            {
+                policies.push(&policy.id);
+            }
+        }
+        policies
     }
 
     /// Returns the endpoints that have an address within `range`, in one pool or in all pools. A host name has the
@@ -88,46 +97,66 @@ impl State {
         range: AddressRange,
         pool: Option<&PoolId>,
     ) -> Vec<AddressMatch<'_>> {
-        let pools = self.config.pools.values().filter(|it| pool.is_none_or(|only| *only == it.id));
-        let (mut found, mut confined) = (Vec::new(), BTreeMap::new());
-        for pool in pools {
+        let searched_pools =
+            self.config.pools.values().filter(|other| pool.is_none_or(|only| *only == other.id));
+
+        let mut found = Vec::new();
+        let mut confined = BTreeMap::new();
+        for pool in searched_pools {
             for endpoint in &pool.endpoints {
                 let mut addresses = match &self.followed(endpoint).target {
                     Target::Address(address) if !range.contains(*address) => continue,
                     Target::Address(address) => vec![*address],
-                    Target::Alias(host) => match self.addresses_of(host) {
-                        Some(own) if own.is_empty() => {
-                            let entry = confined.entry(host.clone());
-                            Vec::from_iter(
-                                *entry.or_insert_with(|| self.confined_address(host, range)),
-                            )
-                        }
-                        own => own.unwrap_or_default(),
-                    },
+                    Target::Alias(host) => self.addresses_to_match(host, range, &mut confined),
                 };
-                if addresses.iter().any(|address| range.contains(*address)) {
-                    addresses
-                        .retain(|other| range.has_family_of(*other) && !range.contains(*other));
-                    found.push(AddressMatch { pool, endpoint, outside: addresses });
+                if !addresses.iter().any(|address| range.contains(*address)) {
+                    continue;
                 }
+
+                addresses.retain(|other| range.has_family_of(*other) && !range.contains(*other));
+                found.push(AddressMatch { pool, endpoint, outside: addresses });
             }
         }
         found
     }
 
+    /// Returns the addresses by which a host name can match a range. An unresolved host name has none.
+    ///
+    /// A host name without addresses of its own, such as a steered name, is represented by the result of
+    /// [`Self::confined_address`]. `confined` caches those results for one range.
+    fn addresses_to_match(
+        &self,
+        host: &DnsName,
+        range: AddressRange,
+        confined: &mut BTreeMap<DnsName, Option<IpAddr>>,
+    ) -> Vec<IpAddr> {
+        let Some(own) = self.addresses_of(host) else { return Vec::new() };
+        if !own.is_empty() {
+            return own;
+        }
+
+        let address =
+            *confined.entry(host.clone()).or_insert_with(|| self.confined_address(host, range));
+        address.into_iter().collect()
+    }
+
     /// Follows a host name through steered names, their fallbacks and CNAME records. Returns one of the addresses at the
     /// end if all of them are known, and those of the range's family all lie within the range.
     fn confined_address(&self, host: &DnsName, range: AddressRange) -> Option<IpAddr> {
-        let (mut pending, mut seen) = (vec![Target::Alias(host.clone())], BTreeSet::new());
+        let mut pending = vec![Target::Alias(host.clone())];
+        let mut seen = BTreeSet::new();
         let mut inside = None;
         while let Some(target) = pending.pop() {
             match target {
                 Target::Address(address) if range.contains(address) => inside = Some(address),
                 Target::Address(address) if range.has_family_of(address) => return None,
-                Target::Alias(host) if seen.insert(host.clone()) => {
-                    pending.extend(self.targets_of(&host)?)
+                Target::Address(_) => {}
+                Target::Alias(host) => {
+                    // Aliases can form a loop.
+                    if seen.insert(host.clone()) {
+                        pending.extend(self.targets_of(&host)?);
+                    }
                 }
-                Target::Address(_) | Target::Alias(_) => {}
             }
         }
         inside
@@ -135,25 +164,38 @@ impl State {
 
     /// Returns everything that an answer for `host` can contain, or `None` if that is unknown.
     fn targets_of(&self, host: &DnsName) -> Option<Vec<Target>> {
-        let config = &self.config;
-        let Some(name) = config.names.get(host) else {
-            let cname = config.zone_of(host).and_then(|zone| zone.rrset(host, rtype::CNAME).next());
-            return Some(match cname {
-                Some(record) => vec![Target::Alias(DnsName::from_wire(record.rdata).ok()?)],
-                None => self.addresses_of(host)?.into_iter().map(Target::Address).collect(),
-            });
-        };
-        let (mut pools, mut targets) = (Vec::from_iter(name.pool_ids()), Vec::new());
-        match name.policy.as_ref().and_then(|id| Some(&config.policies.get(id)?.all_down)) {
+        if let Some(name) = self.config.names.get(host) {
+            return self.targets_of_steered_name(name);
+        }
+
+        let zone = self.config.zone_of(host);
+        if let Some(cname) = zone.and_then(|zone| zone.rrset(host, rtype::CNAME).next()) {
+            let canonical = DnsName::from_wire(cname.rdata).ok()?;
+            return Some(vec![Target::Alias(canonical)]);
+        }
+
+        let addresses = self.addresses_of(host)?;
+        Some(addresses.into_iter().map(Target::Address).collect())
+    }
+
+    /// Returns the targets in the pools and the fallback of a steered name, or `None` if one of the pools is missing.
+    fn targets_of_steered_name(&self, name: &SteeredName) -> Option<Vec<Target>> {
+        let mut pools: Vec<&PoolId> = name.pool_ids().collect();
+        let mut targets = Vec::new();
+
+        let policy = name.policy.as_ref().and_then(|id| self.config.policies.get(id));
+        match policy.map(|policy| &policy.all_down) {
             Some(AllDown::Fallback(Fallback::Pool(pool))) => pools.push(pool),
-            Some(AllDown::Fallback(Fallback::Addresses(all))) => {
-                targets.extend(all.iter().copied().map(Target::Address))
+            Some(AllDown::Fallback(Fallback::Addresses(addresses))) => {
+                targets.extend(addresses.iter().copied().map(Target::Address));
             }
             _ => {}
         }
+
         for pool in pools {
-            let endpoints = config.pools.get(pool)?.endpoints.iter();
-            targets.extend(endpoints.map(|own| self.followed(own).target.clone()));
+            for endpoint in &self.config.pools.get(pool)?.endpoints {
+                targets.push(self.followed(endpoint).target.clone());
+            }
         }
         Some(targets)
     }
