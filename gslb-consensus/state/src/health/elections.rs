@@ -17,7 +17,7 @@
 use super::{Degradation, Health, Vote};
 use crate::schedule::Scheduled;
 use crate::{OverrideKind, OverrideTarget, State};
-use gslb_model::{Config, Endpoint, Pool, RegionId, differing};
+use gslb_model::{Config, Endpoint, EndpointId, Pool, RegionId, differing};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -46,21 +46,39 @@ impl Election {
     }
 }
 
+/// Returns whether an endpoint is outside the `lost` region, or no region is lost.
+fn survives_loss(endpoint: &Endpoint, lost: Option<&RegionId>) -> bool {
+    lost.is_none_or(|region| !endpoint.is_in(region))
+}
+
+/// Returns whether a node finds that an endpoint passes the check. A standby is voted up, but does not pass.
+fn is_passing_vote(vote: &Vote) -> bool {
+    vote.up && vote.degraded != Some(Degradation::Standby)
+}
+
 impl State {
+    /// Returns an endpoint's part in the election. Without committed health, it neither passes nor leads.
     pub fn election(&self, endpoint: &Endpoint) -> Election {
-        self.health.agreed.get(&endpoint.id).map(|it| it.election).unwrap_or_default()
+        self.health.agreed.get(&endpoint.id).map(|health| health.election).unwrap_or_default()
+    }
+
+    /// Returns whether an endpoint belongs to a pool with `expect = "one"`.
+    pub(super) fn takes_part_in_election(&self, id: &EndpointId) -> bool {
+        self.config.endpoint(id).is_some_and(|(pool, _)| pool.expects_one())
     }
 
     /// Returns the present or the last leader of a pool, unless an operator has excluded it.
     pub fn leader<'p>(&self, pool: &'p Pool) -> Option<&'p Endpoint> {
-        pool.endpoints.iter().find(|it| self.election(it).is_leader && !self.is_excluded(it))
+        pool.endpoints
+            .iter()
+            .find(|endpoint| self.election(endpoint).is_leader && !self.is_excluded(endpoint))
     }
 
     /// Returns the endpoints that pass as the leader, and that no operator has excluded.
     pub fn passing_as_leader<'p>(&self, pool: &'p Pool) -> Vec<&'p Endpoint> {
         pool.endpoints
             .iter()
-            .filter(|it| self.election(it).passes && !self.is_excluded(it))
+            .filter(|endpoint| self.election(endpoint).passes && !self.is_excluded(endpoint))
             .collect()
     }
 
@@ -69,75 +87,105 @@ impl State {
         !self.election(leader).passes && !self.settling.contains_key(&leader.id)
     }
 
+    /// Returns whether an operator has forced this endpoint down. Overrides of its region do not count.
     fn is_excluded(&self, endpoint: &Endpoint) -> bool {
-        let own = self.overrides.get(&OverrideTarget::Endpoint(endpoint.id.clone()));
-        own.is_some_and(|set| set.all().any(|it| it.kind == OverrideKind::ForceDown))
+        let target = OverrideTarget::Endpoint(endpoint.id.clone());
+        let Some(overrides) = self.overrides.get(&target) else { return false };
+        overrides.all().any(|entry| entry.kind == OverrideKind::ForceDown)
     }
 
-    /// Counts the votes of a pool with `expect = "one"`, and chooses its leader.
+    /// Counts the votes of a pool with `expect = "one"`, and chooses its leader. If no endpoint can lead, the last
+    /// leader keeps its mark.
     pub(crate) fn update_election(&mut self, _: Scheduled, pool: &Pool) {
         if !pool.expects_one() {
             return;
         }
-        let is_pass = |vote: &Vote| vote.up && vote.degraded != Some(Degradation::Standby);
-        let mut lost = None;
-        for it in &pool.endpoints {
-            let (known, id) = (self.election(it), &it.id);
-            let voted = self
-                .monitor_of(id)
-                .and_then(|monitor| self.decide_by(id, monitor, self.live_votes(id), is_pass));
-            let passes = self.health.is_up(id) && voted.unwrap_or(known.passes);
-            if passes != known.passes {
-                self.set_election(it, Election { passes, since_ms: self.time_ms, ..known });
-                lost = lost.or((known.is_leader && !passes).then_some(id));
+        let failed_leader = self.count_election_votes(pool);
+
+        // The present leader stays while it passes. Otherwise, the newest pass wins, and the last endpoint wins a tie.
+        let leader = self.passing_as_leader(pool).into_iter().max_by_key(|endpoint| {
+            let election = self.election(endpoint);
+            (election.is_leader, election.since_ms)
+        });
+        let Some(leader) = leader else {
+            // The settling time is the minute that `has_leader_lapsed` waits for.
+            if let Some(id) = failed_leader {
+                self.start_settling(id);
             }
-        }
-        let passing = self.passing_as_leader(pool);
-        let Some(leader) = passing
-            .into_iter()
-            .max_by_key(|it| (self.election(it).is_leader, self.election(it).since_ms))
-        else {
-            return lost.into_iter().for_each(|id| self.start_settling(id));
+            return;
         };
-        for it in &pool.endpoints {
-            self.set_election(it, Election { is_leader: it.id == leader.id, ..self.election(it) });
-            if self.settling.contains_key(&it.id) {
-                Arc::make_mut(&mut self.settling).remove(&it.id);
+
+        for endpoint in &pool.endpoints {
+            let is_leader = endpoint.id == leader.id;
+            self.set_election(endpoint, Election { is_leader, ..self.election(endpoint) });
+            if self.settling.contains_key(&endpoint.id) {
+                Arc::make_mut(&mut self.settling).remove(&endpoint.id);
             }
         }
     }
 
-    /// Lets a working server lead each pool that has no leader outside the `lost` region. This is for forecasts.
+    /// Records which endpoints of a pool pass the check. Returns the leader if it has stopped passing in this call.
+    fn count_election_votes<'p>(&mut self, pool: &'p Pool) -> Option<&'p EndpointId> {
+        let mut failed_leader = None;
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            let previous = self.election(endpoint);
+            let voted = self.monitor_of(id).and_then(|monitor| {
+                self.decide_by(id, monitor, self.live_votes(id), is_passing_vote)
+            });
+
+            // Votes that decide nothing leave the previous result in place.
+            let passes = self.health.is_up(id) && voted.unwrap_or(previous.passes);
+            if passes == previous.passes {
+                continue;
+            }
+
+            self.set_election(endpoint, Election { passes, since_ms: self.time_ms, ..previous });
+            if previous.is_leader && !passes && failed_leader.is_none() {
+                failed_leader = Some(id);
+            }
+        }
+        failed_leader
+    }
+
+    /// Chooses a leader for each pool that has none outside the `lost` region: its first endpoint outside that region
+    /// whose health is up. A pool without such an endpoint stays unchanged. This is for forecasts.
     pub fn assume_leaders(&mut self, lost: Option<&RegionId>) {
         let config = Arc::clone(&self.config);
-        let is_left = |it: &Endpoint| lost.is_none_or(|id| !it.is_in(id));
-        for pool in config.pools.values().filter(|it| it.expects_one()) {
-            let working = pool.endpoints.iter().find(|it| is_left(it) && self.health.is_up(&it.id));
-            let Some(next) = self.leader(pool).filter(|it| is_left(it)).map_or(working, |_| None)
-            else {
+        for pool in config.pools.values().filter(|pool| pool.expects_one()) {
+            if self.leader(pool).is_some_and(|leader| survives_loss(leader, lost)) {
                 continue;
-            };
-            pool.endpoints.iter().for_each(|it| self.set_election(it, Election::default()));
+            }
+            let successor = pool
+                .endpoints
+                .iter()
+                .find(|endpoint| survives_loss(endpoint, lost) && self.health.is_up(&endpoint.id));
+            let Some(successor) = successor else { continue };
+
+            self.clear_election(pool);
             let election = Election { passes: true, is_leader: true, since_ms: self.time_ms };
             let health = Health { election, ..Health::new(true, self.time_ms) };
-            Arc::make_mut(&mut self.health).agreed.insert(next.id.clone(), health);
+            Arc::make_mut(&mut self.health).agreed.insert(successor.id.clone(), health);
         }
     }
 
     /// Starts or ends the elections of the pools that differ from those of the configuration `old`.
     pub(crate) fn reconcile_elections(&mut self, old: &Config) {
         let config = Arc::clone(&self.config);
-        for pool in
-            differing(&old.pools, &config.pools).into_iter().filter_map(|id| config.pools.get(id))
-        {
-            match pool.expects_one() {
-                true => {
-                    self.recompute_health(&pool.endpoints.iter().map(|it| it.id.clone()).collect())
-                }
-                false => {
-                    pool.endpoints.iter().for_each(|it| self.set_election(it, Election::default()))
-                }
+        for id in differing(&old.pools, &config.pools) {
+            let Some(pool) = config.pools.get(id) else { continue };
+            if pool.expects_one() {
+                let endpoints = pool.endpoints.iter().map(|endpoint| endpoint.id.clone()).collect();
+                self.recompute_health(&endpoints);
+            } else {
+                self.clear_election(pool);
             }
+        }
+    }
+
+    fn clear_election(&mut self, pool: &Pool) {
+        for endpoint in &pool.endpoints {
+            self.set_election(endpoint, Election::default());
         }
     }
 

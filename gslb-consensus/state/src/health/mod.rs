@@ -4,10 +4,13 @@
 //! mass-failure brake holds back unconfirmed failures that hit every region at once.
 //!
 //! ```text
-//! Report of a node --> votes --quorum of the monitor--> committed health --> transitions, manual failback, slow start
+//! Report of a node --> votes --quorum of the monitor--> committed health --> transitions, State::settle
 //!                                   ^
 //!                                   +-- brake: most endpoints of every region failed at once, without confirmation
 //! ```
+//!
+//! `schedule.rs` lists what follows a change of committed health, and in which order: degradations, elections, manual
+//! failback, slow start and the other passes.
 
 pub(crate) mod brake;
 pub(crate) mod disputed;

@@ -32,8 +32,11 @@ impl Change for Report {
 }
 
 impl State {
-    /// Records the verdicts of a probing node. `confirmed` lists the failures that the node's own network cannot have
-    /// caused.
+    /// Records the verdicts of a probing node, and recomputes the health of their endpoints. Ignores a report whose
+    /// sequence number is not new.
+    ///
+    /// `confirmed` lists the failures that the node's own network cannot have caused, and `degraded` has the causes of
+    /// degraded or unreachable endpoints. Refuses unknown nodes, witnesses and earlier incarnations.
     pub(super) fn report_health(
         &mut self,
         report: &Report,
@@ -46,62 +49,76 @@ impl State {
         if self.is_witness(report.node) {
             refuse!(Invalid, "node {} is a witness, which runs no probes", report.node);
         }
-        let now_ms = self.time_ms;
-        let config = self.config.clone();
+
         let table = Arc::make_mut(&mut self.health);
-        match table.probing_nodes.get(&report.node) {
-            Some(known) if known.incarnation > report.incarnation => {
+        if let Some(known) = table.probing_nodes.get(&report.node) {
+            if known.incarnation > report.incarnation {
                 refuse!(Conflict, "this vantage has started anew since");
             }
-            Some(known) if known.incarnation == report.incarnation && known.seq >= report.seq => {
+            if known.incarnation == report.incarnation && known.seq >= report.seq {
                 return Ok(());
             }
-            // After a node restarts, its old vote on an endpoint remains until it reports on that endpoint again.
-            _ => {}
         }
+
+        // After a node restarts, its old vote on an endpoint remains until it reports on that endpoint again.
+        let was_live = table.is_live(report.node);
         let probing_node = ProbingNode {
             incarnation: report.incarnation,
             seq: report.seq,
             live: true,
             is_silent: false,
         };
-        let was_live =
-            table.probing_nodes.insert(report.node, probing_node).is_some_and(|v| v.live);
-        let among = ProbingNodes::from_state(self);
-        let is_assigned = |endpoint: &EndpointId| {
-            let monitor = config.monitor_by_endpoint(endpoint);
-            monitor.is_some_and(|monitor| among.probes(report.node, endpoint, monitor))
-        };
-        let table = Arc::make_mut(&mut self.health);
-        let mut touched: BTreeSet<EndpointId> = BTreeSet::new();
-        for (endpoint, up, reason) in &report.changes {
-            // Skip endpoints that were removed from the configuration or reassigned to other nodes.
-            if !is_assigned(endpoint) {
-                continue;
-            }
-            let mut votes = table.votes.get(endpoint).cloned().unwrap_or_default();
-            let degraded = degraded.get(endpoint).copied().filter(|it| it.fits(*up));
-            let same = votes.get(&report.node).filter(|v| (v.up, v.degraded) == (*up, degraded));
-            let since_ms = same.map_or(now_ms, |v| v.since_ms);
-            let (reason, is_confirmed) = (reason.clone(), !up && confirmed.contains(endpoint));
-            votes.insert(
-                report.node,
-                Vote { up: *up, since_ms, reason, is_confirmed, is_old: false, degraded },
-            );
-            table.votes.insert(endpoint.clone(), votes);
-            touched.insert(endpoint.clone());
-        }
+        table.probing_nodes.insert(report.node, probing_node);
+        let mut touched = self.store_reported_votes(report, confirmed, degraded);
+
+        // All votes of a node count once it is live, and it takes over endpoints from other nodes.
         if !was_live {
-            touched.extend(
-                table
-                    .votes
-                    .iter()
-                    .filter(|(_, v)| v.contains_key(&report.node))
-                    .map(|(id, _)| id.clone()),
-            );
+            touched.extend(self.health.endpoints_voted_on_by(report.node).cloned());
             touched.extend(self.drop_unassigned(BTreeSet::new()));
         }
         self.recompute_health(&touched);
         Ok(())
+    }
+
+    /// Stores the verdicts of a report as the votes of its node. Returns the endpoints that got a vote.
+    fn store_reported_votes(
+        &mut self,
+        report: &Report,
+        confirmed: &BTreeSet<EndpointId>,
+        degraded: &BTreeMap<EndpointId, Degradation>,
+    ) -> BTreeSet<EndpointId> {
+        let probing_nodes = ProbingNodes::from_state(self);
+        let table = Arc::make_mut(&mut self.health);
+        let mut touched = BTreeSet::new();
+        for (endpoint, up, reason) in &report.changes {
+            // Skip endpoints that were removed from the configuration or reassigned to other nodes.
+            let Some(monitor) = self.config.monitor_by_endpoint(endpoint) else { continue };
+            if !probing_nodes.probes(report.node, endpoint, monitor) {
+                continue;
+            }
+
+            let mut vote = Vote {
+                up: *up,
+                since_ms: self.time_ms,
+                reason: reason.clone(),
+                is_confirmed: !up && confirmed.contains(endpoint),
+                is_old: false,
+                degraded: degraded.get(endpoint).copied().filter(|cause| cause.fits(*up)),
+            };
+
+            // A vote keeps its start time while its verdict and its cause of degradation stay the same.
+            let mut votes = table.votes.get(endpoint).cloned().unwrap_or_default();
+            if let Some(previous) = votes.get(&report.node)
+                && previous.up == vote.up
+                && previous.degraded == vote.degraded
+            {
+                vote.since_ms = previous.since_ms;
+            }
+
+            votes.insert(report.node, vote);
+            table.votes.insert(endpoint.clone(), votes);
+            touched.insert(endpoint.clone());
+        }
+        touched
     }
 }

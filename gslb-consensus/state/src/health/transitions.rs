@@ -1,20 +1,21 @@
 //! The latest health transitions, each with its reason.
 
-use super::Degradation;
+use super::{Degradation, Vote};
 use crate::audit::push_newest;
 use crate::formats::optional;
+use crate::sites::Unprobed;
 use crate::{Feature, State};
-use gslb_model::EndpointId;
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
+use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 /// The reason that marks a transition as caused by the mass-failure brake. Stored transitions have no other marker, so
 /// this text and [`OLD_BRAKE_REASON`] are part of the state format and must not change.
-pub(super) const BRAKE_REASON: &str = "health is frozen: too many endpoints failed at once";
+const BRAKE_REASON: &str = "health is frozen: too many endpoints failed at once";
 /// The same marker before format generation 13.
-pub(super) const OLD_BRAKE_REASON: &str = "the brake: too much of every region fell at once";
+const OLD_BRAKE_REASON: &str = "the brake: too much of every region fell at once";
 
 /// Returns whether the reason of a transition is the marker of the mass-failure brake.
 fn is_brake_reason(reason: &str) -> bool {
@@ -73,22 +74,77 @@ impl HealthTransitions {
     }
 }
 
+/// Counts the votes with the verdict `up`, without abstentions.
+fn count_verdicts(votes: &[(u64, &Vote)], up: bool) -> u16 {
+    let count = votes.iter().filter(|(_, vote)| vote.up == up && !vote.abstains()).count();
+    u16::try_from(count).unwrap_or(u16::MAX)
+}
+
+/// Returns the vote that best explains a transition, or `None` if no vote has the verdict `up`. It prefers votes with
+/// the committed cause of degradation, then votes that do not abstain, then the newest vote, then the highest node ID.
+fn explaining_vote<'v>(
+    votes: &[(u64, &'v Vote)],
+    up: bool,
+    degraded: Option<Degradation>,
+) -> Option<&'v Vote> {
+    let supporting = votes.iter().filter(|(_, vote)| vote.up == up);
+    let (_, vote) = supporting.max_by_key(|(node, vote)| {
+        (vote.degraded == degraded, !vote.abstains(), vote.since_ms, *node)
+    })?;
+    Some(vote)
+}
+
 impl State {
+    /// Adds the committed health of an endpoint to the history, with the votes that explain it.
+    pub(super) fn record_transition(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
+        let health = self.health.agreed.get(endpoint);
+        let degraded = health.and_then(|health| health.degraded).map(|degraded| degraded.cause);
+        let votes: Vec<(u64, &Vote)> = self.votes_and_abstentions(endpoint).collect();
+
+        // If the change contradicts the votes, the mass-failure brake caused it.
+        let contradicts_votes = self.voted_health(endpoint, monitor) == Some(!up);
+        let reason = if self.is_unprobed(endpoint, monitor) {
+            Unprobed::reason(monitor)
+        } else if !contradicts_votes && let Some(vote) = explaining_vote(&votes, up, degraded) {
+            vote.reason.clone()
+        } else {
+            worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}")
+        };
+
+        let transition = HealthTransition {
+            index: self.index,
+            at_ms: self.time_ms,
+            endpoint: endpoint.clone(),
+            up,
+            votes: (count_verdicts(&votes, true), count_verdicts(&votes, false)),
+            reason,
+            degraded,
+        };
+        Arc::make_mut(&mut self.health_transitions).add(transition);
+    }
     /// Records the failures and recoveries among `touched` that leave the committed health unchanged because of the
     /// mass-failure brake. Records nothing before format generation 15, because older members would diverge.
     pub(super) fn record_held_transitions(&mut self, touched: &BTreeSet<EndpointId>) {
         if !self.has(Feature::HeldTransitions) || touched.is_empty() {
             return;
         }
-        let (held, config) = (self.health_transitions.held(), Arc::clone(&self.config));
+        let held = self.health_transitions.held();
         if held.is_empty() && self.brakes.pools.is_empty() {
             return;
         }
+
+        let config = Arc::clone(&self.config);
         for id in touched {
-            let monitor = config.monitor_by_endpoint(id);
-            let Some(monitor) = monitor.filter(|_| self.health.is_up(id)) else { continue };
-            // A held endpoint that passes has recovered. Any other endpoint that fails is held from now on.
-            if self.voted_health(id, monitor) == Some(held.contains(id)) {
+            if !self.health.is_up(id) {
+                continue;
+            }
+            let Some(monitor) = config.monitor_by_endpoint(id) else { continue };
+            let Some(passes) = self.voted_health(id, monitor) else { continue };
+
+            let was_held = held.contains(id);
+            let has_recovered = was_held && passes;
+            let is_newly_held = !was_held && !passes;
+            if has_recovered || is_newly_held {
                 self.record_transition(id, true, monitor);
             }
         }

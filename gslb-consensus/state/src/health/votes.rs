@@ -1,13 +1,12 @@
 //! The votes of probing nodes and the committed health derived from them.
 
+use super::brake::HealthChange;
 use super::degraded::{Degradation, Degraded};
 use super::elections::Election;
-use super::transitions::{BRAKE_REASON, OLD_BRAKE_REASON};
 use crate::formats::optional;
 use crate::schedule::Trigger;
 use crate::sites::Paths;
-use crate::sites::Unprobed;
-use crate::{Feature, HealthTransition, SharedMap, State};
+use crate::{Feature, SharedMap, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
@@ -116,8 +115,9 @@ impl Health {
         }
     }
 
+    /// Returns `false` if the endpoint counts as up only because no node can probe it.
     pub fn has_verdict(&self) -> bool {
-        self.degraded.is_none_or(|it| it.cause != Degradation::NoVerdict)
+        self.degraded.is_none_or(|degraded| degraded.cause != Degradation::NoVerdict)
     }
 }
 
@@ -133,14 +133,25 @@ pub struct HealthTable {
 impl HealthTable {
     /// Returns whether an endpoint's committed health is up. An endpoint without votes counts as up.
     pub fn is_up(&self, endpoint: &EndpointId) -> bool {
-        self.agreed.get(endpoint).is_none_or(|h| h.up)
+        self.agreed.get(endpoint).is_none_or(|health| health.up)
     }
 
+    /// Drops all votes of a node, and returns the endpoints on which it had voted.
     pub(super) fn drop_votes(&mut self, node: u64) -> BTreeSet<EndpointId> {
-        let voted = self.votes.iter().filter(|(_, votes)| votes.contains_key(&node));
-        let voted = voted.map(|(id, _)| id.clone()).collect();
-        self.votes.values_mut().for_each(|votes| _ = votes.remove(&node));
+        let voted = self.endpoints_voted_on_by(node).cloned().collect();
+        for votes in self.votes.values_mut() {
+            votes.remove(&node);
+        }
         voted
+    }
+
+    pub(super) fn endpoints_voted_on_by(&self, node: u64) -> impl Iterator<Item = &EndpointId> {
+        self.votes.iter().filter(move |(_, votes)| votes.contains_key(&node)).map(|(id, _)| id)
+    }
+
+    /// Returns whether a node has reported, and its votes have not expired.
+    pub(super) fn is_live(&self, node: u64) -> bool {
+        self.probing_nodes.get(&node).is_some_and(|probing_node| probing_node.live)
     }
 
     /// Drops all votes and probing nodes, but keeps the committed health.
@@ -152,36 +163,74 @@ impl HealthTable {
     /// Drops the votes and health of endpoints that a new configuration no longer probes. An endpoint whose probe
     /// changed loses its votes but keeps its last health.
     pub(crate) fn reconcile(&mut self, old: &Config, new: &Config) {
-        // Returns whether an endpoint's monitor uses pushed heartbeats, alone or together with probes.
-        let uses_push = |config: &Config, id: &EndpointId| {
-            let monitor = config.monitor_by_endpoint(id);
-            let mut probes = monitor.into_iter().flat_map(|monitor| config.leaves(monitor));
-            probes.any(|monitor| monitor.check == Check::Push)
-        };
-        let same = |id: &EndpointId| match (old.endpoint(id), new.endpoint(id)) {
-            (Some((old_pool, old_endpoint)), Some((new_pool, new_endpoint))) => {
-                old_endpoint.target == new_endpoint.target
-                    && old_endpoint.probe == new_endpoint.probe
-                    && old_pool.monitor_of(old_endpoint) == new_pool.monitor_of(new_endpoint)
-                    && uses_push(old, id) == uses_push(new, id)
-            }
-            _ => false,
-        };
-        // Most pools are unchanged, and their endpoints need only one lookup.
-        let changed = BTreeSet::from_iter(differing(&old.pools, &new.pools));
-        let has_same_monitors = old.monitors == new.monitors;
-        let keeps = |id: &EndpointId, if_changed: &dyn Fn() -> bool| {
-            new.endpoint(id).is_some_and(|(pool, endpoint)| {
-                pool.is_monitored(endpoint)
-                    && ((has_same_monitors && !changed.contains(&pool.id)) || if_changed())
-            })
-        };
-        // If an endpoint that is up starts to use pushed heartbeats, drop its committed health. Missing heartbeats must
-        // count only after its first heartbeat.
-        self.agreed
-            .retain(|id, health| keeps(id, &|| !health.up || !uses_push(new, id) || same(id)));
-        self.votes.retain(|id, _| keeps(id, &|| same(id)));
+        let comparison = ProbeComparison::new(old, new);
+
+        self.agreed.retain(|id, health| match comparison.change_of(id) {
+            ProbeChange::Unchanged => true,
+            // If an endpoint that is up starts to use pushed heartbeats, drop its committed health. Missing heartbeats
+            // must count only after its first heartbeat.
+            ProbeChange::Changed => !health.up || !uses_heartbeats(new, id),
+            ProbeChange::Removed => false,
+        });
+        self.votes.retain(|id, _| comparison.change_of(id) == ProbeChange::Unchanged);
     }
+}
+
+/// The effect of a new configuration on the probes of one endpoint.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ProbeChange {
+    Unchanged,
+    /// The endpoint is new, has another target, probe setting or monitor ID, or starts or stops using heartbeats.
+    Changed,
+    /// The endpoint no longer exists, or is no longer monitored.
+    Removed,
+}
+
+/// Compares the probes of endpoints in two configurations.
+struct ProbeComparison<'c> {
+    old: &'c Config,
+    new: &'c Config,
+    changed_pools: BTreeSet<&'c PoolId>,
+    has_same_monitors: bool,
+}
+
+impl<'c> ProbeComparison<'c> {
+    fn new(old: &'c Config, new: &'c Config) -> Self {
+        Self {
+            old,
+            new,
+            changed_pools: differing(&old.pools, &new.pools).into_iter().collect(),
+            has_same_monitors: old.monitors == new.monitors,
+        }
+    }
+
+    /// Returns how the probes of an endpoint differ between the two configurations.
+    fn change_of(&self, id: &EndpointId) -> ProbeChange {
+        let Some((pool, endpoint)) = self.new.endpoint(id) else { return ProbeChange::Removed };
+        if !pool.is_monitored(endpoint) {
+            return ProbeChange::Removed;
+        }
+
+        // Most pools are unchanged, and their endpoints need only one lookup.
+        if self.has_same_monitors && !self.changed_pools.contains(&pool.id) {
+            return ProbeChange::Unchanged;
+        }
+
+        let Some((old_pool, old_endpoint)) = self.old.endpoint(id) else {
+            return ProbeChange::Changed;
+        };
+        let is_same = old_endpoint.target == endpoint.target
+            && old_endpoint.probe == endpoint.probe
+            && old_pool.monitor_of(old_endpoint) == pool.monitor_of(endpoint)
+            && uses_heartbeats(self.old, id) == uses_heartbeats(self.new, id);
+        if is_same { ProbeChange::Unchanged } else { ProbeChange::Changed }
+    }
+}
+
+/// Returns whether an endpoint's monitor uses pushed heartbeats, alone or together with probes.
+fn uses_heartbeats(config: &Config, id: &EndpointId) -> bool {
+    let Some(monitor) = config.monitor_by_endpoint(id) else { return false };
+    config.leaves(monitor).iter().any(|leaf| leaf.check == Check::Push)
 }
 
 impl State {
@@ -197,25 +246,30 @@ impl State {
         self.recompute_health(&touched);
     }
 
-    /// Returns the endpoints whose quorum rule or probing sites have changed since the configuration `old`. Their existing votes may now
-    /// give a different result.
+    /// Returns the endpoints whose quorum rule or probing sites have changed since the configuration `old`. Their
+    /// existing votes may now give a different result.
     ///
     /// The result is empty in format generation 1. That generation supports only one quorum rule, and older members
     /// never recompute health after a configuration change.
     pub(crate) fn endpoints_with_changed_quorum(&self, old: &Config) -> BTreeSet<EndpointId> {
-        let monitors = self.config.monitors.iter().filter(|(id, now)| {
-            old.monitors
-                .get(*id)
-                .is_some_and(|known| known.quorum != now.quorum || known.sites != now.sites)
-        });
-        let changed: BTreeSet<_> = monitors.map(|(id, _)| id).collect();
-        if changed.is_empty() {
+        let mut changed_monitors = BTreeSet::new();
+        for (id, monitor) in self.config.monitors.iter() {
+            let Some(previous) = old.monitors.get(id) else { continue };
+            if previous.quorum != monitor.quorum || previous.sites != monitor.sites {
+                changed_monitors.insert(id);
+            }
+        }
+        if changed_monitors.is_empty() {
             return BTreeSet::new();
         }
-        let endpoints = self.config.endpoints().filter(|(pool, endpoint)| {
-            pool.monitor_of(endpoint).is_some_and(|monitor| changed.contains(monitor))
-        });
-        endpoints.map(|(_, endpoint)| endpoint.id.clone()).collect()
+
+        let mut endpoints = BTreeSet::new();
+        for (pool, endpoint) in self.config.endpoints() {
+            if pool.monitor_of(endpoint).is_some_and(|id| changed_monitors.contains(id)) {
+                endpoints.insert(endpoint.id.clone());
+            }
+        }
+        endpoints
     }
 
     /// Recomputes the committed health of all endpoints that have votes.
@@ -224,18 +278,22 @@ impl State {
         self.recompute_health(&touched);
     }
 
-    /// Recomputes the committed health of the given endpoints from their votes, pool by pool.
+    /// Recomputes the committed health of the given endpoints from their votes, and settles the state that follows.
     pub(crate) fn recompute_health(&mut self, touched: &BTreeSet<EndpointId>) {
+        // The brake compares the endpoints of a pool, so it needs their changes together.
         let config = Arc::clone(&self.config);
         let mut by_pool: BTreeMap<&PoolId, (&Pool, Vec<EndpointId>)> = BTreeMap::new();
         for id in touched {
-            if let Some((pool, _)) = config.endpoint(id) {
-                by_pool.entry(&pool.id).or_insert_with(|| (pool, Vec::new())).1.push(id.clone());
-            }
+            let Some((pool, _)) = config.endpoint(id) else { continue };
+            let (_, endpoints) = by_pool.entry(&pool.id).or_insert_with(|| (pool, Vec::new()));
+            endpoints.push(id.clone());
         }
-        let pools = Vec::from_iter(by_pool.values().map(|(pool, _)| *pool));
+
+        // Linked pools share an active site, so it is decided after the health of all pools is committed.
+        let pools: Vec<&Pool> = by_pool.values().map(|(pool, _)| *pool).collect();
         self.recompute_pools(by_pool.into_values());
         self.settle(Trigger::FailuresKnown, pools);
+
         self.record_held_transitions(touched);
         self.recompute_addresses(touched);
     }
@@ -246,25 +304,43 @@ impl State {
         pools: impl IntoIterator<Item = (&'p Pool, Vec<EndpointId>)>,
     ) {
         let mut is_pruned = false;
-        pools
-            .into_iter()
-            .for_each(|(pool, endpoints)| self.recompute_pool(pool, endpoints, &mut is_pruned));
+        for (pool, endpoints) in pools {
+            self.recompute_pool(pool, &endpoints, &mut is_pruned);
+        }
     }
 
-    fn recompute_pool(&mut self, pool: &Pool, endpoints: Vec<EndpointId>, is_pruned: &mut bool) {
+    /// Like [`Self::recompute_pools`], but without changed votes. The brake and the later passes still run.
+    pub(super) fn reevaluate_pools<'p>(&mut self, pools: impl IntoIterator<Item = &'p Pool>) {
+        self.recompute_pools(pools.into_iter().map(|pool| (pool, Vec::new())));
+    }
+
+    /// Counts the votes on some `endpoints` of a pool, commits the results that pass the brake, and reports
+    /// [`Trigger::HealthCommitted`]. Does nothing for a pool without a monitor. [`Self::apply_brake`] uses `is_pruned`.
+    fn recompute_pool(&mut self, pool: &Pool, endpoints: &[EndpointId], is_pruned: &mut bool) {
         if pool.monitor.as_ref().is_none_or(|id| !self.config.monitors.contains_key(id)) {
             return;
         }
-        let change =
-            |id: &EndpointId| Some((id.clone(), self.voted_health(id, self.monitor_of(id)?)?));
-        let mut due: Vec<(EndpointId, bool)> = endpoints.iter().filter_map(change).collect();
+
+        let mut due: Vec<HealthChange> = Vec::new();
+        for id in endpoints {
+            if let Some(monitor) = self.monitor_of(id)
+                && let Some(up) = self.voted_health(id, monitor)
+            {
+                due.push((id.clone(), up));
+            }
+        }
+
         // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
         if self.has(Feature::Brake) {
             due = self.apply_brake(pool, due, is_pruned);
         }
         self.commit_with_doubts(pool, due);
         self.commit_health(self.last_resort_ties(pool));
-        endpoints.iter().for_each(|endpoint| self.update_dispute(endpoint));
+
+        // A vote can start or end a dispute without changing the committed health.
+        for endpoint in endpoints {
+            self.update_dispute(endpoint);
+        }
         self.settle(Trigger::HealthCommitted, [pool]);
     }
 
@@ -294,7 +370,8 @@ impl State {
         self.decide_by(endpoint, monitor, votes, |vote| vote.up)
     }
 
-    /// Like `decide`, but `passes` selects the votes that count in favour of the endpoint.
+    /// Applies the monitor's quorum to some votes, of which `passes` selects those in favour of the endpoint. Returns
+    /// whether the endpoint passes, or `None` if the votes decide nothing or its probes are paused.
     pub(super) fn decide_by<'v>(
         &self,
         endpoint: &EndpointId,
@@ -305,19 +382,26 @@ impl State {
         if self.is_probe_paused(endpoint) {
             return None;
         }
-        let votes = Vec::from_iter(votes.filter(|(_, vote)| !vote.abstains()));
+
+        // The lone voter receives no votes from other nodes, so its vote needs no quorum.
+        let votes: Vec<(u64, &Vote)> = votes.filter(|(_, vote)| !vote.abstains()).collect();
         if let [(node, vote)] = *votes
             && self.lone_voter == Some(node)
         {
             return Some(passes(vote));
         }
-        let verdict = |(node, vote): &(u64, &Vote)| (*node, passes(vote));
-        let all = self.count_votes(monitor.quorum, votes.iter().map(verdict));
+
+        let all = votes.iter().map(|(node, vote)| (*node, passes(vote)));
+        let result_of_all = self.count_votes(monitor.quorum, all);
         if votes.iter().all(|(_, vote)| !vote.is_old) {
-            return all;
+            return result_of_all;
         }
-        let current = votes.iter().filter(|(_, vote)| !vote.is_old).map(verdict);
-        self.count_votes(monitor.quorum, current).filter(|up| all != Some(!up))
+
+        // Old votes change no health by themselves. They only block a result if all votes together give the opposite.
+        let current =
+            votes.iter().filter(|(_, vote)| !vote.is_old).map(|(node, vote)| (*node, passes(vote)));
+        let result = self.count_votes(monitor.quorum, current)?;
+        if result_of_all == Some(!result) { None } else { Some(result) }
     }
 
     /// Returns the votes of live probing nodes on an endpoint. Only assigned nodes have a vote.
@@ -325,65 +409,47 @@ impl State {
         self.votes_and_abstentions(endpoint).filter(|(_, vote)| !vote.abstains())
     }
 
+    /// Like [`Self::live_votes`], but includes the nodes that cannot probe the endpoint.
     pub fn votes_and_abstentions(
         &self,
         endpoint: &EndpointId,
     ) -> impl Iterator<Item = (u64, &Vote)> + Clone {
         let votes = self.health.votes.get(endpoint).into_iter().flatten();
-        let live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|v| v.live);
-        votes.filter(move |(node, _)| live(node)).map(|(node, vote)| (*node, vote))
+        votes.map(|(node, vote)| (*node, vote)).filter(|(node, _)| self.health.is_live(*node))
     }
 
     /// Sets an endpoint's committed health and records the transition if it changed. `monitor` is the endpoint's
     /// monitor.
     pub(crate) fn set_agreed_health(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
-        let mut before = self.health.agreed.get(endpoint).map(|health| health.up);
+        // An endpoint that awaits its first verdict is stored as down, but has no previous health.
+        let mut was_up = self.health.agreed.get(endpoint).map(|health| health.up);
         if self.awaiting_verdict.contains(endpoint) {
             Arc::make_mut(&mut self.awaiting_verdict).remove(endpoint);
-            before = None;
+            was_up = None;
         }
-        if before == Some(up) {
+        if was_up == Some(up) {
             return;
         }
-        let since_ms = self.time_ms;
-        let degraded = self.voted_degradation(endpoint, monitor, before.is_some()).filter(|_| up);
-        let agreed = &mut Arc::make_mut(&mut self.health).agreed;
-        let election = agreed.get(endpoint).map(|it| it.election).unwrap_or_default();
-        agreed.insert(endpoint.clone(), Health { degraded, election, ..Health::new(up, since_ms) });
+
+        // Of the previous entry, only the part in the election stays.
+        let mut health = Health::new(up, self.time_ms);
+        if up {
+            let was_down = was_up == Some(false);
+            health.degraded = self.voted_degradation(endpoint, monitor, was_down);
+        }
+        if let Some(previous) = self.health.agreed.get(endpoint) {
+            health.election = previous.election;
+        }
+        Arc::make_mut(&mut self.health).agreed.insert(endpoint.clone(), health);
+
         if self.has(Feature::HealthTransitions) {
             self.record_transition(endpoint, up, monitor);
-            let is_elected =
-                || self.config.endpoint(endpoint).is_some_and(|(pool, _)| pool.expects_one());
-            if before == Some(true) && !is_elected() {
+            let has_failed = was_up == Some(true);
+            if has_failed && !self.takes_part_in_election(endpoint) {
                 self.note_recent_failure(endpoint);
                 self.start_settling(endpoint);
             }
         }
         self.update_dispute(endpoint);
-    }
-
-    /// Adds the committed health of an endpoint to the history, with the votes that explain it.
-    pub(super) fn record_transition(&mut self, endpoint: &EndpointId, up: bool, monitor: &Monitor) {
-        let degraded = self.health.agreed.get(endpoint).and_then(|it| Some(it.degraded?.cause));
-        let counted: Vec<(u64, &Vote)> = self.votes_and_abstentions(endpoint).collect();
-        // If the change contradicts the votes, the mass-failure brake caused it.
-        let is_against = self.voted_health(endpoint, monitor) == Some(!up);
-        let supporting = counted.iter().filter(|(_, vote)| vote.up == up && !is_against);
-        let newest = supporting.max_by_key(|(node, vote)| {
-            (vote.degraded == degraded, !vote.abstains(), vote.since_ms, *node)
-        });
-        let unprobed = self.is_unprobed(endpoint, monitor).then(|| Unprobed::reason(monitor));
-        let reason = unprobed
-            .or_else(|| Some(newest?.1.reason.clone()))
-            .unwrap_or_else(|| worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}"));
-        let count = |up: bool| {
-            let count =
-                counted.iter().filter(|(_, vote)| vote.up == up && !vote.abstains()).count();
-            u16::try_from(count).unwrap_or(u16::MAX)
-        };
-        let (index, at_ms, votes) = (self.index, self.time_ms, (count(true), count(false)));
-        let endpoint = endpoint.clone();
-        let transition = HealthTransition { index, at_ms, endpoint, up, votes, reason, degraded };
-        Arc::make_mut(&mut self.health_transitions).add(transition);
     }
 }

@@ -27,24 +27,20 @@ impl Change for AcceptBrake {
         )
     }
 
+    /// Describes whether the pool is frozen before and after the command, for the audit log.
     fn before_and_after(&self, before: &State, after: &State) -> (String, String) {
-        let describe = |state: &State| match state.brakes.since(&self.pool) {
-            Some(at) => worded!(
-                state.generation,
-                "health check results frozen since {at} ms",
-                "verdicts frozen since {at} ms"
-            ),
-            None => worded!(state.generation, "health check results applied", "verdicts followed"),
-        };
-        describe_both(before, after, describe)
+        describe_both(before, after, |state| self.describe_brake(state))
     }
 
+    /// Accepts the votes of a pool that is frozen, or is down with unconfirmed failures. Refuses any other pool.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let (config, id) = (Arc::clone(&state.config), &self.pool);
+        let config = Arc::clone(&state.config);
+        let id = &self.pool;
         let Some(pool) = config.pools.get(id) else { refuse!(NotFound, "there is no pool {id}") };
         if state.brakes.since(id).is_none() && !state.is_down_unconfirmed(pool) {
             refuse!(NotFound, "the verdicts of pool {id} are not frozen: see gslbctl health");
         }
+
         if pool.monitor.is_some() {
             state.accept_votes(pool);
             state.settle(Trigger::BrakeAccepted, [pool]);
@@ -54,26 +50,48 @@ impl Change for AcceptBrake {
 }
 
 impl AcceptBrake {
+    /// Returns the scope of the command: the app that owns the pool, or otherwise the whole cluster.
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        let app = state.apps.owner_of_pool(&self.pool).filter(|_| state.has(Feature::AppSettings));
-        app.map_or(Scope::Cluster, |app| Scope::Objects(vec![ChangedObject::App(app.clone())]))
+        if state.has(Feature::AppSettings)
+            && let Some(app) = state.apps.owner_of_pool(&self.pool)
+        {
+            return Scope::Objects(vec![ChangedObject::App(app.clone())]);
+        }
+        Scope::Cluster
+    }
+
+    /// Describes whether the pool's health is frozen in `state`.
+    fn describe_brake(&self, state: &State) -> String {
+        match state.brakes.since(&self.pool) {
+            Some(at) => worded!(
+                state.generation,
+                "health check results frozen since {at} ms",
+                "verdicts frozen since {at} ms"
+            ),
+            None => worded!(state.generation, "health check results applied", "verdicts followed"),
+        }
     }
 }
 
 impl State {
-    /// Applies the votes for a pool and suspends its mass-failure brake for a while.
+    /// Commits the health that a pool's votes give, and suspends its mass-failure brake for `BRAKE_ACCEPTED_MS`.
     pub(super) fn accept_votes(&mut self, pool: &Pool) {
         let now_ms = self.time_ms;
         let brakes = self.brakes_mut();
         let since_ms = brakes.get(&pool.id).map_or(now_ms, |brake| brake.since_ms);
         let brake = Brake { since_ms, accepted_ms: Some(now_ms), ends_ms: None };
         brakes.insert(pool.id.clone(), brake);
+
+        // Accepted failures count as real, so no name may keep them in its answers as unconfirmed.
         self.commit_health(self.voted_changes(pool));
-        pool.endpoints.iter().for_each(|it| self.set_unconfirmed(&it.id, None));
-        // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
-        let fallen = self.recent_failures_mut();
         for endpoint in &pool.endpoints {
-            fallen.remove(&endpoint.id);
+            self.set_unconfirmed(&endpoint.id, None);
+        }
+
+        // Forget the pool's recent failures, so that the mass-failure brake cannot revert them if it engages again.
+        let recent_failures = self.recent_failures_mut();
+        for endpoint in &pool.endpoints {
+            recent_failures.remove(&endpoint.id);
         }
     }
 }

@@ -24,32 +24,38 @@ impl State {
         if self.has(Feature::HeldInFeed) { Arc::clone(&self.held) } else { Arc::default() }
     }
 
-    fn held_in<'s>(
-        &'s self,
-        pool: &Pool,
-    ) -> impl Iterator<Item = (EndpointId, HeldFailure)> + use<'s> {
-        let start =
-            self.brakes.since(&pool.id).map(|at_ms| at_ms.saturating_sub(self.window_ms(pool)));
-        self.held_by_brake(&pool.id).into_iter().filter_map(move |id| {
-            Some((
-                id.clone(),
-                HeldFailure { window_start_ms: start?, is_confirmed: self.is_confirmed(id) },
-            ))
-        })
+    /// Computes the failures that a pool's brake holds back now. The result is empty unless the pool is frozen.
+    fn held_in(&self, pool: &Pool) -> BTreeMap<EndpointId, HeldFailure> {
+        let mut held = BTreeMap::new();
+        let Some(frozen_ms) = self.brakes.since(&pool.id) else { return held };
+
+        let window_start_ms = frozen_ms.saturating_sub(self.window_ms(pool));
+        for id in self.held_by_brake(&pool.id) {
+            let failure = HeldFailure { window_start_ms, is_confirmed: self.is_confirmed(id) };
+            held.insert(id.clone(), failure);
+        }
+        held
     }
 
     /// Updates the held failures of a pool after its votes or its brake have changed.
     pub(crate) fn update_held(&mut self, _: Scheduled, pool: &Pool) {
-        let now = BTreeMap::from_iter(self.held_in(pool));
-        for id in pool.endpoints.iter().map(|it| &it.id) {
-            match now.get(id) {
-                same if same == self.held.get(id) => None,
-                Some(failure) => Arc::make_mut(&mut self.held).0.insert(id.clone(), *failure),
-                None => Arc::make_mut(&mut self.held).0.remove(id),
+        let held_now = self.held_in(pool);
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            let failure = held_now.get(id);
+            // Compare first, because a mutable access copies the shared table.
+            if failure == self.held.get(id) {
+                continue;
+            }
+            let table = &mut Arc::make_mut(&mut self.held).0;
+            match failure {
+                Some(failure) => table.insert(id.clone(), *failure),
+                None => table.remove(id),
             };
         }
     }
 
+    /// Recomputes the held failures of all pools. The table keeps its address if nothing has changed.
     pub(crate) fn update_all_held(&mut self, _: Scheduled) {
         let frozen = self.brakes.pools.keys().filter_map(|id| self.config.pools.get(id));
         let now = HeldFailures(frozen.flat_map(|pool| self.held_in(pool)).collect());

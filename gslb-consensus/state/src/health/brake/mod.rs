@@ -73,15 +73,37 @@ impl Brakes {
     }
 }
 
+/// How far the simultaneous failures of a pool reach, compared with the threshold of its brake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Outage {
-    /// The failures in at least one region are within the threshold.
+enum FailureExtent {
+    /// The failures in at least one region are within the threshold, or fewer than two regions had an endpoint up.
     Partial,
     /// The failures exceed the threshold in every region, but the probing nodes may be at fault.
     Doubtful,
     /// The failures exceed the threshold in every region, and enough of them are confirmed. In each region, the
     /// unconfirmed failures are within the threshold.
     Confirmed,
+}
+
+/// The endpoints of one region, as the brake counts them. Each number includes the next one.
+#[derive(Default)]
+struct RegionFailures {
+    /// The endpoints that were up at some time in the window.
+    were_up: u32,
+    /// The endpoints that are down now, or are voted down.
+    failing: u32,
+    /// The endpoints whose failure is not confirmed.
+    unconfirmed: u32,
+}
+
+impl RegionFailures {
+    fn failing_exceed(&self, percent: u32) -> bool {
+        self.failing * 100 > self.were_up * percent
+    }
+
+    fn unconfirmed_exceed(&self, percent: u32) -> bool {
+        self.unconfirmed * 100 > self.were_up * percent
+    }
 }
 
 /// An endpoint and the health that results from its votes (`true` for up).
@@ -99,57 +121,75 @@ impl State {
         due: Vec<HealthChange>,
         is_pruned: &mut bool,
     ) -> Vec<HealthChange> {
-        let mut is_braked = false;
-        if let Some(brake) = self.brakes.pools.get(&pool.id) {
-            match brake.accepted_ms {
-                Some(at) if self.time_ms.saturating_sub(at) <= BRAKE_ACCEPTED_MS => return due,
-                Some(_) => drop(self.brakes_mut().remove(&pool.id)),
-                None => is_braked = true,
+        // An acceptance suspends the brake for a while.
+        let accepted_ms = self.brakes.pools.get(&pool.id).and_then(|brake| brake.accepted_ms);
+        if let Some(accepted_ms) = accepted_ms {
+            if self.time_ms.saturating_sub(accepted_ms) <= BRAKE_ACCEPTED_MS {
+                return due;
             }
+            self.brakes_mut().remove(&pool.id);
         }
+
+        // Only a new failure can engage the brake.
+        let is_braked = self.brakes.since(&pool.id).is_some();
         if !is_braked && !due.iter().any(|(id, up)| !*up && self.has_health(id, true)) {
             return due;
         }
-        if !std::mem::replace(is_pruned, true) {
+
+        if !*is_pruned {
+            *is_pruned = true;
             self.prune_recent_failures();
         }
         let since_ms = self.time_ms.saturating_sub(self.window_ms(pool));
-        let outage = self.outage(pool, since_ms);
-        if outage == Outage::Confirmed && self.has_last_resort(pool) {
+        let extent = self.failure_extent(pool, since_ms);
+
+        // The failures are real, and clients have somewhere else to go. Accepting the votes commits all changes.
+        if extent == FailureExtent::Confirmed && self.has_last_resort(pool) {
             self.accept_votes(pool);
             return Vec::new();
         }
-        match (is_braked, outage != Outage::Partial) {
-            (false, false) => due,
-            (false, true) => self.engage_brake(pool, due, since_ms),
-            (true, false) if self.can_release_brake(pool) => {
-                self.brakes_mut().remove(&pool.id);
-                self.voted_changes(pool)
-            }
-            (true, is_failing) => {
-                if is_failing {
-                    self.set_brake_release(&pool.id, None);
-                }
-                due.into_iter().filter(|(id, up)| *up || !self.was_up_since(id, since_ms)).collect()
-            }
+
+        let is_mass_failure = extent != FailureExtent::Partial;
+        if !is_braked {
+            return if is_mass_failure { self.engage_brake(pool, due, since_ms) } else { due };
         }
+
+        if is_mass_failure {
+            // The failures may have returned while a release was pending.
+            self.set_brake_release(&pool.id, None);
+        } else if self.schedule_brake_release(pool) {
+            self.brakes_mut().remove(&pool.id);
+            return self.voted_changes(pool);
+        }
+        self.changes_passing_brake(due, since_ms)
+    }
+
+    /// Returns the changes that apply in a frozen pool: all recoveries, and the failures of endpoints that have not
+    /// been up since `since_ms`.
+    fn changes_passing_brake(&self, due: Vec<HealthChange>, since_ms: u64) -> Vec<HealthChange> {
+        due.into_iter().filter(|(id, up)| *up || !self.was_up_since(id, since_ms)).collect()
     }
 
     /// Returns whether clients can be sent elsewhere if all monitored endpoints of a pool fail.
     fn has_last_resort(&self, pool: &Pool) -> bool {
-        (self.config.has_fallback(&pool.id)
-            || self.config.names.index().groups_of(&pool.id).is_some())
+        let is_grouped_with_other_pools = self.config.names.index().groups_of(&pool.id).is_some();
+        self.config.has_fallback(&pool.id)
+            || is_grouped_with_other_pools
             || pool.endpoints.iter().any(|endpoint| !pool.is_monitored(endpoint))
     }
 
-    /// Returns whether a mass-failure brake can be released, now that the failures have dropped below the threshold. It
-    /// can be released if no endpoint is still failing, or if all endpoints have had time to recover.
-    fn can_release_brake(&mut self, pool: &Pool) -> bool {
+    /// Schedules the release of a mass-failure brake whose failures have dropped below the threshold. An existing
+    /// release time stays.
+    ///
+    /// Returns `true` if the brake can be released now, because it holds no failure or because the endpoints have had
+    /// time to recover.
+    fn schedule_brake_release(&mut self, pool: &Pool) -> bool {
         if self.failing_by_vote(pool).next().is_none() {
             return true;
         }
-        let known = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
-        let ends_ms = known.unwrap_or(self.time_ms.saturating_add(self.recovery_ms(pool)));
+
+        let scheduled_ms = self.brakes.pools.get(&pool.id).and_then(|brake| brake.ends_ms);
+        let ends_ms = scheduled_ms.unwrap_or(self.time_ms.saturating_add(self.recovery_ms(pool)));
         self.set_brake_release(&pool.id, Some(ends_ms));
         ends_ms <= self.time_ms
     }
@@ -177,14 +217,22 @@ impl State {
 
     /// Releases the mass-failure brakes whose release time has been reached in cluster time.
     pub(crate) fn release_brakes(&mut self) {
-        let (now, config) = (self.time_ms, Arc::clone(&self.config));
-        let is_due = |brake: &Brake| brake.ends_ms.is_some_and(|at| at <= now);
-        let due = self.brakes.pools.iter().filter(|(_, brake)| is_due(brake));
-        let due: Vec<PoolId> = due.map(|(pool, _)| pool.clone()).collect();
-        self.recompute_pools(
-            due.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
-        );
+        let mut due = Vec::new();
+        for (pool, brake) in self.brakes.pools.iter() {
+            if brake.ends_ms.is_some_and(|ends_ms| ends_ms <= self.time_ms) {
+                due.push(pool.clone());
+            }
+        }
+
+        self.reevaluate_brakes(&due);
         self.settle_ids(Trigger::FailuresKnown, &due);
+    }
+
+    /// Runs [`Self::apply_brake`] again for these pools, without new votes. Skips the pools that no longer exist.
+    fn reevaluate_brakes(&mut self, ids: &[PoolId]) {
+        let config = Arc::clone(&self.config);
+        let pools = ids.iter().filter_map(|id| config.pools.get(id));
+        self.reevaluate_pools(pools.map(Arc::as_ref));
     }
 
     /// Returns the length of the time window in which failures count as simultaneous, in ms.
@@ -194,58 +242,81 @@ impl State {
         slowest.saturating_add(REPORT_DELAY_MS).min(BRAKE_WINDOW_MS_MAX)
     }
 
-    /// Engages a pool's mass-failure brake. Endpoints that failed since `since_ms` count as up again, and further
-    /// failures are ignored.
+    /// Engages a pool's mass-failure brake, and returns the changes to apply. These are the changes in `due` that pass
+    /// the brake, and a change to up for each endpoint that has failed since `since_ms`.
     fn engage_brake(
         &mut self,
         pool: &Pool,
         due: Vec<HealthChange>,
         since_ms: u64,
     ) -> Vec<HealthChange> {
-        let brake = Brake { since_ms: self.time_ms, accepted_ms: None, ends_ms: None };
-        let mut changes: Vec<HealthChange> =
-            due.into_iter().filter(|(id, up)| *up || !self.was_up_since(id, since_ms)).collect();
-        let ids = pool.endpoints.iter().map(|endpoint| &endpoint.id);
-        let failed = ids.filter(|id| self.has_health(id, false) && self.was_up_since(id, since_ms));
-        let known: BTreeSet<&EndpointId> = changes.iter().map(|(id, _)| id).collect();
-        let restored = failed.filter(|id| !known.contains(id)).map(|id| (id.clone(), true));
-        let restored: Vec<HealthChange> = restored.collect();
+        let mut changes = self.changes_passing_brake(due, since_ms);
+
+        // The earlier failures in the window probably have the same cause, so they are reverted.
+        let changing: BTreeSet<&EndpointId> = changes.iter().map(|(id, _)| id).collect();
+        let mut restored = Vec::new();
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            let failed_in_window = self.has_health(id, false) && self.was_up_since(id, since_ms);
+            if failed_in_window && !changing.contains(id) {
+                restored.push((id.clone(), true));
+            }
+        }
         changes.extend(restored);
+
+        let brake = Brake { since_ms: self.time_ms, accepted_ms: None, ends_ms: None };
         self.brakes_mut().insert(pool.id.clone(), brake);
+
+        // Reverted failures cause no slow start. Before format generation 17, their failovers are cancelled too.
         self.forget_outages(&pool.id);
         self.cancel_failovers_before_active_sites(&pool.id, since_ms);
         changes
     }
 
-    /// Classifies an outage by whether the failures exceed the pool's threshold in every region. It counts the
-    /// endpoints that are failing now and those that failed since `since_ms`.
-    fn outage(&self, pool: &Pool, since_ms: u64) -> Outage {
-        let mut regions: BTreeMap<&RegionId, [u32; 3]> = BTreeMap::new();
-        let counts = |id| {
-            self.was_up_since(id, since_ms)
-                && (self.health.agreed.get(id).is_none_or(Health::has_verdict)
-                    || self.live_votes(id).next().is_some())
-        };
-        for endpoint in pool.endpoints.iter().filter(|it| counts(&it.id)) {
-            let [good, failing, doubtful] = regions.entry(&endpoint.region).or_default();
-            *good += 1;
-            let is_down = self.has_health(&endpoint.id, false);
-            if is_down || self.voted_in_pool(pool, endpoint) == Some(false) {
-                *failing += 1;
-                *doubtful += u32::from(!self.is_confirmed(&endpoint.id));
+    /// Classifies the failures of a pool by whether they exceed its threshold in every region. It counts the endpoints
+    /// that are failing now and those that failed since `since_ms`.
+    fn failure_extent(&self, pool: &Pool, since_ms: u64) -> FailureExtent {
+        let regions = self.count_failures_by_region(pool, since_ms);
+        let percent = u32::from(pool.brake.percent());
+
+        // A single region has nothing to be compared with.
+        if regions.len() < 2 || !regions.values().all(|region| region.failing_exceed(percent)) {
+            FailureExtent::Partial
+        } else if regions.values().any(|region| region.unconfirmed_exceed(percent)) {
+            FailureExtent::Doubtful
+        } else {
+            FailureExtent::Confirmed
+        }
+    }
+
+    /// Counts the failures among the endpoints that have been up since `since_ms`. Omits the endpoints that no node can
+    /// probe, and the regions in which no endpoint counts.
+    fn count_failures_by_region<'p>(
+        &self,
+        pool: &'p Pool,
+        since_ms: u64,
+    ) -> BTreeMap<&'p RegionId, RegionFailures> {
+        let mut regions: BTreeMap<&RegionId, RegionFailures> = BTreeMap::new();
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            if !self.was_up_since(id, since_ms) {
+                continue;
+            }
+            let has_verdict = self.health.agreed.get(id).is_none_or(Health::has_verdict);
+            if !has_verdict && self.live_votes(id).next().is_none() {
+                continue;
+            }
+
+            let region = regions.entry(&endpoint.region).or_default();
+            region.were_up += 1;
+            if self.has_health(id, false) || self.voted_in_pool(pool, endpoint) == Some(false) {
+                region.failing += 1;
+                if !self.is_confirmed(id) {
+                    region.unconfirmed += 1;
+                }
             }
         }
-        let share = u32::from(pool.brake.percent());
-        let is_beyond = |part: u32, good: u32| part * 100 > good * share;
-        if regions.len() < 2
-            || !regions.values().all(|[good, failing, _]| is_beyond(*failing, *good))
-        {
-            Outage::Partial
-        } else if regions.values().any(|[good, _, doubtful]| is_beyond(*doubtful, *good)) {
-            Outage::Doubtful
-        } else {
-            Outage::Confirmed
-        }
+        regions
     }
 
     /// Returns whether an endpoint is up now or was still up at `since_ms`.
@@ -254,6 +325,7 @@ impl State {
         self.has_health(id, true) || failed_at.is_some_and(|at_ms| *at_ms >= since_ms)
     }
 
+    /// Returns whether an endpoint's committed health equals `up`. Returns `false` if it has no committed health.
     fn has_health(&self, id: &EndpointId, up: bool) -> bool {
         self.health.agreed.get(id).is_some_and(|health| health.up == up)
     }
@@ -268,10 +340,11 @@ impl State {
 
     /// Returns the endpoints of a pool whose committed health is up but whose votes are down.
     fn failing_by_vote<'p>(&self, pool: &'p Pool) -> impl Iterator<Item = &'p EndpointId> {
-        let is_failing = move |endpoint: &&Endpoint| {
-            self.has_health(&endpoint.id, true) && self.voted_in_pool(pool, endpoint) == Some(false)
-        };
-        pool.endpoints.iter().filter(is_failing).map(|endpoint| &endpoint.id)
+        pool.endpoints
+            .iter()
+            .filter(|endpoint| self.has_health(&endpoint.id, true))
+            .filter(move |endpoint| self.voted_in_pool(pool, endpoint) == Some(false))
+            .map(|endpoint| &endpoint.id)
     }
 
     fn voted_in_pool(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
@@ -281,8 +354,13 @@ impl State {
     /// Returns the health that results from the votes, for each endpoint of a pool. Omits endpoints whose votes decide
     /// nothing.
     pub(super) fn voted_changes(&self, pool: &Pool) -> Vec<HealthChange> {
-        let endpoints = pool.endpoints.iter();
-        endpoints.filter_map(|it| Some((it.id.clone(), self.voted_in_pool(pool, it)?))).collect()
+        let mut changes = Vec::new();
+        for endpoint in &pool.endpoints {
+            if let Some(up) = self.voted_in_pool(pool, endpoint) {
+                changes.push((endpoint.id.clone(), up));
+            }
+        }
+        changes
     }
 
     /// Records that an endpoint has just failed, so that the brake can count it with later failures.
@@ -298,6 +376,7 @@ impl State {
         }
     }
 
+    /// Forgets the failures that are older than the longest possible window.
     fn prune_recent_failures(&mut self) {
         let since = self.time_ms.saturating_sub(BRAKE_WINDOW_MS_MAX);
         if self.brakes.recent_failures.values().any(|at| *at < since) {
@@ -314,17 +393,18 @@ impl State {
         let config = Arc::clone(&self.config);
         self.brakes_mut()
             .retain(|id, _| config.pools.get(id).is_some_and(|pool| pool.monitor.is_some()));
+
+        // If the new configuration brings the failures below the threshold, release the brake without delay. Otherwise,
+        // the re-evaluation cancels the release.
         let now_ms = self.time_ms;
         for brake in self.brakes_mut().values_mut() {
-            // If the new configuration brings the failures below the threshold, release the brake without delay.
-            if (brake.accepted_ms, brake.ends_ms) == (None, None) {
+            if brake.accepted_ms.is_none() && brake.ends_ms.is_none() {
                 brake.ends_ms = Some(now_ms);
             }
         }
+
         let braked: Vec<PoolId> = self.brakes.pools.keys().cloned().collect();
-        self.recompute_pools(
-            braked.iter().filter_map(|id| Some((&**config.pools.get(id)?, Vec::new()))),
-        );
+        self.reevaluate_brakes(&braked);
     }
 
     fn brakes_mut(&mut self) -> &mut BTreeMap<PoolId, Brake> {
