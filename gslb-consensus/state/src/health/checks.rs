@@ -29,50 +29,72 @@ pub struct Checks {
 impl Checks {
     /// Returns the committed results, including the failures that the mass-failure brake or a safeguard suppresses.
     pub fn from_state(state: &State) -> Self {
-        let mut checks = Self {
-            committed: state.health.agreed.clone(),
-            replaced: state.awaiting_verdict.iter().map(|id| (id.clone(), None)).collect(),
-            nested_failures: state.nested_failures(),
-        };
-        let guarded = state.health.agreed.keys().take_while(|_| state.lone_voter.is_some());
-        checks.note(guarded.filter(|id| state.is_guarded(id)).map(|id| (id, false)));
-        for pool in state.brakes.pools.keys() {
-            checks.note(state.held_by_brake(pool).into_iter().map(|id| (id, false)));
+        let mut replaced: BTreeMap<EndpointId, Option<bool>> =
+            state.awaiting_verdict.iter().map(|id| (id.clone(), None)).collect();
+
+        // Only a lone voter has guarded failures, so other nodes skip the search.
+        if state.lone_voter.is_some() {
+            for id in state.health.agreed.keys().filter(|id| state.is_guarded(id)) {
+                replaced.insert(id.clone(), Some(false));
+            }
         }
-        checks
+        for pool in state.brakes.pools.keys() {
+            for id in state.held_by_brake(pool) {
+                replaced.insert(id.clone(), Some(false));
+            }
+        }
+
+        Self {
+            committed: state.health.agreed.clone(),
+            replaced,
+            nested_failures: state.nested_failures(),
+        }
     }
 
     /// Replaces committed results with one node's local results, which may be newer.
     pub fn with_local(mut self, own: &BTreeMap<Subject, bool>) -> Self {
-        let endpoints = own.iter().filter(|(subject, _)| subject.address.is_none());
-        self.note(endpoints.map(|(subject, up)| (&subject.endpoint, *up)));
+        for (subject, up) in own {
+            if subject.address.is_none() {
+                self.replaced.insert(subject.endpoint.clone(), Some(*up));
+            }
+        }
         self
-    }
-
-    fn note<'i>(&mut self, results: impl Iterator<Item = (&'i EndpointId, bool)>) {
-        self.replaced.extend(results.map(|(id, up)| (id.clone(), Some(up))));
     }
 
     /// Iterates over the endpoints with a failed check. An alias can occur twice.
     pub fn failing(&self) -> impl Iterator<Item = &EndpointId> {
-        let committed =
-            self.committed.iter().filter(|(id, it)| !it.up && !self.replaced.contains_key(id));
-        let replaced = self.replaced.iter().filter(|(_, up)| **up == Some(false));
-        committed.map(|(id, _)| id).chain(replaced.map(|(id, _)| id)).chain(&self.nested_failures)
+        let committed = self
+            .committed
+            .iter()
+            .filter(|(id, health)| !health.up && !self.replaced.contains_key(id))
+            .map(|(id, _)| id);
+        let replaced = self.replaced.iter().filter(|(_, up)| **up == Some(false)).map(|(id, _)| id);
+        committed.chain(replaced).chain(&self.nested_failures)
     }
 
     pub fn have_failures(&self) -> bool {
         self.failing().next().is_some()
     }
 
+    /// Returns the result of one endpoint. An alias of a failed steered name fails even if it has no monitor.
     pub fn result(&self, pool: &Pool, endpoint: &Endpoint) -> CheckResult {
-        let committed =
-            || self.committed.get(&endpoint.id).filter(|it| it.has_verdict()).map(|it| it.up);
-        match self.replaced.get(&endpoint.id).copied().unwrap_or_else(committed) {
-            _ if self.nested_failures.contains(&endpoint.id) => CheckResult::Failing,
-            _ if !pool.is_monitored(endpoint) => CheckResult::Unchecked,
-            Some(false) => CheckResult::Failing,
+        let id = &endpoint.id;
+        if self.nested_failures.contains(id) {
+            return CheckResult::Failing;
+        }
+        if !pool.is_monitored(endpoint) {
+            return CheckResult::Unchecked;
+        }
+
+        let up = match self.replaced.get(id) {
+            Some(replacement) => *replacement,
+            None => {
+                self.committed.get(id).filter(|health| health.has_verdict()).map(|health| health.up)
+            }
+        };
+        match up {
             Some(true) => CheckResult::Passing,
+            Some(false) => CheckResult::Failing,
             None => CheckResult::NoResult,
         }
     }

@@ -44,64 +44,95 @@ impl State {
     /// Returns why a pool's answers may change soon, or `None` if they are stable.
     pub fn unsettled(&self, pool: &Pool) -> Option<Unsettled> {
         if pool.expects_one() {
-            return self
-                .passing_as_leader(pool)
-                .is_empty()
-                .then(|| Unsettled::NoLeader(pool.id.clone()));
+            let has_leader = !self.passing_as_leader(pool).is_empty();
+            return if has_leader { None } else { Some(Unsettled::NoLeader(pool.id.clone())) };
         }
-        let is_partial = |keep: u16| (1..FULL_SHARE).contains(&keep);
-        if !(self.slow_starts.is_empty()
-            && self.drills.running.is_empty()
-            && self.error_shares.is_empty())
-        {
-            let ramps = |region: &&RegionId| {
-                let drill = self.drill_on(&pool.id, region);
-                drill.is_some_and(|drill| is_partial(drill.keep))
-                    || is_partial(self.slow_start_share(&pool.id, region))
-                    || self.error_share(&pool.id, region).is_some()
-            };
-            if let Some(region) = pool.regions().into_iter().find(ramps) {
-                return Some(Unsettled::Ramping(region.clone()));
+        if let Some(region) = self.first_ramping_region(pool) {
+            return Some(Unsettled::Ramping(region.clone()));
+        }
+
+        if let Some(endpoint) = self.disputes(pool).next().or_else(|| self.nested_dispute(pool)) {
+            // Observers receive the disputed endpoints but not the state of the mass-failure brake. For a frozen pool,
+            // they therefore report a dispute as the reason.
+            if self.brakes.since(&pool.id).is_some() {
+                return Some(Unsettled::Frozen(pool.id.clone()));
             }
+            return Some(Unsettled::Disputed(endpoint.clone()));
         }
-        // Observers receive the disputed endpoints but not the state of the mass-failure brake. For a frozen pool, they
-        // therefore report a dispute as the reason.
-        let Some(endpoint) = self.disputes(pool).next().or_else(|| self.nested_dispute(pool))
-        else {
-            let endpoints = if self.settling.is_empty() { &[] } else { &*pool.endpoints };
-            let mut recent = endpoints.iter().filter(|it| self.settling.contains_key(&it.id));
-            let endpoint = recent.find(|it| self.endpoint_state(pool, it).1 == StateSource::Probes);
-            return endpoint.map(|it| Unsettled::RecentFailure(it.id.clone()));
-        };
-        Some(match self.brakes.since(&pool.id) {
-            Some(_) => Unsettled::Frozen(pool.id.clone()),
-            None => Unsettled::Disputed(endpoint.clone()),
+
+        let endpoint = self.first_settling_endpoint(pool)?;
+        Some(Unsettled::RecentFailure(endpoint.clone()))
+    }
+
+    /// Returns a region of a pool that gets only part of its traffic because of a drill, a slow start or failed
+    /// requests, or `None` if there is none.
+    fn first_ramping_region<'p>(&self, pool: &'p Pool) -> Option<&'p RegionId> {
+        if self.slow_starts.is_empty()
+            && self.drills.running.is_empty()
+            && self.error_shares.is_empty()
+        {
+            return None;
+        }
+
+        let partial_shares = 1..FULL_SHARE;
+        pool.regions().into_iter().find(|region| {
+            let drill = self.drill_on(&pool.id, region);
+            drill.is_some_and(|drill| partial_shares.contains(&drill.keep))
+                || partial_shares.contains(&self.slow_start_share(&pool.id, region))
+                || self.error_share(&pool.id, region).is_some()
         })
     }
 
-    /// Returns a disputed endpoint of the steered names behind a pool.
+    /// Returns an endpoint of a pool that has recently failed or become degraded, and whose state comes from probes.
+    fn first_settling_endpoint<'p>(&self, pool: &'p Pool) -> Option<&'p EndpointId> {
+        if self.settling.is_empty() {
+            return None;
+        }
+        let endpoint = pool.endpoints.iter().find(|endpoint| {
+            self.settling.contains_key(&endpoint.id)
+                && self.endpoint_state(pool, endpoint).1 == StateSource::Probes
+        })?;
+        Some(&endpoint.id)
+    }
+
+    /// Returns a disputed endpoint of the steered names behind a pool, or `None` if they have none.
     fn nested_dispute<'s>(&'s self, pool: &'s Pool) -> Option<&'s EndpointId> {
-        let aliases = pool
+        if self.disputed.is_empty() {
+            return None;
+        }
+        let regions_with_aliases: BTreeSet<&RegionId> = pool
             .endpoints
             .iter()
-            .filter(|it| !self.disputed.is_empty() && self.steered_target(it).is_some());
-        let behind = BTreeSet::from_iter(aliases.map(|it| &it.region))
-            .into_iter()
-            .flat_map(|id| self.endpoints_behind(pool, id));
-        behind
-            .filter(|(_, it)| self.disputed.contains(&it.id))
-            .find_map(|(inner, _)| self.disputes(inner).next())
+            .filter(|endpoint| self.steered_target(endpoint).is_some())
+            .map(|endpoint| &endpoint.region)
+            .collect();
+
+        for region in regions_with_aliases {
+            for (inner_pool, endpoint) in self.endpoints_behind(pool, region) {
+                // The endpoint itself may be overridden, so its pool selects the dispute that counts.
+                if self.disputed.contains(&endpoint.id)
+                    && let Some(disputed) = self.disputes(inner_pool).next()
+                {
+                    return Some(disputed);
+                }
+            }
+        }
+        None
     }
 
     /// Returns the disputed endpoints of a pool, on which a probing node's vote differs from the committed health.
     /// Omits endpoints whose state does not come from probes.
     pub fn disputes<'s>(&'s self, pool: &'s Pool) -> impl Iterator<Item = &'s EndpointId> {
         let endpoints = if self.disputed.is_empty() { &[] } else { &*pool.endpoints };
-        // An override takes precedence over probes, so a dispute about an overridden endpoint is irrelevant.
-        let by_probes =
-            |source: StateSource| matches!(source, StateSource::Probes | StateSource::NoVerdictYet);
-        let disputed = endpoints.iter().filter(|e| self.disputed.contains(&e.id));
-        disputed.filter(move |e| by_probes(self.endpoint_state(pool, e).1)).map(|e| &e.id)
+        endpoints
+            .iter()
+            .filter(|endpoint| self.disputed.contains(&endpoint.id))
+            .filter(move |endpoint| {
+                // An override takes precedence over probes, so a dispute about an overridden endpoint is irrelevant.
+                let (_, source) = self.endpoint_state(pool, endpoint);
+                matches!(source, StateSource::Probes | StateSource::NoVerdictYet)
+            })
+            .map(|endpoint| &endpoint.id)
     }
 
     /// Records whether any probing node's vote on an endpoint differs from its committed health.
@@ -143,6 +174,8 @@ impl State {
     /// Re-evaluates all disputed endpoints after a configuration change.
     pub(crate) fn update_disputes(&mut self) {
         let known = Arc::clone(&self.disputed);
-        known.iter().for_each(|endpoint| self.update_dispute(endpoint));
+        for endpoint in known.iter() {
+            self.update_dispute(endpoint);
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! The leader drops the probe results of a node that went silent.
 
-use super::ProbingNode;
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use serde::{Deserialize, Serialize};
@@ -20,18 +19,22 @@ impl Change for ExpireProbingNode {
         format!("vantage {} went silent", self.node)
     }
 
+    /// Drops the node's votes and recomputes the health, if the node is live and has not reported again.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let is_unchanged =
-            |v: &ProbingNode| v.live && v.incarnation == self.incarnation && v.seq == self.seq;
-        if state.health.probing_nodes.get(&self.node).is_some_and(is_unchanged) {
-            let table = Arc::make_mut(&mut state.health);
-            if let Some(probing_node) = table.probing_nodes.get_mut(&self.node) {
-                probing_node.live = false;
-            }
-            let lost = table.drop_votes(self.node);
-            let touched = state.drop_unassigned(lost);
-            state.recompute_health(&touched);
+        let Some(known) = state.health.probing_nodes.get(&self.node) else { return Ok(None) };
+        let has_other_report = known.incarnation != self.incarnation || known.seq != self.seq;
+        if !known.live || has_other_report {
+            return Ok(None);
         }
+
+        let table = Arc::make_mut(&mut state.health);
+        if let Some(probing_node) = table.probing_nodes.get_mut(&self.node) {
+            probing_node.live = false;
+        }
+        let lost = table.drop_votes(self.node);
+
+        let touched = state.drop_unassigned(lost);
+        state.recompute_health(&touched);
         Ok(None)
     }
 }

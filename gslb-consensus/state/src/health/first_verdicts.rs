@@ -52,25 +52,32 @@ impl FirstProbes {
     /// Applies the results to `state`, which already has the new configuration.
     pub(crate) fn apply(&self, before: &State, state: &mut State) {
         let verdicts = match self {
-            Self::NotNeeded => None,
-            Self::Skipped => Some(&[][..]),
-            Self::Done(verdicts) => Some(verdicts.as_slice()),
+            Self::NotNeeded | Self::Skipped => &[],
+            Self::Done(verdicts) => verdicts.as_slice(),
         };
         state.prune_waiting(before);
-        let decided = state.commit_first_verdicts(verdicts.unwrap_or_default());
+        let decided = state.commit_first_verdicts(verdicts);
+
+        // A pool is affected if it has changed, or if one of its endpoints got a verdict.
         let config = Arc::clone(&state.config);
-        let changed = differing(&before.config.pools, &config.pools);
-        let probed = decided.iter().filter_map(|id| Some(&config.endpoint(id)?.0.id));
-        let touched: BTreeSet<_> = changed.into_iter().chain(probed).collect();
+        let mut affected = BTreeSet::from_iter(differing(&before.config.pools, &config.pools));
+        for id in &decided {
+            if let Some((pool, _)) = config.endpoint(id) {
+                affected.insert(&pool.id);
+            }
+        }
+
         let is_revert =
             state.applied.at(state.revision()).is_some_and(|entry| entry.past.is_some());
-        for pool in touched.into_iter().filter_map(|id| config.pools.get(id)) {
+        let needed_probes = !matches!(self, Self::NotNeeded);
+        for id in affected {
+            let Some(pool) = config.pools.get(id) else { continue };
             if is_revert {
                 state.forget_failures_of_replaced(before, pool);
-            } else if verdicts.is_some() {
+            } else if needed_probes {
                 state.start_waiting(before, pool, &decided);
             }
-            state.recompute_pools([(&**pool, Vec::new())]);
+            state.reevaluate_pools([&**pool]);
         }
     }
 }
@@ -83,6 +90,14 @@ fn group(endpoint: &Endpoint) -> Group<'_> {
         Target::Address(address) => (&endpoint.region, Some(address.is_ipv4())),
         Target::Alias(_) => (&endpoint.region, None),
     }
+}
+
+/// Returns whether an endpoint had the same target and monitor in the configuration `old`. An endpoint that only
+/// changes pools keeps its votes, so no node would report on it and end its wait.
+fn keeps_verdict(old: &Config, pool: &Pool, endpoint: &Endpoint) -> bool {
+    let Some((old_pool, old_endpoint)) = old.endpoint(&endpoint.id) else { return false };
+    old_endpoint.target == endpoint.target
+        && old_pool.monitor_of(old_endpoint) == pool.monitor_of(endpoint)
 }
 
 impl State {
@@ -125,30 +140,22 @@ impl State {
         if verdicts.is_empty() {
             return decided;
         }
-        // Only the votes of live nodes count, and a node that had nothing to probe has never reported.
-        let voters =
-            verdicts.iter().flat_map(|one| one.passed.nodes.iter().chain(&one.failed.nodes));
-        let is_new = |node: &u64| {
-            self.is_serving_member(*node) && !self.health.probing_nodes.contains_key(node)
-        };
-        let new: BTreeSet<u64> = voters.copied().filter(is_new).collect();
-        if !new.is_empty() {
-            let live =
-                |node| (node, ProbingNode { incarnation: 0, seq: 0, live: true, is_silent: false });
-            Arc::make_mut(&mut self.health).probing_nodes.extend(new.into_iter().map(live));
-            let reassigned = self.drop_unassigned(BTreeSet::new());
-            self.recompute_health(&reassigned);
-        }
-        let (config, among) = (Arc::clone(&self.config), ProbingNodes::from_state(self));
+        self.register_first_voters(verdicts);
+
+        let config = Arc::clone(&self.config);
+        let probing_nodes = ProbingNodes::from_state(self);
         for verdict in verdicts {
             let id = &verdict.endpoint;
             let Some(monitor) = config.monitor_by_endpoint(id) else { continue };
-            self.replace_votes(verdict, monitor, &among);
+            self.replace_votes(verdict, monitor, &probing_nodes);
+
             if let Some(up) = self.voted_health(id, monitor) {
                 self.set_agreed_health(id, up, monitor);
+                // The brake must neither count nor revert a first verdict.
                 self.forget_recent_failure(id);
                 decided.insert(id.clone());
             }
+
             if verdict.is_unroutable {
                 Arc::make_mut(&mut self.health).votes.remove(id);
             }
@@ -157,33 +164,67 @@ impl State {
         decided
     }
 
+    /// Adds the serving members in `verdicts` that have never reported to the live probing nodes. Only the votes of
+    /// live nodes count, and a node that had nothing to probe has sent no report.
+    fn register_first_voters(&mut self, verdicts: &[FirstVerdict]) {
+        let mut new_nodes = BTreeSet::new();
+        for verdict in verdicts {
+            for &node in verdict.passed.nodes.iter().chain(&verdict.failed.nodes) {
+                if self.is_serving_member(node) && !self.health.probing_nodes.contains_key(&node) {
+                    new_nodes.insert(node);
+                }
+            }
+        }
+        if new_nodes.is_empty() {
+            return;
+        }
+
+        let table = Arc::make_mut(&mut self.health);
+        for node in new_nodes {
+            let probing_node = ProbingNode { incarnation: 0, seq: 0, live: true, is_silent: false };
+            table.probing_nodes.insert(node, probing_node);
+        }
+
+        // The new nodes take over endpoints from other nodes.
+        let reassigned = self.drop_unassigned(BTreeSet::new());
+        self.recompute_health(&reassigned);
+    }
+
+    /// Replaces all votes on an endpoint with the first results of the live nodes that are assigned to it.
     fn replace_votes(&mut self, verdict: &FirstVerdict, monitor: &Monitor, among: &ProbingNodes) {
-        let (id, since_ms) = (&verdict.endpoint, self.time_ms);
+        let id = &verdict.endpoint;
         let mut votes = Votes::default();
-        for (up, FirstVotes { nodes, reason }) in
-            [(true, &verdict.passed), (false, &verdict.failed)]
-        {
-            let is_live = |node: &u64| self.health.probing_nodes.get(node).is_some_and(|n| n.live);
-            for node in nodes.iter().filter(|n| is_live(n) && among.probes(**n, id, monitor)) {
-                // One probe does not disprove slowness, rare errors or a broken path.
-                let earlier = self.vote_on(&id.into(), *node).filter(|it| {
-                    it.degraded
-                        .is_some_and(|it| it.fits(up) && it.feature() == Feature::AutoDegrade)
-                });
-                votes.insert(
-                    *node,
-                    Vote {
-                        up,
-                        since_ms,
-                        reason: earlier.map_or(reason, |it| &it.reason).clone(),
-                        is_confirmed: false,
-                        is_old: false,
-                        degraded: earlier.and_then(|it| it.degraded),
-                    },
-                );
+        for (up, results) in [(true, &verdict.passed), (false, &verdict.failed)] {
+            for &node in &results.nodes {
+                if self.health.is_live(node) && among.probes(node, id, monitor) {
+                    votes.insert(node, self.first_vote(id, node, up, &results.reason));
+                }
             }
         }
         Arc::make_mut(&mut self.health).votes.insert(id.clone(), votes);
+    }
+
+    /// Builds the vote for a node's first result on an endpoint.
+    fn first_vote(&self, id: &EndpointId, node: u64, up: bool, reason: &str) -> Vote {
+        let mut vote = Vote {
+            up,
+            since_ms: self.time_ms,
+            reason: reason.to_owned(),
+            is_confirmed: false,
+            is_old: false,
+            degraded: None,
+        };
+
+        // One probe does not disprove slowness, rare errors or a broken path.
+        if let Some(earlier) = self.vote_on(&id.into(), node)
+            && let Some(cause) = earlier.degraded
+            && cause.fits(up)
+            && cause.feature() == Feature::AutoDegrade
+        {
+            vote.reason.clone_from(&earlier.reason);
+            vote.degraded = Some(cause);
+        }
+        vote
     }
 
     /// Keeps the new addresses of a pool that have no verdict out of the answers, unless their region needs them.
@@ -191,32 +232,47 @@ impl State {
         if !pool.endpoints.iter().any(|endpoint| self.can_wait(pool, endpoint)) {
             return;
         }
-        let old = before.config.pools.get(&pool.id).into_iter().flat_map(|old| &old.endpoints);
-        let served: BTreeSet<String> = old.map(|endpoint| endpoint.target.to_string()).collect();
-        // An endpoint that only changes pools keeps its votes, so no node would report on it and end its wait.
-        let keeps_verdict = |endpoint: &Endpoint| {
-            before.config.endpoint(&endpoint.id).is_some_and(|(old_pool, old)| {
-                old.target == endpoint.target
-                    && old_pool.monitor_of(old) == pool.monitor_of(endpoint)
-            })
-        };
-        let is_unknown = |endpoint: &Endpoint| {
-            !decided.contains(&endpoint.id)
-                && self.can_wait(pool, endpoint)
-                && !keeps_verdict(endpoint)
-                && self.health.is_up(&endpoint.id)
-                && !self.is_probe_paused(&endpoint.id)
-                && !self.previous_targets.contains_key(&endpoint.id)
-                && !served.contains(&endpoint.target.to_string())
-        };
-        let covered = self.covered_groups(pool, is_unknown);
-        let can_be_spared = |it: &&Endpoint| is_unknown(it) && covered.contains(&group(it));
-        let waiting: Vec<&Endpoint> = pool.endpoints.iter().filter(can_be_spared).collect();
-        for endpoint in waiting {
-            let health = Health::new(false, self.time_ms);
-            Arc::make_mut(&mut self.health).agreed.insert(endpoint.id.clone(), health);
-            Arc::make_mut(&mut self.awaiting_verdict).insert(endpoint.id.clone());
+        let unknown = self.new_endpoints_without_verdict(before, pool, decided);
+        let covered = self.covered_groups(pool, &unknown);
+
+        for endpoint in &pool.endpoints {
+            if unknown.contains(&endpoint.id) && covered.contains(&group(endpoint)) {
+                // A waiting endpoint is stored as down, which keeps it out of the answers.
+                let health = Health::new(false, self.time_ms);
+                Arc::make_mut(&mut self.health).agreed.insert(endpoint.id.clone(), health);
+                Arc::make_mut(&mut self.awaiting_verdict).insert(endpoint.id.clone());
+            }
         }
+    }
+
+    /// Returns the endpoints of a pool that may wait: they count as up, but their target is new to the pool since the
+    /// state `before` and has no verdict. `decided` lists the endpoints that have just got a first verdict.
+    fn new_endpoints_without_verdict<'p>(
+        &self,
+        before: &Self,
+        pool: &'p Pool,
+        decided: &BTreeSet<EndpointId>,
+    ) -> BTreeSet<&'p EndpointId> {
+        let mut old_targets = BTreeSet::new();
+        if let Some(old_pool) = before.config.pools.get(&pool.id) {
+            old_targets.extend(old_pool.endpoints.iter().map(|old| old.target.to_string()));
+        }
+
+        let mut unknown = BTreeSet::new();
+        for endpoint in &pool.endpoints {
+            let id = &endpoint.id;
+            let is_unknown = !decided.contains(id)
+                && self.can_wait(pool, endpoint)
+                && !keeps_verdict(&before.config, pool, endpoint)
+                && self.health.is_up(id)
+                && !self.is_probe_paused(id)
+                && !self.previous_targets.contains_key(id)
+                && !old_targets.contains(&endpoint.target.to_string());
+            if is_unknown {
+                unknown.insert(id);
+            }
+        }
+        unknown
     }
 
     /// Returns whether an endpoint may wait for a verdict. With `partial_weight`, a waiting endpoint would move
@@ -225,22 +281,33 @@ impl State {
         self.is_probed(pool, endpoint) && !pool.partial_weight
     }
 
-    /// Returns the regions and address families of a pool that are up without the endpoints for which `is_unknown`
-    /// returns `true`. Only endpoints that have passed their probes count, because the nodes may be unable to probe an
-    /// address family at all.
+    /// Returns the regions and address families of a pool that are up without the `unknown` endpoints. Only endpoints
+    /// that have passed their probes count, because the nodes may be unable to probe an address family at all.
     fn covered_groups<'p>(
         &self,
         pool: &'p Pool,
-        is_unknown: impl Fn(&Endpoint) -> bool,
+        unknown: &BTreeSet<&EndpointId>,
     ) -> BTreeSet<Group<'p>> {
-        let has_passed = |endpoint: &Endpoint| {
-            self.health.agreed.get(&endpoint.id).is_some_and(|it| it.up && it.has_verdict())
-                && self.state_without_drill(pool, endpoint).0 == EndpointState::Up
-                && !is_unknown(endpoint)
+        let counts = |endpoint: &Endpoint| {
+            self.is_up_with_verdict(pool, endpoint) && !unknown.contains(&endpoint.id)
         };
-        let regions = self.regions_if(pool, has_passed);
-        let is_up = |region: &RegionId| regions.get(region).is_some_and(|status| status.is_up());
-        pool.endpoints.iter().filter(|it| has_passed(it) && is_up(&it.region)).map(group).collect()
+        let regions = self.regions_if(pool, counts);
+
+        let mut covered = BTreeSet::new();
+        for endpoint in &pool.endpoints {
+            let is_region_up = regions.get(&endpoint.region).is_some_and(|status| status.is_up());
+            if is_region_up && counts(endpoint) {
+                covered.insert(group(endpoint));
+            }
+        }
+        covered
+    }
+
+    /// Returns whether an endpoint has passed its probes, and its state is up if drills are ignored.
+    fn is_up_with_verdict(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let health = self.health.agreed.get(&endpoint.id);
+        health.is_some_and(|health| health.up && health.has_verdict())
+            && self.state_without_drill(pool, endpoint).0 == EndpointState::Up
     }
 
     /// Puts the waiting endpoints of a pool into service if their region is no longer up in their address family
@@ -249,14 +316,20 @@ impl State {
         if self.awaiting_verdict.is_empty() {
             return;
         }
-        let is_waiting = |endpoint: &&Endpoint| self.awaiting_verdict.contains(&endpoint.id);
-        let mut needed: Vec<&Endpoint> = pool.endpoints.iter().filter(is_waiting).collect();
-        if !needed.is_empty() {
-            let covered = self.covered_groups(pool, |_| false);
-            needed.retain(|endpoint| !covered.contains(&group(endpoint)));
+        let waiting: Vec<&Endpoint> = pool
+            .endpoints
+            .iter()
+            .filter(|endpoint| self.awaiting_verdict.contains(&endpoint.id))
+            .collect();
+        if waiting.is_empty() {
+            return;
         }
-        for endpoint in needed {
-            self.forget_health(&endpoint.id);
+
+        let covered = self.covered_groups(pool, &BTreeSet::new());
+        for endpoint in waiting {
+            if !covered.contains(&group(endpoint)) {
+                self.forget_health(&endpoint.id);
+            }
         }
     }
 
@@ -274,15 +347,17 @@ impl State {
         }
     }
 
-    /// Ends the wait of the endpoints that a new configuration removed or no longer monitors.
+    /// Ends the wait of the endpoints that a new configuration has removed, or no longer permits to wait.
     fn prune_waiting(&mut self, before: &Self) {
         for id in before.awaiting_verdict.iter() {
-            if !self.config.endpoint(id).is_some_and(|(pool, it)| self.can_wait(pool, it)) {
+            let configured = self.config.endpoint(id);
+            if !configured.is_some_and(|(pool, endpoint)| self.can_wait(pool, endpoint)) {
                 self.forget_health(id);
             }
         }
     }
 
+    /// Drops the committed health of an endpoint and ends its wait, so that it counts as up.
     fn forget_health(&mut self, endpoint: &EndpointId) {
         Arc::make_mut(&mut self.health).agreed.remove(endpoint);
         Arc::make_mut(&mut self.awaiting_verdict).remove(endpoint);

@@ -1,23 +1,26 @@
 //! Reconstructs which endpoints a pool served before its last region went down, using only the committed health.
 
 use crate::{EndpointState, State};
-use gslb_model::Pool;
-use gslb_model::{Endpoint, RegionId};
+use gslb_model::{Endpoint, Pool, RegionId};
+use std::collections::BTreeMap;
 
 /// A region that has been down for this much longer than another one is less likely to work, in ms.
 const LONG_FAILURE_MS: u64 = 60_000;
 
 impl State {
-    /// Returns the time of the last failure in some pools, or `None` if one of their endpoints is up.
+    /// Returns the time of the last failure in some pools. Returns `None` if none of their endpoints has failed, or if
+    /// one is up. An endpoint for which [`Self::is_guarded`] holds counts as failed.
     pub fn total_failure_ms<'p>(&self, pools: impl Iterator<Item = &'p Pool>) -> Option<u64> {
         let mut last_ms = None;
-        for (pool, it) in pools.flat_map(|pool| pool.endpoints.iter().map(move |it| (pool, it))) {
-            match self.endpoint_state(pool, it).0 {
-                EndpointState::Up if !self.is_guarded(&it.id) => return None,
-                EndpointState::Up | EndpointState::Sick => {
-                    last_ms = last_ms.max(self.down_since_ms(it))
+        for pool in pools {
+            for endpoint in &pool.endpoints {
+                let (state, _) = self.endpoint_state(pool, endpoint);
+                if state == EndpointState::Up && !self.is_guarded(&endpoint.id) {
+                    return None;
                 }
-                _ => {}
+                if matches!(state, EndpointState::Up | EndpointState::Sick) {
+                    last_ms = last_ms.max(self.down_since_ms(endpoint));
+                }
             }
         }
         last_ms
@@ -25,18 +28,31 @@ impl State {
 
     /// Returns the regions of a pool whose endpoints had all failed long before `last_ms`.
     pub fn long_failed_regions(&self, pool: &Pool, last_ms: u64) -> Vec<RegionId> {
-        let is_old = |it: &Endpoint| {
-            self.steered_target(it).is_none()
-                && self.down_since_ms(it).is_some_and(|ms| ms + LONG_FAILURE_MS < last_ms)
-        };
-        let are_old =
-            |id: &&RegionId| pool.endpoints.iter().filter(|it| it.region == **id).all(is_old);
-        pool.regions().into_iter().filter(are_old).cloned().collect()
+        let mut regions = Vec::new();
+        for region in pool.regions() {
+            let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            if endpoints.all(|endpoint| self.failed_long_before(endpoint, last_ms)) {
+                regions.push(region.clone());
+            }
+        }
+        regions
     }
 
+    /// Returns whether an endpoint failed more than [`LONG_FAILURE_MS`] before `last_ms`. Returns `false` for an alias
+    /// of a steered name.
+    fn failed_long_before(&self, endpoint: &Endpoint, last_ms: u64) -> bool {
+        self.steered_target(endpoint).is_none()
+            && self
+                .down_since_ms(endpoint)
+                .is_some_and(|down_ms| down_ms + LONG_FAILURE_MS < last_ms)
+    }
+
+    /// Returns the start of an endpoint's committed or guarded failure, or `None` if it has neither.
     fn down_since_ms(&self, endpoint: &Endpoint) -> Option<u64> {
-        let down = self.health.agreed.get(&endpoint.id).filter(|it| !it.up);
-        down.map(|it| it.since_ms).or_else(|| self.guarded_since_ms(&endpoint.id))
+        match self.health.agreed.get(&endpoint.id) {
+            Some(health) if !health.up => Some(health.since_ms),
+            _ => self.guarded_since_ms(&endpoint.id),
+        }
     }
 
     /// Returns the states of a pool's endpoints, in pool order, as they were when a region was last up. Returns `None`
@@ -46,34 +62,39 @@ impl State {
     /// recently failed endpoints count as up until one region has enough of them. Endpoints that an operator took out
     /// stay out.
     pub fn last_good(&self, pool: &Pool) -> Option<Vec<EndpointState>> {
-        let endpoints = pool.endpoints.iter();
-        let mut states: Vec<EndpointState> =
-            endpoints.map(|endpoint| self.endpoint_state(pool, endpoint).0).collect();
         let mut regions = self.regions_in(pool);
         if regions.values().any(|region| region.is_up()) {
             return None;
         }
-        let failed = pool.endpoints.iter().zip(&mut states).filter_map(|(endpoint, state)| {
-            let health = self.health.agreed.get(&endpoint.id)?;
-            (*state == EndpointState::Sick).then_some((health.since_ms, endpoint, state))
-        });
-        let mut failed: Vec<_> = failed.collect();
-        failed.sort_by_key(|(since_ms, ..)| std::cmp::Reverse(*since_ms));
+        let mut states: Vec<EndpointState> =
+            pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0).collect();
+
         // Endpoints that failed at the same moment are restored together.
-        for together in failed.chunk_by_mut(|(one, ..), (other, ..)| one == other) {
-            let mut is_enough = false;
-            for (_, endpoint, state) in together {
-                **state = EndpointState::Up;
+        let mut failures_by_time: BTreeMap<u64, Vec<(&Endpoint, &mut EndpointState)>> =
+            BTreeMap::new();
+        for (endpoint, state) in pool.endpoints.iter().zip(&mut states) {
+            if *state == EndpointState::Sick
+                && let Some(health) = self.health.agreed.get(&endpoint.id)
+            {
+                failures_by_time.entry(health.since_ms).or_default().push((endpoint, state));
+            }
+        }
+
+        // Revert the failures, newest first, until a region is up.
+        let mut is_enough = false;
+        for failures in failures_by_time.into_values().rev() {
+            for (endpoint, state) in failures {
+                *state = EndpointState::Up;
                 if let Some(region) = regions.get_mut(&endpoint.region) {
                     region.up += 1;
                     is_enough |= region.is_up();
                 }
             }
             if is_enough {
-                return Some(states);
+                break;
             }
         }
-        None
+        is_enough.then_some(states)
     }
 }
 

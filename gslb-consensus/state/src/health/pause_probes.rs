@@ -46,11 +46,13 @@ impl Change for PauseProbes {
         describe_both(before, after, |state| or_none(self.current(state).map(ProbePause::describe)))
     }
 
+    /// Starts or replaces a pause. Without `for_ms`, ends the pause and applies the votes that arrived during it.
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
         let region = &self.region;
         if !state.config.regions.contains_key(region) {
             refuse!(NotFound, "there is no region {region}");
         }
+
         let Some(for_ms) = self.for_ms else {
             if state.put_probe_pause(region, self.app.as_ref(), None).is_none() {
                 refuse!(NotFound, "the probes of {} are not paused", self.target());
@@ -58,6 +60,7 @@ impl Change for PauseProbes {
             state.apply_region_votes(region);
             return Ok(None);
         };
+
         let has_reason = (1..=REASON_LEN_MAX).contains(&self.reason.trim().len());
         if !(1..=OVERRIDE_MS_MAX).contains(&for_ms) || !has_reason {
             refuse!(
@@ -65,17 +68,18 @@ impl Change for PauseProbes {
                 "a pause of probes lasts at most 72h, and needs a reason of 1 to {REASON_LEN_MAX} bytes"
             );
         }
-        let (owner, reason) = (by.name.to_owned(), self.reason.clone());
         state.check_app_in(self.app.as_ref(), region)?;
+
         let changed =
             if state.has(Feature::AppSettings) { state.revision() } else { Revision::default() };
-        let (ends_ms, is_protected) =
-            (state.time_ms.saturating_add(for_ms), state.protects(by, &self.target()));
-        state.put_probe_pause(
-            region,
-            self.app.as_ref(),
-            Some(ProbePause { owner, reason, ends_ms, is_protected, changed }),
-        );
+        let pause = ProbePause {
+            owner: by.name.to_owned(),
+            reason: self.reason.clone(),
+            ends_ms: state.time_ms.saturating_add(for_ms),
+            is_protected: state.protects(by, &self.target()),
+            changed,
+        };
+        state.put_probe_pause(region, self.app.as_ref(), Some(pause));
         Ok(None)
     }
 }
@@ -102,7 +106,7 @@ impl PauseProbes {
         state
             .all_probe_pauses()
             .find(|(region, app, _)| **region == self.region && *app == self.app.as_ref())
-            .map(|it| it.2)
+            .map(|(_, _, pause)| pause)
     }
 
     /// Shortens the pause by `passed_ms` so that it keeps its original end.
@@ -122,13 +126,18 @@ impl PauseProbes {
 impl State {
     /// Returns whether an endpoint's probes are paused, which freezes its committed health.
     pub fn is_probe_paused(&self, endpoint: &EndpointId) -> bool {
-        let found = self.all_probe_pauses().next().and_then(|_| self.config.endpoint(endpoint));
-        found.is_some_and(|(pool, Endpoint { region, .. })| {
-            let is_paused =
-                |app: &AppId| self.app_probe_pauses.contains_key(&(region.clone(), app.clone()));
-            self.probe_pauses.contains_key(region)
-                || self.apps.owner_of_pool(&pool.id).is_some_and(is_paused)
-        })
+        if self.probe_pauses.is_empty() && self.app_probe_pauses.is_empty() {
+            return false;
+        }
+        let Some((pool, Endpoint { region, .. })) = self.config.endpoint(endpoint) else {
+            return false;
+        };
+        if self.probe_pauses.contains_key(region) {
+            return true;
+        }
+
+        let Some(app) = self.apps.owner_of_pool(&pool.id) else { return false };
+        self.app_probe_pauses.contains_key(&(region.clone(), app.clone()))
     }
 
     /// Returns each pause with its region, and the app that it is limited to.
@@ -147,17 +156,19 @@ impl State {
         app: Option<&AppId>,
         pause: Option<ProbePause>,
     ) -> Option<ProbePause> {
-        match (region.clone(), app.cloned(), pause) {
-            (region, None, Some(pause)) => {
-                Arc::make_mut(&mut self.probe_pauses).insert(region, pause)
-            }
-            (region, None, None) => Arc::make_mut(&mut self.probe_pauses).remove(&region),
-            (region, Some(app), Some(pause)) => {
-                Arc::make_mut(&mut self.app_probe_pauses).insert((region, app), pause)
-            }
-            (region, Some(app), None) => {
-                Arc::make_mut(&mut self.app_probe_pauses).remove(&(region, app))
-            }
+        if let Some(app) = app {
+            let key = (region.clone(), app.clone());
+            let pauses = Arc::make_mut(&mut self.app_probe_pauses);
+            return match pause {
+                Some(pause) => pauses.insert(key, pause),
+                None => pauses.remove(&key),
+            };
+        }
+
+        let pauses = Arc::make_mut(&mut self.probe_pauses);
+        match pause {
+            Some(pause) => pauses.insert(region.clone(), pause),
+            None => pauses.remove(region),
         }
     }
 
@@ -165,18 +176,20 @@ impl State {
         self.all_probe_pauses().map(|(.., pause)| pause.ends_ms).min()
     }
 
+    /// Ends the pauses whose time is over, and returns them for the audit log.
     pub(crate) fn expire_probe_pauses(&mut self) -> Vec<Expired> {
-        let (before, mut ended) = (self.clone(), Vec::new());
-        for (region, app, pause) in
-            before.all_probe_pauses().filter(|(.., it)| it.ends_ms <= before.time_ms)
-        {
+        let before = self.clone();
+        let mut ended = Vec::new();
+        for (region, app, pause) in before.all_probe_pauses() {
+            if pause.ends_ms > before.time_ms {
+                continue;
+            }
             self.put_probe_pause(region, app, None);
             self.apply_region_votes(region);
+
             let target = SettingTarget::in_region(region, None, app);
-            ended.push(Expired::removed(
-                format!("pause of the probes of {target}"),
-                pause.describe(),
-            ));
+            let subject = format!("pause of the probes of {target}");
+            ended.push(Expired::removed(subject, pause.describe()));
         }
         ended
     }

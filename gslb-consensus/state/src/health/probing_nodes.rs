@@ -13,6 +13,7 @@
 
 use crate::{Feature, State};
 use gslb_model::{EndpointId, Monitor};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -24,6 +25,15 @@ pub struct ProbingNodes {
     together: BTreeSet<EndpointId>,
 }
 
+/// A node in the order of assignment. The fields are compared from first to last.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RankedNode {
+    /// The number of better nodes at the same site.
+    rank_in_site: usize,
+    score: Reverse<u64>,
+    node: u64,
+}
+
 impl ProbingNodes {
     /// Returns the members that are reporting. A newly added member may not be running yet.
     pub fn from_state(state: &State) -> Self {
@@ -32,22 +42,19 @@ impl ProbingNodes {
 
     /// Returns the members that are reporting, and the members in `others`, which are about to report.
     pub fn including(state: &State, others: &[u64]) -> Self {
-        let reports = |id: &u64| {
-            others.contains(id)
-                || state.health.probing_nodes.get(id).is_some_and(|probing_node| probing_node.live)
-        };
-        let site = |id: &u64| state.sites.get(id).cloned().unwrap_or_default();
-        let members = state.serving_members().map(|(id, _)| id);
-        let is_limited = state.has(Feature::ActiveSites)
-            && state.config.monitors.values().any(|it| it.vantages.is_some());
-        Self {
-            sites: members.filter(reports).map(|id| (id, site(&id))).collect(),
-            together: if is_limited {
-                state.manual_sites().into_keys().collect()
-            } else {
-                BTreeSet::new()
-            },
+        let mut sites = BTreeMap::new();
+        for (node, _) in state.serving_members() {
+            if others.contains(&node) || state.health.is_live(node) {
+                sites.insert(node, state.sites.get(&node).cloned().unwrap_or_default());
+            }
         }
+
+        // The ranking matters only if a monitor limits the number of its nodes.
+        let is_limited = state.has(Feature::ActiveSites)
+            && state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
+        let together =
+            if is_limited { state.manual_sites().into_keys().collect() } else { BTreeSet::new() };
+        Self { sites, together }
     }
 
     /// Returns the nodes assigned to an endpoint, or `None` if all nodes probe it.
@@ -56,20 +63,24 @@ impl ProbingNodes {
         if wanted >= self.sites.len() && monitor.sites.is_empty() {
             return None;
         }
-        let mut by_site: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
+
         let key =
             if self.together.contains(endpoint) { monitor.id.as_str() } else { endpoint.as_str() };
+        let mut scores_by_site: BTreeMap<&str, Vec<(u64, u64)>> = BTreeMap::new();
         for (node, site) in self.sites.iter().filter(|(_, site)| monitor.probes_from(site)) {
-            by_site.entry(site).or_default().push((score(key, *node), *node));
+            scores_by_site.entry(site).or_default().push((score(key, *node), *node));
         }
-        let mut ranked: Vec<(usize, std::cmp::Reverse<u64>, u64)> = Vec::new();
-        for nodes in by_site.values_mut() {
-            nodes.sort_unstable_by(|a, b| b.cmp(a));
-            let of_site = nodes.iter().enumerate();
-            ranked.extend(of_site.map(|(rank, (s, node))| (rank, std::cmp::Reverse(*s), *node)));
+
+        // The best node of every site comes before the second node of any site.
+        let mut ranked = Vec::new();
+        for mut scores in scores_by_site.into_values() {
+            scores.sort_unstable();
+            for (rank_in_site, (score, node)) in scores.into_iter().rev().enumerate() {
+                ranked.push(RankedNode { rank_in_site, score: Reverse(score), node });
+            }
         }
         ranked.sort_unstable();
-        Some(ranked.into_iter().take(wanted).map(|(_, _, node)| node).collect())
+        Some(ranked.into_iter().take(wanted).map(|ranked| ranked.node).collect())
     }
 
     pub fn probes(&self, node: u64, endpoint: &EndpointId, monitor: &Monitor) -> bool {
@@ -97,8 +108,8 @@ impl State {
     /// `lost` lists further endpoints to recompute, such as those that have already lost a vote.
     ///
     /// Returns the endpoints whose health must be recomputed now. These are the endpoints in `lost` and the endpoints
-    /// that lost a vote in this call. An endpoint is left out until all its assigned nodes have voted, because a single
-    /// remaining vote must not change the committed health.
+    /// that lost a vote in this call. If its monitor sets `vantages`, an endpoint is left out until all its assigned
+    /// nodes have voted, because a single remaining vote must not change the committed health.
     pub(crate) fn drop_unassigned(
         &mut self,
         mut lost: BTreeSet<EndpointId>,
@@ -107,23 +118,25 @@ impl State {
         if !config.monitors.values().any(|monitor| monitor.limits_probers()) {
             return lost;
         }
+
         let probing_nodes = ProbingNodes::from_state(self);
         let health = Arc::make_mut(&mut self.health);
         for (pool, endpoint) in config.endpoints() {
-            let monitor = config.monitor_of(pool, endpoint);
-            let assigned =
-                monitor.and_then(|monitor| probing_nodes.assigned(&endpoint.id, monitor));
-            if let (Some(assigned), Some(votes)) = (assigned, health.votes.get_mut(&endpoint.id)) {
-                let before = votes.len();
-                // Check first, because a mutable access copies shared votes.
-                if votes.keys().any(|node| !assigned.contains(node)) {
-                    votes.retain(|node, _| assigned.contains(node));
-                }
-                if votes.len() < assigned.len() && monitor.is_some_and(|it| it.vantages.is_some()) {
-                    lost.remove(&endpoint.id);
-                } else if votes.len() < before {
-                    lost.insert(endpoint.id.clone());
-                }
+            let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
+            let Some(assigned) = probing_nodes.assigned(&endpoint.id, monitor) else { continue };
+            let Some(votes) = health.votes.get_mut(&endpoint.id) else { continue };
+
+            // Check first, because a mutable access copies shared votes.
+            let loses_votes = votes.keys().any(|node| !assigned.contains(node));
+            if loses_votes {
+                votes.retain(|node, _| assigned.contains(node));
+            }
+
+            let awaits_votes = monitor.vantages.is_some() && votes.len() < assigned.len();
+            if awaits_votes {
+                lost.remove(&endpoint.id);
+            } else if loses_votes {
+                lost.insert(endpoint.id.clone());
             }
         }
         lost

@@ -31,54 +31,58 @@ pub struct Relearned {
 
 impl Change for Relearn {
     fn summary(&self, _: Generation) -> String {
-        format!(
-            "relearn {}",
-            SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref())
-        )
+        let target = SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref());
+        format!("relearn {target}")
     }
 
+    /// Accepts the region's error rate and response times in the selected pools, and forgets their undone moves.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let (config, region) = (Arc::clone(&state.config), &self.region);
+        let config = Arc::clone(&state.config);
+        let region = &self.region;
         if !config.regions.contains_key(region) {
             refuse!(NotFound, "there is no region {region}");
         }
-        if let Some(pool) = self.pool.as_ref().filter(|it| !config.pool_reaches(it, region)) {
+        if let Some(pool) = &self.pool
+            && !config.pool_reaches(pool, region)
+        {
             refuse!(NotFound, "there is no pool {pool} with endpoints in region {region}");
         }
         state.check_app_in(self.app.as_ref(), region)?;
-        let (pools, mut slow) = (self.pools(state), BTreeSet::new());
+
+        let pools = self.pools(state);
+        let mut endpoints = BTreeSet::new();
         for pool in pools.iter().filter_map(|id| config.pools.get(id)) {
-            let key = (pool.id.clone(), region.clone());
-            let shed = Arc::make_mut(&mut state.error_shares).remove(&key);
-            let errors_per_mille =
-                shed.map_or(state.accepted_errors(&key), |it| it.errors_per_mille);
-            Arc::make_mut(&mut state.relearned)
-                .insert(key, Relearned { at_ms: state.time_ms, errors_per_mille });
-            slow.extend(
-                pool.endpoints.iter().filter(|it| it.region == *region).map(|it| it.id.clone()),
-            );
+            state.record_relearned(&pool.id, region);
+            let in_region = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            endpoints.extend(in_region.map(|endpoint| endpoint.id.clone()));
         }
-        state.forget_slowness(&slow);
+        state.forget_slowness(&endpoints);
+
         // An undone move is also recorded for the receiving and the outer pools.
-        let related = BTreeSet::from_iter(
-            state.with_alternatives(pools.clone()).into_iter().map(|it| it.id.clone()),
-        );
-        let is_own = |id: &PoolId, to: &RegionId| to == region && pools.contains(id);
-        Arc::make_mut(&mut state.undone_moves)
-            .retain(|id, it| !(is_own(id, &it.to) || (it.from == *region && related.contains(id))));
+        let related: BTreeSet<PoolId> =
+            state.with_alternatives(pools.clone()).iter().map(|pool| pool.id.clone()).collect();
+        Arc::make_mut(&mut state.undone_moves).retain(|id, undone| {
+            let is_move_to_region = undone.to == *region && pools.contains(id);
+            let is_move_from_region = undone.from == *region && related.contains(id);
+            !is_move_to_region && !is_move_from_region
+        });
         state.settle_ids(Trigger::AvoidanceChanged, &related);
         Ok(None)
     }
 }
 
 impl Relearn {
+    /// Returns the pools that reach the region, limited to the command's pool and app if it names them.
     fn pools(&self, state: &State) -> BTreeSet<PoolId> {
-        let is_selected = |id: &&PoolId| {
-            self.pool.as_ref().is_none_or(|it| it == *id)
-                && self.app.as_ref().is_none_or(|app| state.apps.owner_of_pool(id) == Some(app))
-                && state.config.pool_reaches(id, &self.region)
-        };
-        state.config.pools.keys().filter(is_selected).cloned().collect()
+        let mut pools = BTreeSet::new();
+        for id in state.config.pools.keys() {
+            let is_selected = self.pool.as_ref().is_none_or(|pool| pool == id)
+                && self.app.as_ref().is_none_or(|app| state.apps.owner_of_pool(id) == Some(app));
+            if is_selected && state.config.pool_reaches(id, &self.region) {
+                pools.insert(id.clone());
+            }
+        }
+        pools
     }
 
     pub(crate) fn scope(&self, state: &State) -> Scope {
@@ -92,23 +96,44 @@ impl Relearn {
 impl State {
     /// Returns the time from which the nodes have learned an endpoint's response times again.
     pub fn relearned_ms(&self, endpoint: &Endpoint) -> Option<u64> {
-        let (pool, _) =
-            self.relearned.keys().next().and_then(|_| self.config.endpoint(&endpoint.id))?;
-        Some(self.relearned.get(&(pool.id.clone(), endpoint.region.clone()))?.at_ms)
+        if self.relearned.is_empty() {
+            return None;
+        }
+        let (pool, _) = self.config.endpoint(&endpoint.id)?;
+        let relearned = self.relearned.get(&(pool.id.clone(), endpoint.region.clone()))?;
+        Some(relearned.at_ms)
     }
 
-    /// Returns the error rate that an operator has accepted for a region in a pool, per mille.
+    /// Returns the error rate that an operator has accepted for a region in a pool, per mille. Returns 0 if there is
+    /// none, or if it has expired.
     pub fn accepted_errors(&self, key: &(PoolId, RegionId)) -> u16 {
-        let current = self.relearned.get(key).filter(|it| self.time_ms < it.at_ms + ACCEPTED_MS);
-        current.map_or(0, |it| it.errors_per_mille)
+        match self.relearned.get(key) {
+            Some(last) if self.time_ms < last.at_ms + ACCEPTED_MS => last.errors_per_mille,
+            _ => 0,
+        }
+    }
+
+    /// Stops a region of a pool from shedding traffic, and accepts the error rate that caused it. If the region sheds
+    /// no traffic, the rate that is accepted now is renewed.
+    fn record_relearned(&mut self, pool: &PoolId, region: &RegionId) {
+        let key = (pool.clone(), region.clone());
+        let errors_per_mille = match Arc::make_mut(&mut self.error_shares).remove(&key) {
+            Some(share) => share.errors_per_mille,
+            None => self.accepted_errors(&key),
+        };
+        let relearned = Relearned { at_ms: self.time_ms, errors_per_mille };
+        Arc::make_mut(&mut self.relearned).insert(key, relearned);
     }
 
     /// Removes slowness and occasional errors from the votes. Each node does the same with its own verdict.
     fn forget_slowness(&mut self, endpoints: &BTreeSet<EndpointId>) {
         let health = Arc::make_mut(&mut self.health);
         for id in endpoints {
-            for vote in health.votes.get_mut(id).into_iter().flat_map(|it| it.values_mut()) {
-                vote.degraded.take_if(|it| Degradation::is_mild(*it));
+            let Some(votes) = health.votes.get_mut(id) else { continue };
+            for vote in votes.values_mut() {
+                if vote.degraded.is_some_and(Degradation::is_mild) {
+                    vote.degraded = None;
+                }
             }
         }
         self.recompute_health(endpoints);

@@ -39,11 +39,21 @@ impl ReportProbes {
         confirmed: BTreeSet<EndpointId>,
         addresses: Vec<AddressReport>,
     ) -> Self {
-        let endpoints = report.changes.iter().map(|(id, _, _)| id);
-        let endpoints = endpoints.chain(addresses.iter().map(|it| &it.endpoint));
-        let targets = endpoints.filter_map(|id| Some((id.clone(), state.probed_target(id)?)));
-        let targets: BTreeMap<_, _> = targets.collect();
+        let of_verdicts = report.changes.iter().map(|(id, _, _)| id);
+        let of_addresses = addresses.iter().map(|address| &address.endpoint);
+
+        let mut targets = BTreeMap::new();
+        for id in of_verdicts.chain(of_addresses) {
+            if let Some(target) = state.probed_target(id) {
+                targets.insert(id.clone(), target);
+            }
+        }
         Self { report, confirmed, addresses, targets, degraded: BTreeMap::new() }
+    }
+
+    /// Returns whether the node has probed the target that an endpoint has in `state`.
+    fn has_current_target(&self, state: &State, id: &EndpointId) -> bool {
+        self.targets.get(id) == state.probed_target(id).as_ref()
     }
 }
 
@@ -53,15 +63,20 @@ impl Change for ReportProbes {
         format!("vantage {} reports {count} verdicts", self.report.node)
     }
 
+    /// Records the verdicts on the endpoints and addresses whose target has not changed since the probe.
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        let is_current = |id: &EndpointId| self.targets.get(id) == state.probed_target(id).as_ref();
         let mut report = self.report.clone();
-        report.changes.retain(|(id, _, _)| is_current(id));
-        let addresses: Vec<&AddressReport> =
-            self.addresses.iter().filter(|it| is_current(&it.endpoint)).collect();
-        let last_report = state.health.probing_nodes.get(&report.node).cloned();
+        report.changes.retain(|(id, _, _)| self.has_current_target(state, id));
+        let addresses: Vec<&AddressReport> = self
+            .addresses
+            .iter()
+            .filter(|address| self.has_current_target(state, &address.endpoint))
+            .collect();
+
+        // A repeated report leaves the node's entry unchanged. Its addresses must be ignored too.
+        let node_before = state.health.probing_nodes.get(&report.node).cloned();
         state.report_health(&report, &self.confirmed, &self.degraded)?;
-        let is_repeated = state.health.probing_nodes.get(&report.node) == last_report.as_ref();
+        let is_repeated = state.health.probing_nodes.get(&report.node) == node_before.as_ref();
         if !is_repeated {
             state.report_addresses(report.node, &addresses);
         }
@@ -72,8 +87,9 @@ impl Change for ReportProbes {
 impl State {
     /// Returns the target of an endpoint's probes, or `None` if the endpoint does not exist or has no monitor.
     pub fn probed_target(&self, id: &EndpointId) -> Option<ProbedTarget> {
-        let (monitor, endpoint) =
-            (self.monitor_of(id)?, self.followed(self.config.endpoint(id)?.1));
+        let monitor = self.monitor_of(id)?;
+        let (_, configured) = self.config.endpoint(id)?;
+        let endpoint = self.followed(configured);
         let port = endpoint.probe.as_ref().and_then(|probe| probe.port).or(monitor.port());
         Some(ProbedTarget { host: endpoint.probe_target(), port, monitor: monitor.id.clone() })
     }

@@ -25,14 +25,16 @@ pub struct UndoneMove {
 
 impl fmt::Display for UndoneMove {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { from, to, duration_ms, .. } = self;
-        let [from, target] =
-            if from == to { ["one", "further endpoints"] } else { [from.as_str(), to.as_str()] };
-        write!(
-            f,
-            "the move was undone for up to {}, because {target} became worse after {from} was degraded",
-            format_ms(*duration_ms)
-        )
+        let duration = format_ms(self.duration_ms);
+        write!(f, "the move was undone for up to {duration}, because ")?;
+
+        let Self { from, to, .. } = self;
+        if from == to {
+            // The clients moved between the endpoints of one region.
+            f.write_str("further endpoints became worse after one was degraded")
+        } else {
+            write!(f, "{} became worse after {} was degraded", to.as_str(), from.as_str())
+        }
     }
 }
 
@@ -56,9 +58,10 @@ impl Change for UndoMoves {
 impl State {
     /// Returns the undone move because of which a pool does not avoid its endpoints with this degradation.
     pub fn undone_move(&self, pool: &PoolId, cause: Degradation) -> Option<&UndoneMove> {
-        self.undone_moves.get(pool).filter(|it| !it.is_over && cause.is_mild())
+        self.undone_moves.get(pool).filter(|undone| !undone.is_over && cause.is_mild())
     }
 
+    /// Stores or forgets the undone move of each pool in `moves`. Skips the pools that no longer exist.
     pub(crate) fn record_undone_moves(&mut self, moves: &UndoMoves) {
         let config = Arc::clone(&self.config);
         for (id, undone) in &moves.pools {
@@ -74,19 +77,27 @@ impl State {
         }
     }
 
+    /// Returns the next cluster time at which a pool avoids its slow endpoints again, or `None` if no pool waits.
     pub(crate) fn next_move_retry_ms(&self) -> Option<u64> {
-        self.undone_moves.values().filter(|it| !it.is_over).map(|it| it.until_ms).min()
+        let running = self.undone_moves.values().filter(|undone| !undone.is_over);
+        running.map(|undone| undone.until_ms).min()
     }
 
     /// Avoids slow endpoints again in the pools whose time is up.
     pub(crate) fn retry_moves(&mut self) {
-        let (all, config, now_ms) =
-            (Arc::clone(&self.undone_moves), Arc::clone(&self.config), self.time_ms);
-        for (id, _) in all.iter().filter(|(_, it)| !it.is_over && it.until_ms <= now_ms) {
-            Arc::make_mut(&mut self.undone_moves)
-                .entry(id.clone())
-                .and_modify(|it| it.is_over = true);
+        let config = Arc::clone(&self.config);
+        let moves_before = Arc::clone(&self.undone_moves);
+        for (id, undone) in moves_before.iter() {
+            if undone.is_over || undone.until_ms > self.time_ms {
+                continue;
+            }
+
+            // The entry stays, because the duration of the next undone move depends on it.
+            if let Some(stored) = Arc::make_mut(&mut self.undone_moves).get_mut(id) {
+                stored.is_over = true;
+            }
             Arc::make_mut(&mut self.slow_since).retain(|(pool, _), _| pool != id);
+
             if let Some(pool) = config.pools.get(id) {
                 self.watch_moves(pool);
                 self.settle(Trigger::AvoidanceChanged, [pool]);
@@ -94,19 +105,23 @@ impl State {
         }
     }
 
-    /// Forgets the moves of pools and regions that are no longer configured.
+    /// Forgets the slowness, error rates and undone moves of pools and regions that are no longer configured.
     pub(crate) fn prune_moves(&mut self) {
-        let exists = |(pool, region): &(PoolId, RegionId)| self.config.pool_reaches(pool, region);
-        if !(self.slow_since.is_empty()
+        if self.slow_since.is_empty()
             && self.undone_moves.is_empty()
             && self.relearned.is_empty()
-            && self.error_shares.is_empty())
+            && self.error_shares.is_empty()
         {
-            Arc::make_mut(&mut self.slow_since).retain(|key, _| exists(key));
-            Arc::make_mut(&mut self.error_shares).retain(|key, _| exists(key));
-            Arc::make_mut(&mut self.relearned).retain(|key, _| exists(key));
-            Arc::make_mut(&mut self.undone_moves)
-                .retain(|id, _| self.config.pools.contains_key(id));
+            return;
         }
+
+        let config = &self.config;
+        Arc::make_mut(&mut self.slow_since)
+            .retain(|(pool, region), _| config.pool_reaches(pool, region));
+        Arc::make_mut(&mut self.error_shares)
+            .retain(|(pool, region), _| config.pool_reaches(pool, region));
+        Arc::make_mut(&mut self.relearned)
+            .retain(|(pool, region), _| config.pool_reaches(pool, region));
+        Arc::make_mut(&mut self.undone_moves).retain(|pool, _| config.pools.contains_key(pool));
     }
 }
