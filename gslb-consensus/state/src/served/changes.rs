@@ -23,8 +23,12 @@ use std::sync::Arc;
 /// The changed entries of a table. `None` removes an entry.
 type Delta<K, V> = BTreeMap<K, Option<V>>;
 
+/// A map or set of the state that a node may change alone.
 trait Table<K, V> {
+    /// Returns the entries that turn this table into `new`.
     fn delta_to(&self, new: &Self) -> Delta<K, V>;
+
+    /// Sets an entry, or removes it if `value` is `None`.
     fn put(&mut self, key: &K, value: Option<V>);
 }
 
@@ -43,7 +47,7 @@ impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for BTreeMap<K, V> {
 
 impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
     fn delta_to(&self, new: &Self) -> Delta<K, V> {
-        self.differing(new).map(|it| (it.key.clone(), it.new.cloned())).collect()
+        self.differing(new).map(|entry| (entry.key.clone(), entry.new.cloned())).collect()
     }
 
     fn put(&mut self, key: &K, value: Option<V>) {
@@ -57,12 +61,16 @@ impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
 /// A present element has the value `true`.
 impl<K: Ord + Clone> Table<K, bool> for BTreeSet<K> {
     fn delta_to(&self, new: &Self) -> Delta<K, bool> {
-        let entry = |key: &K| (key.clone(), new.contains(key).then_some(true));
-        self.symmetric_difference(new).map(entry).collect()
+        let changed = self.symmetric_difference(new);
+        changed.map(|key| (key.clone(), new.contains(key).then_some(true))).collect()
     }
 
     fn put(&mut self, key: &K, value: Option<bool>) {
-        _ = if value.is_some() { self.insert(key.clone()) } else { self.remove(key) };
+        if value.is_some() {
+            self.insert(key.clone());
+        } else {
+            self.remove(key);
+        }
     }
 }
 
@@ -92,6 +100,8 @@ owned_tables! {
     SlowStarts: (PoolId, RegionId), SlowStart;
 }
 
+/// Defines [`LocalChanges`] with one delta for each line `name: Key, Value = field of State;`. A line without a field
+/// only keeps its position in the encoding.
 macro_rules! tables {
     ($($name:ident: $key:ty, $value:ty $(= $field:ident $(.$inner:ident)?)?;)+) => {
         /// The effect of a node's own probe results, lookups and clock. It is empty while the node commits its votes.
@@ -102,6 +112,7 @@ macro_rules! tables {
         }
 
         impl LocalChanges {
+            /// Returns the entries in which `copy` differs from `base`.
             pub(super) fn between(base: &State, copy: &State) -> Self {
                 Self {
                     lone_voter: copy.lone_voter,
@@ -180,36 +191,48 @@ impl LocalChanges {
 
     /// Returns whether the node's own results remove an endpoint, or one of its addresses.
     pub fn removes(&self, id: &EndpointId) -> bool {
+        self.sets_down(id) || matches!(self.excluded_addresses.get(id), Some(Some(_)))
+    }
+
+    /// Returns whether the node's own health for an endpoint is down.
+    pub(super) fn sets_down(&self, id: &EndpointId) -> bool {
         matches!(self.health.get(id), Some(Some(own)) if !own.up)
-            || matches!(self.excluded_addresses.get(id), Some(Some(_)))
     }
 
     /// Updates the manual failovers that a node remembers as its `own`.
     pub fn update_failovers(&self, own: &mut Vec<LocalFailover>) {
         let new = self.awaiting_failback.iter().map(|(key, left_ms)| {
-            let switched_ms = || Some(self.active_sites.get(&key.0)?.as_ref()?.since_ms);
-            LocalFailover {
-                key: key.clone(),
-                at_ms: left_ms.or_else(switched_ms).unwrap_or(0),
-                is_return: left_ms.is_none(),
-            }
+            // A removed entry is a return to the region, which dates from the pool's last switch.
+            let (pool, _) = key;
+            let at_ms = left_ms.or_else(|| self.switched_ms(pool)).unwrap_or(0);
+            LocalFailover { key: key.clone(), at_ms, is_return: left_ms.is_none() }
         });
         LocalFailover::remember(own, new);
     }
 
-    pub fn add_failover(&mut self, LocalFailover { key, at_ms, is_return }: &LocalFailover) {
-        self.awaiting_failback.entry(key.clone()).or_insert((!is_return).then_some(*at_ms));
+    /// Returns the time since which a pool has its active site, or `None` if these changes set no site for the pool.
+    fn switched_ms(&self, pool: &PoolId) -> Option<u64> {
+        let site = self.active_sites.get(pool)?.as_ref()?;
+        Some(site.since_ms)
     }
 
-    /// Returns the part of another member's changes that a starting node adopts. Manual failovers are adopted by their
-    /// own rules, under which a majority can overrule them.
+    /// Records that a region awaits failback, or that its clients have returned. An existing entry has precedence.
+    pub fn add_failover(&mut self, failover: &LocalFailover) {
+        let left_ms = if failover.is_return { None } else { Some(failover.at_ms) };
+        self.awaiting_failback.entry(failover.key.clone()).or_insert(left_ms);
+    }
+
+    /// Returns the part of another member's changes that a starting node adopts, or `None` if that part changes no
+    /// health and no host name. Manual failovers are adopted by their own rules, under which a majority can overrule them.
     pub fn adoptable(mut self, state: &State) -> Option<Self> {
         for id in state.manual_sites().keys() {
             if self.removes(id) {
                 self.forget(id);
             }
         }
-        (self.active_sites, self.awaiting_failback) = Default::default();
+        self.active_sites.clear();
+        self.awaiting_failback.clear();
+
         let is_empty = self.health.is_empty()
             && self.held.is_empty()
             && self.address_health.is_empty()

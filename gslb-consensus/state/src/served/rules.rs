@@ -1,68 +1,114 @@
 //! Feeds a node's own facts to the ordinary rules, on a copy of the state.
 
-use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
+use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult, OwnResults};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
 use crate::{Health, ProbingNode, State, Subject, Vote};
-use gslb_model::EndpointId;
+use gslb_model::{EndpointId, PoolId};
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 impl LocalChanges {
-    /// Returns the changes after the new `facts`, and the time of the next step that the clock causes.
+    /// Returns the changes after the new `facts`, and the time of the next step that the clock causes, if any.
     pub(super) fn advanced(&self, base: &State, mut facts: Facts) -> (Self, Option<u64>) {
         if facts.only_removes {
             facts.keep_only_removals(base);
         }
-        let (served, mut kept) = (self.applied_to(base), self.clone());
-        for (subject, result) in facts.results.iter().filter(|(it, _)| it.address.is_none()) {
-            let Some(since_ms) = served.guarded_since_ms(&subject.endpoint) else { continue };
-            kept.forget(&subject.endpoint);
-            // The rules must see the true age of the failure, or the brake would count it with each later one.
-            let failed = result
-                .failure
-                .map(|_| (subject.endpoint.clone(), Some(Health::new(false, since_ms))));
-            kept.health.extend(failed);
-        }
+
+        let served = self.applied_to(base);
         let mut guarded = facts.guarded_pools(base, &served);
-        let mut copy = kept.copy_with(base, &facts);
-        let mut switching = copy.switching_endpoints(base, &guarded);
-        switching.append(&mut facts.silent_last_endpoints(base, &copy));
-        if !switching.is_empty() {
-            let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
-            switching.iter().for_each(|id| kept.forget(id));
-            facts.results.retain(|it, _| !switching.contains(&it.endpoint));
-            let unguarded = std::mem::replace(&mut copy, kept.copy_with(base, &facts));
-            copy.mark_guarded(&switching, &unguarded, &silent);
-        }
+        let unmarked = self.without_guard_marks(&served, &facts.results);
+        let mut copy = unmarked.guarded_copy_with(base, &mut facts, &guarded);
+
+        // The guarded pools keep their committed active sites, and record no failover.
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
         copy.keep_sites_of(base, guarded.iter().copied());
         let mut changes = Self::between(base, &copy);
-        copy.skipped_standbys(base).iter().for_each(|it| changes.add_failover(it));
-        changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
-        // An emergency change must not start a ramp because of committed health that this node has replaced.
-        let replaced = changes.health.keys().filter_map(|id| base.config.endpoint(id));
-        for (pool, it) in replaced.filter(|(pool, _)| pool.slow_start_ms > 0) {
-            let key = (pool.id.clone(), it.region.clone());
-            changes
-                .slow_starts
-                .entry(key)
-                .or_insert_with_key(|key| copy.slow_starts.get(key).cloned());
+        for standby in &copy.skipped_standbys(base) {
+            changes.add_failover(standby);
         }
-        let expiries = copy.overrides.values().map(|it| it.expires_ms);
-        let steps =
-            [copy.next_health_step_ms(), copy.drills.next_ms(), copy.next_probe_pause_expiry()];
-        let next_ms = expiries.chain(steps).flatten().filter(|at_ms| *at_ms > copy.time_ms).min();
-        (changes, next_ms)
+        changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
+
+        changes.pin_slow_starts(base, &copy);
+        (changes, copy.next_local_step_ms())
     }
 
+    /// Returns these changes without the marks of [`State::mark_guarded`] on the endpoints that have a new result. Such
+    /// an endpoint is down if it still fails, and otherwise has its committed health.
+    fn without_guard_marks(&self, served: &State, results: &OwnResults) -> Self {
+        let mut changes = self.clone();
+        for (subject, result) in results {
+            if subject.address.is_some() {
+                continue;
+            }
+            let id = &subject.endpoint;
+            let Some(since_ms) = served.guarded_since_ms(id) else { continue };
+
+            changes.forget(id);
+            if result.failure.is_some() {
+                // The rules must see the true age of the failure, or the brake would count it with each later one.
+                changes.health.insert(id.clone(), Some(Health::new(false, since_ms)));
+            }
+        }
+        changes
+    }
+
+    /// Returns the result of [`Self::copy_with`], without the results that would switch a `guarded` pool or select a
+    /// declared `all_down` against a likely majority. Removes these results from `facts`, and marks their failures.
+    fn guarded_copy_with(
+        mut self,
+        base: &State,
+        facts: &mut Facts,
+        guarded: &BTreeSet<&PoolId>,
+    ) -> State {
+        let unguarded = self.copy_with(base, facts);
+        let mut switching = unguarded.switching_endpoints(base, guarded);
+        switching.append(&mut facts.silent_last_endpoints(base, &unguarded));
+        if switching.is_empty() {
+            return unguarded;
+        }
+
+        // Apply the rules again, with the committed health of these endpoints.
+        let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
+        for id in &switching {
+            self.forget(id);
+        }
+        facts.results.retain(|subject, _| !switching.contains(&subject.endpoint));
+        let mut copy = self.copy_with(base, facts);
+        copy.mark_guarded(&switching, &unguarded, &silent);
+        copy
+    }
+
+    /// Records the slow start of each region with changed health, even if `copy` and `base` agree on it. An emergency
+    /// change must not start a ramp because of committed health that this node has replaced.
+    fn pin_slow_starts(&mut self, base: &State, copy: &State) {
+        for (pool, endpoint) in self.health.keys().filter_map(|id| base.config.endpoint(id)) {
+            if pool.slow_start_ms > 0 {
+                let key = (pool.id.clone(), endpoint.region.clone());
+                self.slow_starts
+                    .entry(key)
+                    .or_insert_with_key(|key| copy.slow_starts.get(key).cloned());
+            }
+        }
+    }
+
+    /// Returns a copy of `base` with these changes, after the ordinary rules have processed the node's clock, lookups
+    /// and probe results.
     fn copy_with(&self, base: &State, facts: &Facts) -> State {
-        let (time_ms, lone_voter) = (base.time_ms.max(facts.now_ms), Some(facts.node));
-        let mut copy = State { time_ms, lone_voter, ..self.applied_to(base) };
-        let voters = &mut Arc::make_mut(&mut copy.health).probing_nodes;
-        let new = ProbingNode { incarnation: 0, seq: 0, live: true, is_silent: false };
-        voters.entry(facts.node).or_insert(new).live = true;
+        let mut copy = State {
+            time_ms: base.time_ms.max(facts.now_ms),
+            lone_voter: Some(facts.node),
+            ..self.applied_to(base)
+        };
+
+        // Only the votes of live nodes count.
+        let probing_nodes = &mut Arc::make_mut(&mut copy.health).probing_nodes;
+        let new_node = ProbingNode { incarnation: 0, seq: 0, live: true, is_silent: false };
+        probing_nodes.entry(facts.node).or_insert(new_node).live = true;
+
+        // Apply the clock and the lookups.
         if !facts.only_removes {
             copy.expire_probe_pauses();
             copy.advance_drills();
@@ -73,24 +119,29 @@ impl LocalChanges {
         }
         copy.reconcile_addresses();
         copy.advance_health();
+
+        // A node that reaches a reference has a working uplink, whatever it last reported.
         if facts.connectivity == Connectivity::ReachesReference
             && copy.uplinks.get(&facts.node) == Some(&false)
         {
             Arc::make_mut(&mut copy.uplinks).insert(facts.node, true);
             copy.update_offline_regions();
         }
+
+        // Apply the probe results.
         copy.vote_alone(facts);
-        copy.update_unprobed(
-            (facts.contact.is_lost && !facts.contact.hears_leader).then_some(facts.node),
-        );
+        let receives_no_votes = facts.contact.is_lost && !facts.contact.hears_leader;
+        copy.update_unprobed(receives_no_votes.then_some(facts.node));
         if copy.release_kept_addresses() {
             copy.reconcile_addresses();
         }
+
         if !facts.only_removes {
             copy.record_undone_moves(&facts.moves);
             copy.evaluate_drills();
             copy.end_drains_as_last_resort();
         }
+
         // The emergency changes were merged with the committed health.
         copy.settle_settings(&Scope::Cluster);
         copy.reconcile_outer_pools();
@@ -98,64 +149,115 @@ impl LocalChanges {
     }
 }
 
+impl OwnResult {
+    /// Returns the result as a vote. A refusal or a server error confirms a failure, and a timeout does so only on a
+    /// node that reaches a reference.
+    fn to_vote(&self, connectivity: Connectivity, since_ms: u64) -> Vote {
+        let is_confirmed = match self.failure {
+            Some(Failure::Refusal | Failure::ServerError) => true,
+            Some(Failure::Timeout) => connectivity == Connectivity::ReachesReference,
+            Some(Failure::Doubtful) | None => false,
+        };
+        Vote {
+            up: self.failure.is_none(),
+            since_ms,
+            reason: self.reason.clone(),
+            is_confirmed,
+            is_old: false,
+            degraded: self.degraded,
+        }
+    }
+}
+
 impl State {
+    /// Returns the next time at which an override or a probe pause expires, or the health or a drill takes a step.
+    fn next_local_step_ms(&self) -> Option<u64> {
+        let expiries = self.overrides.values().map(|entry| entry.expires_ms);
+        let steps =
+            [self.next_health_step_ms(), self.drills.next_ms(), self.next_probe_pause_expiry()];
+        expiries.chain(steps).flatten().filter(|at_ms| *at_ms > self.time_ms).min()
+    }
+
     /// Replaces the votes of all nodes with this node's, and recomputes the health.
     fn vote_alone(&mut self, facts: &Facts) {
-        let (mut touched, mut addresses) = (BTreeSet::new(), Vec::new());
-        for (Subject { endpoint, address }, OwnResult { failure, degraded, reason }) in
-            &facts.results
-        {
-            let (up, reason, since_ms) = (failure.is_none(), reason.clone(), self.time_ms);
+        let mut touched = BTreeSet::new();
+        let mut reports = Vec::new();
+        for (Subject { endpoint, address }, result) in &facts.results {
             if let Some(address) = *address {
-                let known = self.health_of_address(endpoint, address);
-                if known.is_none_or(|it| !it.is_unanimous(up, *degraded))
-                    || self.excluded_addresses.contains_key(endpoint)
-                {
-                    addresses.push(AddressReport {
-                        endpoint: endpoint.clone(),
-                        address,
-                        up,
-                        reason,
-                        degraded: *degraded,
-                    });
-                }
+                reports.extend(self.needed_address_report(endpoint, address, result));
                 continue;
             }
-            let is_confirmed = match failure {
-                Some(Failure::Timeout) => facts.connectivity == Connectivity::ReachesReference,
-                other => matches!(other, Some(Failure::Refusal | Failure::ServerError)),
-            };
-            let vote =
-                Vote { up, since_ms, reason, is_confirmed, is_old: false, degraded: *degraded };
-            touched
-                .extend(self.put_lone_vote(endpoint, facts.node, vote).then(|| endpoint.clone()));
-        }
-        self.recompute_health(&touched);
-        for AddressReport { endpoint, address, .. } in &addresses {
-            let host = Arc::make_mut(&mut self.address_health).get_mut(endpoint);
-            if let Some(health) = host.and_then(|it| it.addresses.get_mut(address)) {
-                health.votes.retain(|node, _| *node == facts.node);
+            let vote = result.to_vote(facts.connectivity, self.time_ms);
+            if self.put_lone_vote(endpoint, facts.node, vote) {
+                touched.insert(endpoint.clone());
             }
         }
-        self.report_addresses(facts.node, &Vec::from_iter(&addresses));
-        addresses.iter().for_each(|it| self.update_exclusions(&it.endpoint));
+
+        self.recompute_health(&touched);
+        self.report_addresses_alone(facts.node, &reports);
+    }
+
+    /// Returns a result as a report on an address. Returns `None` if the verdict and all votes already match the result,
+    /// and the endpoint has no excluded address.
+    fn needed_address_report(
+        &self,
+        endpoint: &EndpointId,
+        address: IpAddr,
+        result: &OwnResult,
+    ) -> Option<AddressReport> {
+        let up = result.failure.is_none();
+        let is_unchanged = self
+            .health_of_address(endpoint, address)
+            .is_some_and(|health| health.is_unanimous(up, result.degraded));
+        if is_unchanged && !self.excluded_addresses.contains_key(endpoint) {
+            return None;
+        }
+
+        Some(AddressReport {
+            endpoint: endpoint.clone(),
+            address,
+            up,
+            reason: result.reason.clone(),
+            degraded: result.degraded,
+        })
+    }
+
+    /// Makes the `reports` of a node the only votes on their addresses, and updates the excluded addresses.
+    fn report_addresses_alone(&mut self, node: u64, reports: &[AddressReport]) {
+        for report in reports {
+            if let Some(host) = Arc::make_mut(&mut self.address_health).get_mut(&report.endpoint)
+                && let Some(health) = host.addresses.get_mut(&report.address)
+            {
+                health.votes.retain(|voter, _| *voter == node);
+            }
+        }
+
+        self.report_addresses(node, &Vec::from_iter(reports));
+        for report in reports {
+            self.update_exclusions(&report.endpoint);
+        }
     }
 
     /// Makes `vote` the only vote on an endpoint, unless the votes already give the same result. Returns whether the
     /// health must be recomputed.
     fn put_lone_vote(&mut self, id: &EndpointId, node: u64, vote: Vote) -> bool {
-        let verdict = |it: &Vote| (it.up, it.degraded, it.is_confirmed);
-        let has_health = self.health.agreed.get(id).is_some_and(|it| it.up == vote.up);
-        let is_same = |(voter, known): (u64, &Vote)| {
-            verdict(known) == verdict(&vote)
-                && ((voter == node && !known.is_old) || (has_health && vote.is_healthy()))
-        };
-        if is_nonempty_and_all(self.votes_and_abstentions(id).map(is_same)) {
-            return !has_health && !self.held.contains_key(id);
+        let health_matches = self.health.agreed.get(id).is_some_and(|health| health.up == vote.up);
+
+        // An old vote, or that of another node, is equivalent only if the endpoint is healthy and already up.
+        let any_voter_counts = health_matches && vote.is_healthy();
+        let equivalent = self.votes_and_abstentions(id).map(|(voter, known)| {
+            let is_own_and_current = voter == node && !known.is_old;
+            known.up == vote.up
+                && known.degraded == vote.degraded
+                && known.is_confirmed == vote.is_confirmed
+                && (is_own_and_current || any_voter_counts)
+        });
+        if is_nonempty_and_all(equivalent) {
+            return !health_matches && !self.held.contains_key(id);
         }
-        Arc::make_mut(&mut self.health)
-            .votes
-            .insert(id.clone(), [(node, vote)].into_iter().collect());
+
+        let votes = [(node, vote)].into_iter().collect();
+        Arc::make_mut(&mut self.health).votes.insert(id.clone(), votes);
         true
     }
 }

@@ -11,8 +11,9 @@
 
 use super::{Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
+use crate::is_nonempty_and_all;
 use crate::{Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, State};
-use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -21,96 +22,110 @@ impl Facts {
     /// Drops everything that could add an endpoint to the committed answers.
     pub(super) fn keep_only_removals(&mut self, base: &State) {
         self.results.retain(|subject, result| {
+            // Apart from these two causes, a passing result takes the committed degradation.
             if !matches!(result.degraded, Some(Degradation::Standby | Degradation::NeverReached)) {
-                result.degraded = base.degradation_of(subject).filter(|_| result.failure.is_none());
+                result.degraded =
+                    if result.failure.is_none() { base.degradation_of(subject) } else { None };
             }
             !base.is_committed_down(subject)
         });
     }
-}
 
-impl Facts {
     /// Returns whether the quorum survives the loss of any site, so that this node is probably cut off from a majority.
     fn is_likely_minority(&self, base: &State) -> bool {
         !self.contact.voters.is_empty() && base.survives_site_loss(&self.contact.voters)
     }
 
+    /// Returns the endpoints that have this failure, themselves or at one of their addresses.
     pub(super) fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
-        let failed = self.results.iter().filter(|(_, it)| it.failure == Some(failure));
-        failed.map(|(it, _)| &it.endpoint).collect()
+        let failed = self.results.iter().filter(|(_, result)| result.failure == Some(failure));
+        failed.map(|(subject, _)| &subject.endpoint).collect()
     }
 
-    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients.
+    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients. Returns
+    /// no endpoint unless the node is probably cut off from a majority.
     pub(super) fn silent_last_endpoints(&self, base: &State, copy: &State) -> BTreeSet<EndpointId> {
-        let (silent, mut found) = (self.has_failed_with(Failure::Timeout), BTreeSet::new());
-        let names = base.config.names.values().take_while(|_| !silent.is_empty());
-        let uses = names.flat_map(|name| name.pool_ids().map(|pool| (pool, &name.policy)));
-        for (pool, policy) in
-            BTreeSet::from_iter(uses).into_iter().filter(|_| self.is_likely_minority(base))
-        {
-            let policy = policy.as_ref().and_then(|id| base.config.policies.get(id));
-            let policy = policy.filter(|it| it.all_down.is_declared());
-            let Some((pool, policy)) = base.config.pools.get(pool).zip(policy) else { continue };
-            let works = |it: &Endpoint| {
-                copy.endpoint_state(pool, it).0 == EndpointState::Up
-                    && !copy.held.contains_key(&it.id)
-                    && (!pool.expects_one() || copy.election(it).passes())
-            };
+        let silent = self.has_failed_with(Failure::Timeout);
+        if silent.is_empty() || !self.is_likely_minority(base) {
+            return BTreeSet::new();
+        }
+
+        // Many names can share a pool and a policy, so each pair is examined once.
+        let mut uses = BTreeSet::new();
+        for name in base.config.names.values() {
+            if let Some(policy) = &name.policy {
+                uses.extend(name.pool_ids().map(|pool| (pool, policy)));
+            }
+        }
+
+        let mut found = BTreeSet::new();
+        for (pool, policy) in uses {
+            let Some(pool) = base.config.pools.get(pool) else { continue };
+            let Some(policy) = base.config.policies.get(policy) else { continue };
+            if !policy.all_down.is_declared() {
+                continue;
+            }
+
             for fence in policy.audiences() {
                 let mut regions = pool.regions();
-                regions.retain(|id| fence.is_none_or(|it| it.contains(id)));
-                if !regions.iter().any(|id| copy.site(pool, id).has_enough(&works)) {
-                    let behind = regions.iter().flat_map(|id| base.endpoints_behind(pool, id));
-                    found.extend(
-                        behind.map(|(_, it)| &it.id).filter(|id| silent.contains(id)).cloned(),
-                    );
+                if let Some(permitted) = fence {
+                    regions.retain(|region| permitted.contains(region));
+                }
+                if regions.iter().any(|region| copy.has_working_site(pool, region)) {
+                    continue;
+                }
+
+                let behind = regions.iter().flat_map(|region| base.endpoints_behind(pool, region));
+                for (_, endpoint) in behind {
+                    if silent.contains(&endpoint.id) {
+                        found.insert(endpoint.id.clone());
+                    }
                 }
             }
         }
         found
     }
 
-    /// Returns the pools that only committed health may switch to another site. A 5xx from the active site shows that
-    /// the path to it works, but a firewall can refuse a connection.
+    /// Returns the pools with manual failback that only committed health may switch to another site. `served` is `base`
+    /// with the node's changes so far.
     pub(super) fn guarded_pools<'s>(
         &self,
         base: &'s State,
         served: &State,
     ) -> BTreeSet<&'s PoolId> {
-        let (has_majority, hears_leader) =
-            (self.is_likely_minority(base), self.contact.hears_leader);
-        let replying = self.has_failed_with(Failure::ServerError);
-        let is_guarded = |pool: &&Arc<Pool>| {
-            let has_failed_over = || {
-                let is_lost =
-                    |id: &&RegionId| base.site(pool, id).is_up() && !served.site(pool, id).is_up();
-                pool.endpoints.iter().any(|it| base.awaits_failback(&pool.id, &it.region))
-                    || base.active_regions_in(pool).iter().any(is_lost)
+        if !base.has(Feature::RememberedFailovers) {
+            return BTreeSet::new();
+        }
+        let is_minority = self.is_likely_minority(base);
+        let server_errors = self.has_failed_with(Failure::ServerError);
+
+        let mut guarded = BTreeSet::new();
+        for pool in base.config.pools.values() {
+            if !base.has_manual_failback(&pool.id) {
+                continue;
+            }
+            let is_guarded = if self.contact.hears_leader {
+                is_minority || !has_failed_over(base, served, pool)
+            } else {
+                is_minority && !base.may_leave_active_sites(pool, &server_errors)
             };
-            let has_operator_left = |id: &&RegionId| match base.is_single_site(&pool.id) {
-                true => base.linked_pools(&pool.id).pools.iter().any(|it| {
-                    !base
-                        .site(it, id)
-                        .has_enough(&|e| !base.is_forced(it, e, OverrideKind::ForceDown))
-                }),
-                false => base.site(pool, id).is_only_taken_out(),
-            };
-            let reports_failure = |id: &&RegionId| {
-                let linked = base.linked_pools(&pool.id).pools;
-                let mut behind = linked.iter().flat_map(|it| base.endpoints_behind(it, id));
-                !base.is_single_site(&pool.id) && behind.any(|(_, it)| replying.contains(&it.id))
-            };
-            base.has(Feature::RememberedFailovers)
-                && base.has_manual_failback(&pool.id)
-                && (has_majority || (hears_leader && !has_failed_over()))
-                && (hears_leader
-                    || !base
-                        .active_regions_in(pool)
-                        .iter()
-                        .all(|id| has_operator_left(id) || reports_failure(id)))
-        };
-        base.config.pools.values().filter(is_guarded).map(|pool| &pool.id).collect()
+            if is_guarded {
+                guarded.insert(&pool.id);
+            }
+        }
+        guarded
     }
+}
+
+/// Returns whether a region of a pool awaits failback, or an active site that is up in `base` is down in `served`.
+fn has_failed_over(base: &State, served: &State, pool: &Pool) -> bool {
+    if pool.endpoints.iter().any(|endpoint| base.awaits_failback(&pool.id, &endpoint.region)) {
+        return true;
+    }
+    let active = base.active_regions_in(pool);
+    active
+        .iter()
+        .any(|region| base.site(pool, region).is_up() && !served.site(pool, region).is_up())
 }
 
 impl LocalChanges {
@@ -121,21 +136,37 @@ impl LocalChanges {
         base: &'s State,
         results: &OwnResults,
     ) -> BTreeSet<&'s PoolId> {
-        let is_old =
-            |id| !(base.health.is_up(id) || self.covers(id) || results.contains_key(&id.into()));
         let mut found = BTreeSet::new();
-        for pool in base.awaiting_failback.keys().filter_map(|(id, _)| base.config.pools.get(id)) {
-            let is_unchecked = |id| {
-                base.site(pool, id).has_failed()
-                    && base.endpoints_behind(pool, id).into_iter().any(|(_, it)| is_old(&it.id))
-            };
-            if !found.contains(&pool.id)
-                && base.active_regions_in(pool).into_iter().all(is_unchecked)
-            {
-                found.extend(base.linked_pools(&pool.id).pools.iter().map(|it| &it.id));
+        for (id, _) in base.awaiting_failback.keys() {
+            if found.contains(id) {
+                continue;
+            }
+            let Some(pool) = base.config.pools.get(id) else { continue };
+
+            let active = base.active_regions_in(pool);
+            if active.iter().all(|region| self.has_unchecked_failure(base, results, pool, region)) {
+                found.extend(base.linked_pools(id).pools.iter().map(|linked| &linked.id));
             }
         }
         found
+    }
+
+    /// Returns whether a site has failed in `base`, and the node has neither an earlier nor a new result for one of the
+    /// endpoints that are down there.
+    fn has_unchecked_failure(
+        &self,
+        base: &State,
+        results: &OwnResults,
+        pool: &Pool,
+        region: &RegionId,
+    ) -> bool {
+        if !base.site(pool, region).has_failed() {
+            return false;
+        }
+        base.endpoints_behind(pool, region).into_iter().any(|(_, endpoint)| {
+            let id = &endpoint.id;
+            !base.health.is_up(id) && !self.covers(id) && !results.contains_key(&id.into())
+        })
     }
 }
 
@@ -145,11 +176,56 @@ impl State {
         self.guarded_since_ms(id).is_some()
     }
 
+    /// Returns the start of the failure of a guarded endpoint, or `None` if the endpoint is not guarded.
     pub(crate) fn guarded_since_ms(&self, id: &EndpointId) -> Option<u64> {
-        let degraded = self.lone_voter.and_then(|_| self.health.agreed.get(id)?.degraded)?;
+        // Only the state of a node that votes alone has guarded endpoints.
+        self.lone_voter?;
+
+        let degraded = self.health.agreed.get(id)?.degraded?;
         // No vote gives an endpoint that is up these causes.
-        matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure)
-            .then_some(degraded.since_ms)
+        let is_mark =
+            matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure);
+        is_mark.then_some(degraded.since_ms)
+    }
+
+    /// Returns whether a site has enough endpoints that are up, have no held failure, and pass the pool's election if
+    /// there is one.
+    fn has_working_site(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.site(pool, region).has_enough(&|endpoint: &Endpoint| {
+            self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && !self.held.contains_key(&endpoint.id)
+                && (!pool.expects_one() || self.election(endpoint).passes())
+        })
+    }
+
+    /// Returns whether a node may leave all active sites of a pool even against a likely majority. `server_errors` are
+    /// the endpoints that reply with a failure, such as HTTP 503.
+    fn may_leave_active_sites(&self, pool: &Pool, server_errors: &BTreeSet<&EndpointId>) -> bool {
+        let active = self.active_regions_in(pool);
+        if self.is_single_site(&pool.id) {
+            return active.iter().all(|region| self.is_site_forced_down(pool, region));
+        }
+
+        // A 5xx from the active site shows that the path to it works, but a firewall can refuse a connection.
+        active.iter().all(|region| {
+            self.site(pool, region).is_only_taken_out()
+                || self.site_has_any_of(pool, region, server_errors)
+        })
+    }
+
+    /// Returns whether a region has too few endpoints that are not forced down, in any of the linked pools.
+    fn is_site_forced_down(&self, pool: &Pool, region: &RegionId) -> bool {
+        self.linked_pools(&pool.id).pools.iter().any(|linked| {
+            let site = self.site(linked, region);
+            !site.has_enough(&|endpoint| !self.is_forced(linked, endpoint, OverrideKind::ForceDown))
+        })
+    }
+
+    /// Returns whether one of the endpoints `ids` is behind a region, in any of the linked pools.
+    fn site_has_any_of(&self, pool: &Pool, region: &RegionId, ids: &BTreeSet<&EndpointId>) -> bool {
+        let pools = self.linked_pools(&pool.id).pools;
+        let mut behind = pools.iter().flat_map(|linked| self.endpoints_behind(linked, region));
+        behind.any(|(_, endpoint)| ids.contains(&endpoint.id))
     }
 
     /// Returns the endpoints whose local health would move the clients of the `guarded` pools to another site.
@@ -161,25 +237,42 @@ impl State {
         let mut found = BTreeSet::new();
         for pool in guarded.iter().filter_map(|id| base.config.pools.get(*id)) {
             let active = base.active_regions_in(pool);
-            let switches =
-                |id: &&RegionId| match (base.site(pool, id).is_up(), self.site(pool, id).is_up()) {
-                    (true, false) => active.contains(id),
-                    (false, true) => active.iter().any(|it| {
-                        it != id && base.site(pool, it).has_failed() && !self.site(pool, it).is_up()
-                    }),
-                    _ => false,
-                };
-            let behind = pool
-                .regions()
-                .into_iter()
-                .filter(switches)
-                .flat_map(|id| base.endpoints_behind(pool, id));
-            found.extend(behind.map(|(_, it)| it.id.clone()));
+            for region in pool.regions() {
+                if self.causes_switch(base, pool, region, &active) {
+                    let behind = base.endpoints_behind(pool, region);
+                    found.extend(behind.into_iter().map(|(_, endpoint)| endpoint.id.clone()));
+                }
+            }
         }
         found
     }
 
-    /// Records the endpoints among `guarded` that are up here, but have failed in the state `unguarded`.
+    /// Returns whether a site has changed since `base` in a way that moves clients: it is `active` and has gone down, or
+    /// it has come up while another active site remains failed.
+    fn causes_switch(
+        &self,
+        base: &Self,
+        pool: &Pool,
+        region: &RegionId,
+        active: &[&RegionId],
+    ) -> bool {
+        let was_up = base.site(pool, region).is_up();
+        if self.site(pool, region).is_up() == was_up {
+            return false;
+        }
+        if was_up {
+            return active.contains(&region);
+        }
+
+        active.iter().any(|other| {
+            *other != region
+                && base.site(pool, other).has_failed()
+                && !self.site(pool, other).is_up()
+        })
+    }
+
+    /// Marks the endpoints among `guarded` as degraded if they are up here, but have failed in the state `unguarded`.
+    /// The `silent` endpoints have timed out.
     pub(super) fn mark_guarded(
         &mut self,
         guarded: &BTreeSet<EndpointId>,
@@ -187,49 +280,51 @@ impl State {
         silent: &BTreeSet<EndpointId>,
     ) {
         for id in guarded {
-            let is_known = !silent.contains(id) && self.has(Degradation::GuardedFailure.feature());
-            let cause =
-                if is_known { Degradation::GuardedFailure } else { Degradation::Unreachable };
-            let down_ms = unguarded.health.agreed.get(id).filter(|it| !it.up).map(|it| it.since_ms);
-            let failed_ms = down_ms.or_else(|| Some(unguarded.held.get(id)?.window_start_ms));
-            let is_up = self.health.is_up(id) && !self.held.contains_key(id);
-            if let Some(since_ms) = failed_ms.filter(|_| is_up && self.has(cause.feature())) {
-                let health =
-                    self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
-                let degraded = Some(Degraded { cause, since_ms });
-                Arc::make_mut(&mut self.health)
-                    .agreed
-                    .insert(id.clone(), Health { degraded, ..health });
+            if !self.health.is_up(id) || self.held.contains_key(id) {
+                continue;
             }
+            let Some(since_ms) = unguarded.down_or_held_since_ms(id) else { continue };
+
+            // An older format generation lacks `GuardedFailure`, or both causes.
+            let cause = if !silent.contains(id) && self.has(Degradation::GuardedFailure.feature()) {
+                Degradation::GuardedFailure
+            } else {
+                Degradation::Unreachable
+            };
+            if !self.has(cause.feature()) {
+                continue;
+            }
+
+            let mut health =
+                self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
+            health.degraded = Some(Degraded { cause, since_ms });
+            Arc::make_mut(&mut self.health).agreed.insert(id.clone(), health);
         }
+    }
+
+    /// Returns the time since which an endpoint is down, or else the start of the window of its held failure. Returns
+    /// `None` if the endpoint is neither down nor held.
+    fn down_or_held_since_ms(&self, id: &EndpointId) -> Option<u64> {
+        if let Some(health) = self.health.agreed.get(id)
+            && !health.up
+        {
+            return Some(health.since_ms);
+        }
+        self.held.get(id).map(|failure| failure.window_start_ms)
     }
 
     /// Completes the addresses that only one site has looked up. In each family, the passing addresses stay until a new
     /// one passes.
     pub fn with_passing_addresses(&self, mut hosts: Hosts) -> Hosts {
-        let mut verdicts = BTreeMap::<_, Vec<_>>::new();
-        for host in self.address_health.values() {
-            let Target::Alias(name) = &host.target.host else { continue };
-            for (address, health) in &host.addresses {
-                verdicts.entry((name, *address)).or_default().push(health.verdict);
-            }
-        }
+        let verdicts = HostVerdicts::new(self);
         for (name, found) in &mut hosts {
-            let of = |address: &IpAddr| verdicts.get(&(name, *address)).into_iter().flatten();
-            let passes = |address: &IpAddr| of(address).all(|it| *it == AddressVerdict::Up);
-            let is_needed = |old: &&IpAddr| {
-                let mut new = found.iter().filter(|it| it.is_ipv4() == old.is_ipv4());
-                match of(old).next() {
-                    None => new.next().is_none(),
-                    Some(_) => {
-                        of(old).any(|it| *it == AddressVerdict::Up)
-                            && !new.any(|it| of(it).next().is_some() && passes(it))
-                    }
+            let mut addresses: BTreeSet<IpAddr> = found.iter().copied().collect();
+            for old in self.hosts.get(name).into_iter().flatten() {
+                if verdicts.is_still_needed(name, *old, found) {
+                    addresses.insert(*old);
                 }
-            };
-            let kept = self.hosts.get(name).into_iter().flatten().filter(is_needed);
-            let all = BTreeSet::from_iter(kept.chain(&*found).copied());
-            *found = Vec::from_iter(all);
+            }
+            *found = Vec::from_iter(addresses);
         }
         hosts
     }
@@ -237,32 +332,87 @@ impl State {
     /// Ignores the expired overrides of passing endpoints, if a name has nothing else left.
     pub(crate) fn end_drains_as_last_resort(&mut self) {
         self.rescued = Arc::default();
-        let expiries = self.overrides.values().filter_map(|it| it.expires_ms);
+        let expiries = self.overrides.values().filter_map(|entry| entry.expires_ms);
         let Some(expired_ms) = expiries.filter(|at_ms| *at_ms <= self.time_ms).max() else {
             return;
         };
-        let (mut ended, mut pools) = (self.clone(), BTreeSet::new());
-        ended.drop_expired(expired_ms);
-        let works = |id: &PoolId| {
-            let in_service = self.config.pools.get(id).map(|pool| self.in_service(pool));
-            in_service.iter().flatten().any(|it| !self.held.contains_key(&it.id))
-        };
+
+        let mut after_expiry = self.clone();
+        after_expiry.drop_expired(expired_ms);
+        let pools = self.pools_of_stranded_names();
+
+        // The states after `Sick` are those of drained and forced-down endpoints.
+        let returning = self.config.endpoints().filter(|(pool, endpoint)| {
+            pools.contains(&pool.id)
+                && self.state_without_drill(pool, endpoint).0 > EndpointState::Sick
+                && after_expiry.state_without_drill(pool, endpoint).0 == EndpointState::Up
+        });
+        let rescued = returning.map(|(_, endpoint)| (endpoint.id.clone(), expired_ms)).collect();
+        self.rescued = Arc::new(rescued);
+    }
+
+    /// Returns the pools of the [stranded](Self::is_name_stranded) names, and the pools that are linked to them.
+    fn pools_of_stranded_names(&self) -> BTreeSet<&PoolId> {
+        let mut pools = BTreeSet::new();
         for name in self.config.names.values() {
-            let is_stuck = name.public_pools().map(works).max() == Some(false)
-                || name.groups().iter().any(|group| {
-                    !group.entries.is_empty() && !group.entries.iter().any(|it| works(&it.pool))
-                });
-            for id in name.pool_ids().filter(|_| is_stuck) {
+            if !self.is_name_stranded(name) {
+                continue;
+            }
+            for id in name.pool_ids() {
                 if !pools.contains(id) {
-                    pools.extend(self.linked_pools(id).pools.iter().map(|it| &it.id));
+                    pools.extend(self.linked_pools(id).pools.iter().map(|linked| &linked.id));
                 }
             }
         }
-        let returns = self.config.endpoints().filter(|(pool, it)| {
-            pools.contains(&pool.id)
-                && self.state_without_drill(pool, it).0 > EndpointState::Sick
-                && ended.state_without_drill(pool, it).0 == EndpointState::Up
-        });
-        self.rescued = Arc::new(returns.map(|(_, it)| (it.id.clone(), expired_ms)).collect());
+        pools
+    }
+
+    /// Returns whether all public pools of a name, or all pools of one of its groups, lack a working endpoint.
+    fn is_name_stranded(&self, name: &SteeredName) -> bool {
+        if is_nonempty_and_all(name.public_pools().map(|id| !self.has_working_endpoint(id))) {
+            return true;
+        }
+        name.groups().iter().any(|group| {
+            !group.entries.is_empty()
+                && !group.entries.iter().any(|entry| self.has_working_endpoint(&entry.pool))
+        })
+    }
+
+    /// Returns whether a pool has an endpoint that is in service and has no held failure.
+    fn has_working_endpoint(&self, id: &PoolId) -> bool {
+        let Some(pool) = self.config.pools.get(id) else { return false };
+        self.in_service(pool).iter().any(|endpoint| !self.held.contains_key(&endpoint.id))
+    }
+}
+
+/// The verdicts on the addresses of host names. An address has one verdict for each endpoint that probes it.
+struct HostVerdicts<'s>(BTreeMap<(&'s DnsName, IpAddr), Vec<AddressVerdict>>);
+
+impl<'s> HostVerdicts<'s> {
+    fn new(state: &'s State) -> Self {
+        let mut verdicts = BTreeMap::<_, Vec<_>>::new();
+        for host in state.address_health.values() {
+            let Target::Alias(name) = &host.target.host else { continue };
+            for (address, health) in &host.addresses {
+                verdicts.entry((name, *address)).or_default().push(health.verdict);
+            }
+        }
+        Self(verdicts)
+    }
+
+    /// Returns whether an `old` address must stay after a lookup has `found` these addresses.
+    fn is_still_needed(&self, name: &DnsName, old: IpAddr, found: &[IpAddr]) -> bool {
+        let mut same_family = found.iter().filter(|new| new.is_ipv4() == old.is_ipv4());
+        let Some(verdicts) = self.0.get(&(name, old)) else {
+            // Any address of its family replaces an address that is not probed.
+            return same_family.next().is_none();
+        };
+        verdicts.contains(&AddressVerdict::Up) && !same_family.any(|new| self.passes(name, *new))
+    }
+
+    /// Returns whether an address is probed, and is up for every endpoint that probes it.
+    fn passes(&self, name: &DnsName, address: IpAddr) -> bool {
+        let Some(verdicts) = self.0.get(&(name, address)) else { return false };
+        verdicts.iter().all(|verdict| *verdict == AddressVerdict::Up)
     }
 }

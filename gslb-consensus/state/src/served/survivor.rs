@@ -7,7 +7,7 @@
 //! ```
 
 use super::LocalChanges;
-use crate::addresses::{AddressVerdict, HostHealth};
+use crate::addresses::AddressVerdict;
 use crate::is_nonempty_and_all;
 use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
@@ -69,7 +69,7 @@ pub struct Contact {
     pub unresolved: BTreeSet<DnsName>,
 }
 
-/// Everything that a node knows by itself.
+/// A node's own observations and settings, which need no quorum.
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
     pub node: u64,
@@ -85,11 +85,13 @@ pub struct Facts {
     pub only_removes: bool,
 }
 
+/// A node's local changes, and the progress of their handover to the cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Survivor {
     pub changes: Arc<LocalChanges>,
     /// The term that has lasted since before the first change.
     term: Option<u64>,
+    /// The time until which the other nodes may outvote this node. `None` until the handover starts.
     handover_ends_ms: Option<u64>,
     /// The results that were not applied because the node reached nothing at all.
     blackout: OwnResults,
@@ -104,13 +106,18 @@ impl Survivor {
     /// Returns whether the committed health is all that the node needs, and drops its changes if so. `base` is the
     /// committed state with the emergency changes.
     pub fn hand_over(&mut self, base: &State, contact: &Contact, now_ms: u64) -> bool {
-        if self.changes.is_empty() || self.term != contact.settled_term {
-            self.term = contact.settled_term.filter(|_| self.changes.is_empty());
+        if self.changes.is_empty() {
+            self.term = contact.settled_term;
+        } else if self.term != contact.settled_term {
+            self.term = None;
         }
+
         if contact.is_lost || !contact.overdue.is_empty() || self.cannot_be_checked(base, contact) {
             self.handover_ends_ms = None;
             return false;
         }
+
+        // A leader whose term has lasted throughout has now committed the node's votes, so no handover is needed.
         let is_done = self.changes.is_empty()
             || self.term.is_some()
             || (contact.hears_leader && self.has_caught_up(base, now_ms));
@@ -122,71 +129,52 @@ impl Survivor {
 
     /// Returns whether paused probes or failing lookups keep the cluster from checking this node's results.
     fn cannot_be_checked(&self, base: &State, contact: &Contact) -> bool {
-        let has_unknown_address = |host: &HostHealth| {
-            matches!(&host.target.host, Target::Alias(name) if self.changes.hosts.contains_key(name) && contact.unresolved.contains(name))
-                && host.addresses.values().any(|it| it.verdict == AddressVerdict::Up)
-        };
-        self.changes.verdicts(base).keys().any(|it| base.is_probe_paused(&it.endpoint))
-            || self.changes.address_health.values().flatten().any(has_unknown_address)
+        let verdicts = self.changes.verdicts(base);
+        if verdicts.keys().any(|subject| base.is_probe_paused(&subject.endpoint)) {
+            return true;
+        }
+
+        // The cluster cannot probe a passing address that only an earlier lookup of this node has found.
+        self.changes.address_health.values().flatten().any(|host| {
+            let Target::Alias(name) = &host.target.host else { return false };
+            self.changes.hosts.contains_key(name)
+                && contact.unresolved.contains(name)
+                && host.addresses.values().any(|health| health.verdict == AddressVerdict::Up)
+        })
     }
 
-    /// Returns whether the cluster has the same health as this node, or has had the time to outvote it.
+    /// Returns whether the cluster has the same health as this node, or has had the time to outvote it. Starts that
+    /// time if it is not running.
     fn has_caught_up(&mut self, base: &State, now_ms: u64) -> bool {
-        let (changes, verdicts) = (&self.changes, self.changes.verdicts(base));
-        let ends_ms = *self.handover_ends_ms.get_or_insert_with(|| {
-            let pools = changes.health.keys().filter_map(|id| base.config.endpoint(id));
-            now_ms + pools.map(|(pool, _)| base.recovery_ms(pool)).fold(HANDOVER_MS_MIN, u64::max)
-        });
-        if now_ms >= ends_ms {
-            // After a takeover, too few nodes may be left for a monitor's voting minimum.
-            let lacks_votes = |id| {
-                base.live_votes(id).map(|(_, vote)| vote.up).max() == Some(false)
-                    && !base.held.contains_key(id)
-            };
-            return !verdicts.iter().any(|(it, up)| !up && lacks_votes(&it.endpoint));
+        let changes = &self.changes;
+        let ends_ms =
+            *self.handover_ends_ms.get_or_insert_with(|| now_ms + changes.handover_ms(base));
+        if now_ms < ends_ms {
+            return changes.agrees_with(base);
         }
-        let is_healthy =
-            |id| base.health.agreed.get(id).is_none_or(|it| it.up && it.degraded.is_none());
-        let degraded = changes.health.iter().filter(|(_, it)| {
-            it.as_ref()
-                .and_then(|it| it.degraded)
-                .is_some_and(|it| it.cause != Degradation::Cooldown)
-        });
-        let has_same_leader = |(id, own): (&EndpointId, &Option<Health>)| {
-            let is_leader =
-                |health: Option<&Health>| health.is_some_and(|it| it.election.is_leader());
-            is_leader(own.as_ref()) == is_leader(base.health.agreed.get(id))
-        };
-        verdicts.is_empty()
-            && changes.health.iter().all(has_same_leader)
-            && changes.hosts.is_empty()
-            && changes.excluded_addresses.is_empty()
-            && changes.degraded_addresses.is_empty()
-            && changes.held.iter().all(|(id, own)| {
-                own.is_some() == base.held.contains_key(id) || !base.health.is_up(id)
-            })
-            && !degraded.map(|(id, _)| id).any(is_healthy)
+
+        // After a takeover, too few nodes may be left for a monitor's voting minimum.
+        let verdicts = changes.verdicts(base);
+        !verdicts.iter().any(|(subject, up)| !up && has_only_down_votes(base, &subject.endpoint))
     }
 
     /// Applies the node's own facts. Returns the time at which its clock alone changes the result, in ms since 1970.
+    /// Returns `None` if there is no such time, or if the node's own network may be broken.
     pub fn advance(&mut self, base: &State, mut facts: Facts) -> Option<u64> {
-        let Contact { is_lost, overdue, .. } = &facts.contact;
         let is_blackout = !facts.results.values().any(OwnResult::passes);
+
         // The cluster may be removing the alternatives of an overdue failure because it cannot reach this site.
-        let pools = overdue.iter().filter_map(|id| Some(base.config.endpoint(id)?.0.id.clone()));
-        let alternatives =
-            base.with_alternatives(pools.collect()).into_iter().flat_map(|pool| &pool.endpoints);
-        let passes =
-            |id: &&EndpointId| facts.results.get(&(*id).into()).is_some_and(OwnResult::passes);
-        let passing = BTreeSet::from_iter(alternatives.map(|it| &it.id).filter(passes));
-        facts.results.retain(|Subject { endpoint, .. }, _| {
-            *is_lost
-                || overdue.contains(endpoint)
-                || passing.contains(endpoint)
-                || self.changes.covers(endpoint)
-        });
+        let alternatives = facts.passing_alternatives(base);
+        if !facts.contact.is_lost {
+            facts.results.retain(|Subject { endpoint, .. }, _| {
+                facts.contact.overdue.contains(endpoint)
+                    || alternatives.contains(endpoint)
+                    || self.changes.covers(endpoint)
+            });
+        }
+
         if facts.connectivity == Connectivity::Broken {
-            if facts.contact.hears_leader && !overdue.is_empty() {
+            if facts.contact.hears_leader && !facts.contact.overdue.is_empty() {
                 // The node abstains, so it would never commit its votes.
                 *self = Self::default();
             } else if is_blackout {
@@ -194,15 +182,18 @@ impl Survivor {
             }
             return None;
         }
+
         // Endpoints recover in no fixed order. The rules give the active site time only if they have seen the outage.
         if !self.blackout.is_empty() {
             let results = std::mem::take(&mut self.blackout);
             let earlier = Facts { results, connectivity: Connectivity::Working, ..facts.clone() };
-            self.changes = Arc::new(self.changes.advanced(base, earlier).0);
+            let (changes, _) = self.changes.advanced(base, earlier);
+            self.changes = Arc::new(changes);
         }
+
         let (mut changes, next_ms) = self.changes.advanced(base, facts);
         // Record even the unchanged health of alternatives, because a commit is served before the next update.
-        for id in passing.into_iter().filter(|id| base.health.is_up(id)) {
+        for id in alternatives.into_iter().filter(|id| base.health.is_up(id)) {
             changes.health.entry(id.clone()).or_insert_with(|| base.health.agreed.get(id).cloned());
         }
         self.changes = Arc::new(changes);
@@ -212,10 +203,82 @@ impl Survivor {
     /// Returns the pools that the cluster has frozen only because it learned of several failures at once. This node saw
     /// them one after another, so the brake would return its clients to failed endpoints.
     pub fn wrongly_frozen<'s>(&self, base: &'s State) -> Vec<&'s PoolId> {
-        let is_down =
-            |id: &&EndpointId| matches!(self.changes.health.get(*id), Some(Some(own)) if !own.up);
-        let is_wrong =
-            |pool: &&PoolId| is_nonempty_and_all(base.held_by_brake(pool).iter().map(is_down));
-        base.brakes.pools.keys().filter(is_wrong).collect()
+        let mut pools = Vec::new();
+        for pool in base.brakes.pools.keys() {
+            let held = base.held_by_brake(pool);
+            if !held.is_empty() && held.iter().all(|id| self.changes.sets_down(id)) {
+                pools.push(pool);
+            }
+        }
+        pools
     }
+}
+
+impl Facts {
+    /// Returns the endpoints that pass this node's probes, in the pools with an overdue vote and in the pools that can
+    /// take over their clients.
+    fn passing_alternatives<'s>(&self, base: &'s State) -> BTreeSet<&'s EndpointId> {
+        let overdue = self.contact.overdue.iter().filter_map(|id| base.config.endpoint(id));
+        let overdue_pools = overdue.map(|(pool, _)| pool.id.clone()).collect();
+
+        let mut passing = BTreeSet::new();
+        for pool in base.with_alternatives(overdue_pools) {
+            for endpoint in &pool.endpoints {
+                if self.results.get(&Subject::from(&endpoint.id)).is_some_and(OwnResult::passes) {
+                    passing.insert(&endpoint.id);
+                }
+            }
+        }
+        passing
+    }
+}
+
+impl LocalChanges {
+    /// Returns the time that the other nodes get to outvote these changes, in ms.
+    fn handover_ms(&self, base: &State) -> u64 {
+        let changed = self.health.keys().filter_map(|id| base.config.endpoint(id));
+        changed.map(|(pool, _)| base.recovery_ms(pool)).fold(HANDOVER_MS_MIN, u64::max)
+    }
+
+    /// Returns whether `base` has caught up with these changes in its verdicts, addresses, elected leaders, degradations
+    /// and held failures.
+    fn agrees_with(&self, base: &State) -> bool {
+        let changes_addresses = !self.hosts.is_empty()
+            || !self.excluded_addresses.is_empty()
+            || !self.degraded_addresses.is_empty();
+        if changes_addresses || !self.verdicts(base).is_empty() {
+            return false;
+        }
+
+        for (id, own) in &self.health {
+            let committed = base.health.agreed.get(id);
+            if is_elected(own.as_ref()) != is_elected(committed)
+                || lacks_degradation(committed, own.as_ref())
+            {
+                return false;
+            }
+        }
+
+        self.held
+            .iter()
+            .all(|(id, own)| own.is_some() == base.held.contains_key(id) || !base.health.is_up(id))
+    }
+}
+
+/// Returns whether an endpoint with this health is the leader of its pool's election.
+fn is_elected(health: Option<&Health>) -> bool {
+    health.is_some_and(|health| health.election.is_leader())
+}
+
+/// Returns whether the node finds an endpoint degraded, other than by a cooldown, while it is healthy for the cluster.
+fn lacks_degradation(committed: Option<&Health>, own: Option<&Health>) -> bool {
+    let Some(degraded) = own.and_then(|health| health.degraded) else { return false };
+    let is_healthy = committed.is_none_or(|health| health.up && health.degraded.is_none());
+    is_healthy && degraded.cause != Degradation::Cooldown
+}
+
+/// Returns whether an endpoint has live votes that all find it down, and no held failure.
+fn has_only_down_votes(base: &State, id: &EndpointId) -> bool {
+    is_nonempty_and_all(base.live_votes(id).map(|(_, vote)| !vote.up))
+        && !base.held.contains_key(id)
 }

@@ -8,33 +8,54 @@ use std::collections::BTreeMap;
 impl LocalChanges {
     /// Returns the endpoints and addresses that the node removes from the answers of `base`, or returns to them.
     pub fn verdicts(&self, base: &State) -> BTreeMap<Subject, bool> {
-        let health = self.health.iter().filter_map(|(id, it)| Some((id, it.as_ref()?.up)));
-        let changed = health.filter(|(id, up)| base.health.is_up(id) != *up);
-        let endpoints = changed.chain(self.rescued.keys().map(|id| (id, true)));
-        let mut verdicts = BTreeMap::from_iter(endpoints.map(|(id, up)| (id.into(), up)));
-        for (id, all) in &self.excluded_addresses {
-            let down = all.iter().flatten().filter(|(_, cause)| **cause == Exclusion::Down);
-            let subjects = down.map(|(address, _)| Subject::at(id, *address));
-            verdicts
-                .extend(subjects.filter(|it| !base.is_committed_down(it)).map(|it| (it, false)));
+        let mut verdicts = BTreeMap::new();
+        for (id, health) in &self.health {
+            if let Some(health) = health
+                && health.up != base.health.is_up(id)
+            {
+                verdicts.insert(Subject::from(id), health.up);
+            }
+        }
+
+        // An endpoint whose expired drain is ignored returns to the answers.
+        for id in self.rescued.keys() {
+            verdicts.insert(Subject::from(id), true);
+        }
+
+        for (id, exclusions) in &self.excluded_addresses {
+            for (address, cause) in exclusions.iter().flatten() {
+                let subject = Subject::at(id, *address);
+                if *cause == Exclusion::Down && !base.is_committed_down(&subject) {
+                    verdicts.insert(subject, false);
+                }
+            }
         }
         verdicts
     }
 
-    /// Adds the endpoints and addresses that take over. Releases before 0.7 ignore a stored failure without them.
+    /// Returns the [`verdicts`](Self::verdicts), and `true` for the endpoints and addresses that take over. Releases
+    /// before 0.7 ignore a stored failure without these alternatives.
     pub fn verdicts_with_alternatives(&self, base: &State) -> BTreeMap<Subject, bool> {
         if self.is_empty() {
             return BTreeMap::new();
         }
-        let (mut verdicts, served) = (self.verdicts(base), self.applied_to(base));
-        let pool_of = |it: &Subject| Some(base.config.endpoint(&it.endpoint)?.0.id.clone());
-        let pools = served.with_alternatives(verdicts.keys().filter_map(pool_of).collect());
-        for endpoint in pools.into_iter().flat_map(|pool| served.in_service(pool)) {
-            let addresses = served.alias_of(endpoint).and_then(|host| served.addresses_of(host));
-            let subjects = addresses.into_iter().flatten().map(|it| Subject::at(&endpoint.id, it));
-            subjects
-                .chain([(&endpoint.id).into()])
-                .for_each(|it| _ = verdicts.entry(it).or_insert(true));
+        let mut verdicts = self.verdicts(base);
+        let served = self.applied_to(base);
+        let changed_pools = verdicts
+            .keys()
+            .filter_map(|subject| base.config.endpoint(&subject.endpoint))
+            .map(|(pool, _)| pool.id.clone())
+            .collect();
+
+        for pool in served.with_alternatives(changed_pools) {
+            for endpoint in served.in_service(pool) {
+                let addresses =
+                    served.alias_of(endpoint).and_then(|host| served.addresses_of(host));
+                for address in addresses.unwrap_or_default() {
+                    verdicts.entry(Subject::at(&endpoint.id, address)).or_insert(true);
+                }
+                verdicts.entry(Subject::from(&endpoint.id)).or_insert(true);
+            }
         }
         verdicts
     }
@@ -47,14 +68,15 @@ impl LocalChanges {
     ) -> Self {
         let mut changes = Self::default();
         for (Subject { endpoint, address }, up) in verdicts {
-            if let Some(address) = address.filter(|_| !up) {
-                let known = base.excluded_addresses.get(&endpoint).cloned();
-                let all = changes.excluded_addresses.entry(endpoint).or_insert(known);
-                all.get_or_insert_default().insert(address, Exclusion::Down);
-            } else if address.is_none()
-                && base.health.is_up(&endpoint) != up
-                && !base.held.contains_key(&endpoint)
-            {
+            if let Some(address) = address {
+                if !up {
+                    // An entry replaces all exclusions of the endpoint, so it starts with the committed ones.
+                    let committed = base.excluded_addresses.get(&endpoint).cloned();
+                    let exclusions =
+                        changes.excluded_addresses.entry(endpoint).or_insert(committed);
+                    exclusions.get_or_insert_default().insert(address, Exclusion::Down);
+                }
+            } else if base.health.is_up(&endpoint) != up && !base.held.contains_key(&endpoint) {
                 changes.health.insert(endpoint, Some(Health::new(up, base.time_ms)));
             }
         }
