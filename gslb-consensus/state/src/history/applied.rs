@@ -27,6 +27,7 @@ pub struct AppliedConfig {
     pub added: u32,
     pub changed: u32,
     pub removed: u32,
+    /// The encoded [`UndoRecord`].
     back: ChunkBytes,
     /// The app whose objects changed. `None` for the main file.
     #[serde(with = "optional")]
@@ -71,16 +72,18 @@ impl AppliedConfigs {
         self.iter().rfind(|applied| applied.revision == revision)
     }
 
-    /// Returns the history of one owner.
+    /// Returns the history of an app, or of the main file for `None`.
     pub fn of(&self, owner: Option<&AppId>) -> Self {
         let own = self.entries.iter().filter(|applied| applied.app.as_ref() == owner);
         let entries: VecDeque<_> = own.cloned().collect();
-        let since = match entries.front().filter(|_| owner.is_some()) {
-            Some(oldest) => {
-                Revision { index: oldest.revision.index.saturating_sub(1), ..oldest.revision }
-            }
-            None => self.since,
-        };
+
+        // `since` belongs to the main file. The history of an app starts just before its oldest entry.
+        let mut since = self.since;
+        if owner.is_some()
+            && let Some(oldest) = entries.front()
+        {
+            since = Revision { index: oldest.revision.index.saturating_sub(1), ..oldest.revision };
+        }
         Self { since, entries }
     }
 
@@ -98,16 +101,17 @@ impl AppliedConfigs {
     /// Returns the newest entry that is not an undo and has not been undone.
     pub fn newest_in_effect(&self) -> Option<&AppliedConfig> {
         let mut undone = Vec::new();
-        self.iter().rev().find(|applied| {
-            let is_in_effect = !undone.contains(&applied.revision);
-            match applied.past {
-                Some(RevertTarget::Undo(other)) => {
-                    undone.extend(is_in_effect.then_some(other));
-                    false
-                }
-                Some(RevertTarget::At(_)) | None => is_in_effect,
+        for applied in self.iter().rev() {
+            // This also skips an undo that was itself undone, so that its target stays in effect.
+            if undone.contains(&applied.revision) {
+                continue;
             }
-        })
+            match applied.past {
+                Some(RevertTarget::Undo(target)) => undone.push(target),
+                Some(RevertTarget::At(_)) | None => return Some(applied),
+            }
+        }
+        None
     }
 
     /// Returns the entry that undid `revision`, unless that undo was itself undone.
@@ -130,16 +134,20 @@ impl AppliedConfigs {
             None => (APPLIED_MAX, APPLIED_BYTES_MAX),
         };
         self.entries.push_back(Arc::new(applied));
-        let sizes =
-            self.iter().filter(|entry| entry.app == owner).map(|it| it.back.as_slice().len());
-        let (mut count, mut bytes) = (sizes.clone().count(), sizes.sum::<usize>());
+
+        let own = self.iter().filter(|entry| entry.app == owner);
+        let mut count = own.clone().count();
+        let mut bytes: usize = own.map(|entry| entry.back.as_slice().len()).sum();
+
         self.entries.retain(|entry| {
-            let is_over = count > count_max || (bytes > bytes_max && count > 1);
-            if entry.app != owner || !is_over || unconfirmed.is_some_and(|at| entry.revision >= at)
-            {
+            let exceeds_limits = count > count_max || (bytes > bytes_max && count > 1);
+            let is_needed = unconfirmed.is_some_and(|revision| entry.revision >= revision);
+            if entry.app != owner || !exceeds_limits || is_needed {
                 return true;
             }
-            (count, bytes) = (count - 1, bytes - entry.back.as_slice().len());
+
+            count -= 1;
+            bytes -= entry.back.as_slice().len();
             if owner.is_none() {
                 self.since = entry.revision;
             }
@@ -147,19 +155,28 @@ impl AppliedConfigs {
         });
     }
 
-    /// Evicts the oldest entries of removed apps beyond their shared limit.
+    /// Evicts the oldest entries of removed apps beyond their shared limit. An app whose removal may still be rolled back
+    /// does not count as removed.
     fn forget_removed_apps(&mut self, owners: &Owners, awaits_rollback: impl Fn(&AppId) -> bool) {
         let apps = owners.apps();
         let is_removed = |entry: &AppliedConfig| {
             entry.app.as_ref().is_some_and(|app| !apps.contains(app) && !awaits_rollback(app))
         };
         let mut count = self.iter().filter(|entry| is_removed(entry)).count();
+
         self.entries.retain(|entry| {
-            let is_evicted = count > REMOVED_APPS_APPLIED_MAX && is_removed(entry);
-            count -= usize::from(is_evicted);
-            !is_evicted
+            if count <= REMOVED_APPS_APPLIED_MAX || !is_removed(entry) {
+                return true;
+            }
+            count -= 1;
+            false
         });
     }
+}
+
+/// Returns the number of objects. It never saturates, because a configuration has far fewer than `u32::MAX` objects.
+fn object_count(objects: &Objects) -> u32 {
+    u32::try_from(objects.len()).unwrap_or(u32::MAX)
 }
 
 impl State {
@@ -182,29 +199,30 @@ impl State {
         if !self.keeps_applied() {
             return;
         }
-        // The count never saturates, because a configuration has far fewer than `u32::MAX` objects.
-        let count = |objects: &Objects| u32::try_from(objects.len()).unwrap_or(u32::MAX);
+
+        let moves_objects = put.ownership.as_ref().is_some_and(|ownership| ownership.moves_objects);
         let applied = AppliedConfig {
             revision: self.revision(),
             at_ms: self.time_ms,
             actor: actor.to_owned(),
             reason: put.reason.clone(),
             past: put.past,
-            added: count(&reverse.changes.added),
-            changed: count(&reverse.changes.changed),
-            removed: count(&reverse.changes.removed),
+            added: object_count(&reverse.changes.added),
+            changed: object_count(&reverse.changes.changed),
+            removed: object_count(&reverse.changes.removed),
             back: reverse.pack(before, self),
             app: owner.cloned(),
-            is_adoption: owner != put.app()
-                || put.ownership.as_ref().is_some_and(|it| it.moves_objects),
+            is_adoption: owner != put.app() || moves_objects,
         };
         self.note_replaced(&before.config, &reverse.changes);
+
         let unconfirmed = self.pending_rollback_of(owner).map(|pending| pending.revision);
         let history = Arc::make_mut(&mut self.applied);
         if history.entries.is_empty() {
             history.since = Revision { history: self.history, index: before.config_index };
         }
         history.push(applied, unconfirmed);
+
         if owner.is_some_and(|app| !self.apps.owners.has(app)) {
             history.forget_removed_apps(&self.apps.owners, |app| {
                 self.apps.rollbacks.contains_key(app)
@@ -212,16 +230,22 @@ impl State {
         }
     }
 
+    /// Reconstructs the configuration that was in effect at `revision`. Returns the reason if that is impossible.
     pub fn config_at(&self, revision: Revision) -> Result<Config, String> {
-        let (since, now) = (self.applied.since, self.revision());
+        let since = self.applied.since;
+        let now = self.revision();
         if self.applied.entries.is_empty() {
             return Err("no applied configuration is kept yet".to_owned());
         }
         if revision > now {
             return Err(format!("there is no revision {revision} yet: this is {now}"));
         }
-        let is_listed = || revision == since || self.applied.at(revision).is_some();
-        if revision < since || (revision.history != self.history && !is_listed()) {
+
+        // A revision of another history is valid only if it is listed.
+        let is_known = revision.history == self.history
+            || revision == since
+            || self.applied.at(revision).is_some();
+        if revision < since || !is_known {
             return Err(format!(
                 "the configuration of revision {revision} is not kept; the oldest is that of {since}: \
                  gslbctl history lists them"
@@ -242,20 +266,27 @@ impl State {
         }
     }
 
-    /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`.
+    /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`. The search goes back
+    /// to the oldest entry that changed or removed a monitor, so the result is `false` without such an entry. Returns
+    /// `true` if an entry is unreadable, because it could contain a matching monitor.
     pub fn had_monitor(&self, predicate: impl Fn(&Monitor) -> bool) -> bool {
         let records: Result<Vec<UndoRecord>, String> =
             self.applied.iter().rev().map(AppliedConfig::undo_record).collect();
-        // If an entry is unreadable, return `true`, because it could contain a matching monitor.
         let Ok(records) = records else { return true };
-        let Some(last) = records.iter().rposition(|back| back.changes.has_old_monitors()) else {
+        let Some(oldest) = records.iter().rposition(|record| record.changes.has_old_monitors())
+        else {
             return false;
         };
+
         let mut config = (*self.config).clone();
-        records.iter().take(last + 1).any(|back| {
-            back.revert(&mut config).is_err()
+        for record in records.iter().take(oldest + 1) {
+            if record.revert(&mut config).is_err()
                 || config.monitors.values().any(|monitor| predicate(monitor))
-        })
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Reconstructs the configuration at `revision` by reverting all later entries.

@@ -16,7 +16,6 @@ use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::iter::repeat;
 use std::sync::Arc;
 
 /// The settings that a new configuration dropped, because it changed or removed their targets.
@@ -24,6 +23,7 @@ use std::sync::Arc;
 pub(super) struct DroppedSettings {
     /// The dropped overrides, with their original expiry.
     pub(super) overrides: BTreeMap<OverrideTarget, Override>,
+    /// The dropped weights, each with its `is_dial` flag.
     pub(super) weights: BTreeMap<WeightKey, (RuntimeWeight, bool)>,
     /// The original expiries of the dropped weights that were temporary.
     #[serde(with = "optional")]
@@ -44,105 +44,153 @@ struct OtherSettings {
 }
 
 impl OtherSettings {
+    /// Collects the settings that exist in `before`, but that `after` lacks or has to abort.
     fn new(before: &State, after: &State) -> Self {
-        let shifts =
-            before.shifts.iter().flat_map(|(name, all)| repeat(name.clone()).zip(all.clone()));
+        let mut shifts = Vec::new();
+        for (name, all) in before.shifts.iter() {
+            for shift in all {
+                if !after.shifts_of(name).contains(shift) {
+                    shifts.push((name.clone(), shift.clone()));
+                }
+            }
+        }
+
+        let running = after.drills.running.values();
         let drills =
-            after.drills.running.values().filter(|drill| after.drill_abort_reason(drill).is_some());
+            running.filter(|drill| after.drill_abort_reason(drill).is_some()).cloned().collect();
+
         let mut awaiting_failback = BTreeMap::clone(&before.awaiting_failback);
         awaiting_failback.retain(|key, _| !after.awaiting_failback.contains_key(key));
-        let sites = awaiting_failback
-            .keys()
-            .filter_map(|(pool, _)| Some((pool.clone(), before.active_sites.get(pool)?.clone())));
-        let chosen = BTreeMap::clone(&before.chosen_sites())
-            .into_iter()
-            .filter(|(id, _)| !after.active_sites.contains_key(id));
-        Self {
-            shifts: shifts.filter(|(name, shift)| !after.shifts_of(name).contains(shift)).collect(),
-            drills: drills.cloned().collect(),
-            active_sites: sites.chain(chosen).collect(),
-            awaiting_failback,
-            ended_parts: before.ended_parts(after),
+
+        // Record the active sites of the dropped failovers, and the chosen sites that were dropped.
+        let mut active_sites = BTreeMap::new();
+        for (pool, _) in awaiting_failback.keys() {
+            if let Some(site) = before.active_sites.get(pool) {
+                active_sites.insert(pool.clone(), site.clone());
+            }
         }
+        for (pool, site) in before.chosen_sites().iter() {
+            if !after.active_sites.contains_key(pool) {
+                active_sites.insert(pool.clone(), site.clone());
+            }
+        }
+
+        let ended_parts = before.ended_parts(after);
+        Self { shifts, drills, awaiting_failback, active_sites, ended_parts }
+    }
+}
+
+/// The settings that a new configuration has ended. An app's setting that continues in other pools has not ended.
+struct EndedSettings<'s> {
+    before: &'s State,
+    after: &'s State,
+    /// The target, value and author of each setting.
+    missing: BTreeSet<(SettingTarget, SettingValue, &'s str)>,
+}
+
+impl<'s> EndedSettings<'s> {
+    fn new(before: &'s State, after: &'s State) -> Self {
+        let missing = before.settings_missing_in(after).into_iter();
+        let missing =
+            missing.map(|setting| (setting.target, setting.value, setting.author)).collect();
+        Self { before, after, missing }
+    }
+
+    /// Returns the ended overrides of the targets that have no override left.
+    fn overrides(&self) -> BTreeMap<OverrideTarget, Override> {
+        let mut overrides = BTreeMap::new();
+        for target in self.before.overrides.keys() {
+            if self.after.overrides.contains_key(target) {
+                continue;
+            }
+
+            // The first override has precedence, and holds the others.
+            let all = self.before.overrides_on(target);
+            let mut ended = all.into_iter().filter(|entry| self.has_override(target, entry));
+            if let Some(top) = ended.next() {
+                overrides.insert(target.clone(), Override { stacked: ended.collect(), ..top });
+            }
+        }
+        overrides
+    }
+
+    fn has_override(&self, target: &OverrideTarget, entry: &Override) -> bool {
+        let target = SettingTarget::Endpoints(target.clone());
+        self.missing.contains(&(target, SettingValue::Override(entry.kind), &entry.owner))
+    }
+
+    /// Returns whether a runtime weight has ended, and no other weight has replaced it.
+    fn has_weight(&self, key: &WeightKey) -> bool {
+        if self.after.weights.get(key).is_some() {
+            return false;
+        }
+        let Some(runtime) = self.before.weights.get(key) else { return false };
+
+        let (pool, region) = key;
+        let target = SettingTarget::in_region(region, pool.as_ref(), None);
+        self.missing.contains(&(target, SettingValue::Weight(runtime.weight), &runtime.actor))
     }
 }
 
 impl DroppedSettings {
     /// Collects the settings that exist in `before` but not in `after`.
     pub(super) fn new(before: &State, after: &State) -> Self {
-        let missing = before.settings_missing_in(after);
-        let missing =
-            BTreeSet::from_iter(missing.into_iter().map(|it| (it.target, it.value, it.author)));
-        let mut overrides = BTreeMap::new();
-        for target in before.overrides.keys().filter(|it| !after.overrides.contains_key(it)) {
-            let has_ended = |it: &Override| {
-                missing.contains(&(
-                    SettingTarget::Endpoints(target.clone()),
-                    SettingValue::Override(it.kind),
-                    &it.owner,
-                ))
-            };
-            let mut ended = before.overrides_on(target).into_iter().filter(has_ended);
-            overrides.extend(
-                ended
-                    .next()
-                    .map(|top| (target.clone(), Override { stacked: ended.collect(), ..top })),
-            );
+        let ended = EndedSettings::new(before, after);
+        let mut dropped = Self { overrides: ended.overrides(), ..Self::default() };
+
+        for (key, runtime) in before.weights.iter() {
+            if ended.has_weight(&key) {
+                dropped.weights.insert(key, (runtime.plain(), runtime.is_dial));
+            }
         }
-        let is_dropped = |key: &WeightKey| {
-            let target = SettingTarget::in_region(&key.1, key.0.as_ref(), None);
-            after.weights.get(key).is_none()
-                && before.weights.get(key).is_some_and(|it| {
-                    missing.contains(&(target, SettingValue::Weight(it.weight), &it.actor))
-                })
-        };
-        let weights = before.weights.iter().filter(|(key, _)| is_dropped(key));
-        let weights: BTreeMap<_, _> =
-            weights.map(|(key, set)| (key, (set.plain(), set.is_dial))).collect();
-        let expiries = before.weights.expiries().filter(|(key, _)| is_dropped(key));
-        let weight_expiries: BTreeMap<_, _> =
-            expiries.map(|(key, expiry)| (key, expiry.clone())).collect();
-        let others = if after.has(Feature::KeptSettings) {
-            OtherSettings::new(before, after)
-        } else {
-            OtherSettings::default()
-        };
-        Self { overrides, weights, weight_expiries, others }
+        for (key, expiry) in before.weights.expiries() {
+            if ended.has_weight(&key) {
+                dropped.weight_expiries.insert(key, expiry.clone());
+            }
+        }
+
+        if after.has(Feature::KeptSettings) {
+            dropped.others = OtherSettings::new(before, after);
+        }
+        dropped
     }
 
+    /// Describes each dropped override, weight, shift and drill in a phrase.
     pub(super) fn describe(&self) -> Vec<String> {
-        let overrides =
-            self.overrides.iter().flat_map(|(target, top)| repeat(target).zip(top.all()));
-        let overrides = overrides.map(|(target, entry)| {
-            format!("the {} on {target} (by {}: {})", entry.kind, entry.owner, entry.reason)
-        });
-        let weights = self.weights.iter().map(|(key, (runtime, _))| {
-            format!("the {} (by {})", describe_weight(key, runtime.weight), runtime.actor)
-        });
-        let shifts =
-            self.others.shifts.iter().map(|(name, it)| {
-                format!("the shift of pool {} of {name} (by {})", it.pool, it.actor)
-            });
-        let drills =
-            self.others.drills.iter().map(|it| {
-                format!("the rest of drill {} on {} (by {})", it.id, it.scope(), it.owner)
-            });
-        overrides.chain(weights).chain(shifts).chain(drills).collect()
+        let mut phrases = Vec::new();
+        for (target, top) in &self.overrides {
+            for Override { kind, owner, reason, .. } in top.all() {
+                phrases.push(format!("the {kind} on {target} (by {owner}: {reason})"));
+            }
+        }
+        for (key, (runtime, _)) in &self.weights {
+            let weight = describe_weight(key, runtime.weight);
+            phrases.push(format!("the {weight} (by {})", runtime.actor));
+        }
+        for (name, Shift { pool, actor, .. }) in &self.others.shifts {
+            phrases.push(format!("the shift of pool {pool} of {name} (by {actor})"));
+        }
+        for drill in &self.others.drills {
+            let scope = drill.scope();
+            phrases.push(format!("the rest of drill {} on {scope} (by {})", drill.id, drill.owner));
+        }
+        phrases
     }
 }
 
 impl State {
-    /// Returns the unconfirmed change that `put` reverts, if any.
+    /// Returns the unconfirmed change that `put` reverts, if any. Returns `None` before format generation 17.
     pub(crate) fn rolled_back_by(&self, put: &PutConfig) -> Option<Revision> {
-        let pending = self
-            .pending_rollback_of(put.app())
-            .filter(|_| self.has(Feature::KeptSettings))?
-            .revision;
-        let targets = [
-            RevertTarget::Undo(pending),
-            RevertTarget::At(self.applied.of(put.app()).before(pending)),
-        ];
-        targets.contains(&put.past?).then_some(pending)
+        if !self.has(Feature::KeptSettings) {
+            return None;
+        }
+        let pending = self.pending_rollback_of(put.app())?.revision;
+
+        let reverts_pending = match put.past? {
+            RevertTarget::Undo(revision) => revision == pending,
+            RevertTarget::At(revision) => revision == self.applied.of(put.app()).before(pending),
+        };
+        reverts_pending.then_some(pending)
     }
 
     /// Completes the settings after `put` has replaced the configuration of `before`. An undo restores the settings that
@@ -150,58 +198,73 @@ impl State {
     pub(crate) fn carry_settings(&mut self, before: &Self, put: &PutConfig) -> Result<(), Reply> {
         let undone = match put.past {
             Some(RevertTarget::Undo(revision)) => Some(revision),
-            _ => before.rolled_back_by(put),
+            Some(RevertTarget::At(_)) | None => before.rolled_back_by(put),
         };
-        let record = undone
-            .and_then(|at| self.applied.at(at))
-            .and_then(|it| Some((it.undo_record().ok()?.ended, it.at_ms)));
-        let (mut ended, at_ms) = record.unwrap_or_default();
-        let others = std::mem::take(&mut ended.others);
-        self.restore_overrides_and_weights(ended, at_ms);
+        let dropped = undone.and_then(|revision| self.settings_dropped_at(revision));
+        let (mut dropped, ended_ms) = dropped.unwrap_or_default();
+        let others = std::mem::take(&mut dropped.others);
+
+        self.restore_overrides_and_weights(dropped, ended_ms);
         self.cover_pools(before, &|app, pool, region, revision| {
             !before.app_has(app, pool, region)
                 && !others.ended_parts.contains(&(pool.clone(), region.clone(), revision))
         });
         self.follow_drilled_apps();
-        self.restore_others(before, others, at_ms);
-        if put.past.is_none()
-            && self.overrides.len() > before.overrides.len().max(APP_OVERRIDES_MAX)
-        {
-            refuse!(
-                Limit,
+        self.restore_others(before, others, ended_ms);
+
+        // The limit refuses neither a revert, nor a configuration that adds no override.
+        let overrides_max = before.overrides.len().max(APP_OVERRIDES_MAX);
+        if put.past.is_none() && self.overrides.len() > overrides_max {
+            let message = format!(
                 "with those for the new pools, there would be more than {APP_OVERRIDES_MAX} overrides: clear some first"
             );
+            refuse!(Limit, message);
         }
         Ok(())
     }
 
-    fn restore_others(&mut self, before: &Self, dropped: OtherSettings, ended_ms: u64) {
-        let (now, passed_ms) = (self.clone(), self.time_ms.saturating_sub(ended_ms));
-        for (name, shift) in dropped.shifts {
-            let fits = now
-                .config
-                .names
-                .get(&name)
-                .is_some_and(|it| !shifted_groups(it, &shift.pool).is_empty());
-            if fits && now.shift_of(&name, &shift.pool).is_none() {
-                self.edit_shifts(&name, |all| {
-                    all.push(Shift {
-                        expires_ms: shift.expires_ms.map(|at| at.saturating_add(passed_ms)),
-                        ..shift
-                    });
-                    all.sort_by_key(|it| it.changed);
-                });
-            }
-        }
-        self.restore_failovers(before, &dropped.active_sites, &dropped.awaiting_failback, ended_ms);
-        dropped.drills.into_iter().for_each(|drill| self.resume_drill(drill));
+    /// Returns the settings that the configuration of `revision` dropped, and the time at which it did. Returns `None`
+    /// if the history has no readable entry for that revision.
+    fn settings_dropped_at(&self, revision: Revision) -> Option<(DroppedSettings, u64)> {
+        let applied = self.applied.at(revision)?;
+        let record = applied.undo_record().ok()?;
+        Some((record.ended, applied.at_ms))
     }
 
-    /// Skips the settings that have been set again since `at_ms`.
+    /// Restores the shifts, failovers and drills that were dropped at `ended_ms`.
+    fn restore_others(&mut self, before: &Self, dropped: OtherSettings, ended_ms: u64) {
+        self.restore_shifts(dropped.shifts, ended_ms);
+        self.restore_failovers(before, &dropped.active_sites, &dropped.awaiting_failback, ended_ms);
+        for drill in dropped.drills {
+            self.resume_drill(drill);
+        }
+    }
+
+    /// Restores the shifts that were dropped at `ended_ms`, for the duration that they had left at that time. Skips a
+    /// shift that no longer fits its name, or whose pool has been shifted again.
+    fn restore_shifts(&mut self, mut dropped: Vec<(DnsName, Shift)>, ended_ms: u64) {
+        dropped.retain(|(name, shift)| {
+            let Some(steered) = self.config.names.get(name) else { return false };
+            !shifted_groups(steered, &shift.pool).is_empty()
+                && self.shift_of(name, &shift.pool).is_none()
+        });
+
+        let passed_ms = self.time_ms.saturating_sub(ended_ms);
+        for (name, mut shift) in dropped {
+            shift.expires_ms = shift.expires_ms.map(|at_ms| at_ms.saturating_add(passed_ms));
+            self.edit_shifts(&name, |shifts| {
+                shifts.push(shift);
+                shifts.sort_by_key(|shift| shift.changed);
+            });
+        }
+    }
+
+    /// Restores the overrides and weights that were dropped at `at_ms`. Skips those that have been set again since.
     fn restore_overrides_and_weights(&mut self, ended: DroppedSettings, at_ms: u64) {
         for (target, dropped) in ended.overrides {
             self.restore_override(target, dropped, at_ms);
         }
+
         for (key, (weight, is_dial)) in ended.weights {
             // A temporary weight gets the time that it had left. A cluster that was restored from a backup of format
             // generation 14 cannot store an expiry yet.
@@ -227,12 +290,13 @@ impl State {
         expiry: Option<WeightExpiry>,
     ) {
         let (pool, region) = &key;
-        let is_same =
+        let has_same_weight =
             self.config.regions.get(region).is_some_and(|now| now.weight == runtime.declared);
         let exists = pool.as_ref().is_none_or(|pool| self.config.pool_reaches(pool, region));
-        if !is_same || !exists || self.weights.get(&key).is_some() {
+        if !has_same_weight || !exists || self.weights.get(&key).is_some() {
             return;
         }
+
         let change = format!("{} is back in effect", describe_weight(&key, runtime.weight));
         let after = format!("weight {}", runtime.weight);
         self.audit_action(AuditEntry { after, ..cluster_action(change, NONE.to_owned()) });
@@ -246,6 +310,7 @@ impl State {
         if !is_free || !target.exists(&self.config) {
             return;
         }
+
         let change = format!("{} {target} is back in effect", dropped.kind);
         self.put_back(&target, dropped, ended_ms);
         let after = self.describe_override(&target);

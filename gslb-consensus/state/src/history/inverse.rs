@@ -59,31 +59,37 @@ impl Inverse {
         self.actor.starts_with(KEY_ACTOR)
     }
 
+    /// Decodes the command that restores the previous state.
     fn command(&self) -> Result<Command, UnknownFormat> {
-        let short = || UnknownFormat { message: "what undoes a change ends early".to_owned() };
         let (encoding, mut bytes) = Encoding::detect(self.command.as_slice());
         if encoding == Encoding::Extensible {
             return extensible::take(&mut bytes);
         }
-        let (kind, body) = bytes.split_first_chunk::<2>().ok_or_else(short)?;
+
+        let Some((kind, body)) = bytes.split_first_chunk::<2>() else {
+            return Err(UnknownFormat { message: "what undoes a change ends early".to_owned() });
+        };
         Command::read(u16::from_le_bytes(*kind), body)
     }
 }
 
 impl State {
     /// Records the command that undoes `proposal`, if the proposal can be undone. `before` is the state before the
-    /// proposal was applied.
+    /// proposal was applied. A DNS update beyond [`UPDATE_INVERSE_BYTES_MAX`] gets no inverse.
     pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
         // Record nothing before format generation 13, because older members do not record inverses and would diverge.
         if !self.has(Feature::Undo) {
             return;
         }
-        let restore = RestoreOverrides::undoing(&proposal.command, before, self);
-        let inverse =
-            restore.map(Command::RestoreOverrides).or_else(|| proposal.command.inverse(before));
-        let Some(inverse) = inverse else { return };
+
+        let undo = match RestoreOverrides::undoing(&proposal.command, before, self) {
+            Some(restore) => Some(Command::RestoreOverrides(restore)),
+            None => proposal.command.inverse(before),
+        };
+        let Some(undo) = undo else { return };
+
         let (_, after) = proposal.command.before_and_after(before, self);
-        let bytes = oldest(&inverse, |command, bytes| {
+        let bytes = oldest(&undo, |command, bytes| {
             bytes.extend(command.kind().to_le_bytes());
             command.write(bytes)
         });
@@ -95,10 +101,11 @@ impl State {
             after,
             command: bytes.as_slice().into(),
         };
-        if !inverse.is_dns_update() || bytes.len() + inverse.after.len() <= UPDATE_INVERSE_BYTES_MAX
-        {
-            Arc::make_mut(&mut self.inverses).push(inverse);
+
+        if inverse.is_dns_update() && bytes.len() + inverse.after.len() > UPDATE_INVERSE_BYTES_MAX {
+            return;
         }
+        Arc::make_mut(&mut self.inverses).push(inverse);
     }
 
     /// Returns whether a recent change set or cleared a weight or an override, and did nothing else.
@@ -141,6 +148,7 @@ impl State {
         if reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
+
         let command = match command {
             Command::RestoreOverrides(_) => command,
             other => RestoreOverrides::upgrade(other, self, &inverse.actor)?,
@@ -153,31 +161,34 @@ impl State {
         self.is_traffic_change(inverse.revision) && self.undoing(inverse).is_err()
     }
 
+    /// Returns the command that undoes a change at the current time. Refuses if the stored command is unreadable, if the
+    /// object has changed since, or if the command would have no effect any more.
     fn undoing(&self, inverse: &Inverse) -> Result<Command, Reply> {
         let command = match inverse.command() {
             Ok(Command::RestoreOverrides(all)) => Command::RestoreOverrides(all.in_state(self)),
             Ok(command) => command.later_by(self.time_ms.saturating_sub(inverse.at_ms)),
             Err(error) => refuse!(Invalid, error.to_string()),
         };
+
         let (now, _) = command.change().before_and_after(self, self);
-        let (has_changed, is_over) = match &command {
-            Command::RestoreOverrides(undo) => (undo.conflicts_with(self), undo.is_empty()),
-            Command::ClearOverride(clear) => {
-                (now != inverse.after, !self.overrides.contains_key(&clear.target))
-            }
-            _ => (now != inverse.after, false),
+        let has_changed = match &command {
+            Command::RestoreOverrides(undo) => undo.conflicts_with(self),
+            _ => now != inverse.after,
         };
+        let Inverse { revision, change, after, .. } = inverse;
         if has_changed {
             refuse!(
                 Conflict,
-                "{} ({}) was changed since, or undone: it is now {now}, not {}",
-                inverse.revision,
-                inverse.change,
-                inverse.after
+                "{revision} ({change}) was changed since, or undone: it is now {now}, not {after}"
             );
         }
+
+        let is_over = match &command {
+            Command::RestoreOverrides(undo) => undo.is_empty(),
+            Command::ClearOverride(clear) => !self.overrides.contains_key(&clear.target),
+            _ => false,
+        };
         if is_over {
-            let (revision, change) = (inverse.revision, &inverse.change);
             refuse!(
                 NotFound,
                 self.generation,

@@ -30,13 +30,16 @@ impl MonitoredPool {
     /// Returns whether an endpoint that passes these monitors also passes the monitors of `newer`. Ignores settings
     /// that affect only the timing of verdicts.
     pub(super) fn has_checks_of(&self, newer: &Self) -> bool {
-        let is_alike = |(old, new): (&Arc<Monitor>, &Arc<Monitor>)| {
-            (&old.check, old.invert, &old.allow, old.quorum)
-                == (&new.check, new.invert, &new.allow, new.quorum)
+        if self.monitors.len() != newer.monitors.len() {
+            return false;
+        }
+        self.monitors.iter().zip(&newer.monitors).all(|(old, new)| {
+            old.check == new.check
+                && old.invert == new.invert
+                && old.allow == new.allow
+                && old.quorum == new.quorum
                 && old.timeout_ms <= new.timeout_ms
-        };
-        self.monitors.len() == newer.monitors.len()
-            && self.monitors.iter().zip(&newer.monitors).all(is_alike)
+        })
     }
 }
 
@@ -61,37 +64,72 @@ pub(super) struct RecentChange {
 
 impl RecentChange {
     fn new(changes: Changes, old: &Config, new: &Config) -> Self {
-        let mut moved: BTreeMap<(Option<&PoolId>, &PoolId), Vec<DnsName>> = BTreeMap::new();
-        for id in new.pools.keys() {
-            if let (Some(before), Some(after)) =
-                (MonitoredPool::new(old, id), MonitoredPool::new(new, id))
-                && (before.pool != after.pool || !before.has_checks_of(&after))
-            {
-                moved.insert((Some(id), id), Vec::new());
+        Self {
+            changes,
+            switches: switches(old, new),
+            secondary_zones: new_secondary_zones(old, new),
+        }
+    }
+}
+
+/// Returns a switch for each pool whose definition or checks have changed, and for each pair of pools between which
+/// names have moved.
+fn switches(old: &Config, new: &Config) -> Vec<Switch> {
+    // The key is the pool before, and the pool after.
+    let mut moved: BTreeMap<(Option<&PoolId>, &PoolId), Vec<DnsName>> = BTreeMap::new();
+    for id in new.pools.keys() {
+        if let Some(before) = MonitoredPool::new(old, id)
+            && let Some(after) = MonitoredPool::new(new, id)
+            && (before.pool != after.pool || !before.has_checks_of(&after))
+        {
+            moved.insert((Some(id), id), Vec::new());
+        }
+    }
+
+    for (name, after) in new.names.iter() {
+        let before = old.names.get(name);
+        // A name that had no answer before cannot get worse.
+        if before.is_none() && !has_static_answer(old, name) {
+            continue;
+        }
+        let old_pool = before.map(|steered| &steered.pool);
+        for pool in after.pool_ids() {
+            if before.is_none_or(|steered| !steered.uses_pool(pool)) {
+                moved.entry((old_pool, pool)).or_default().push(name.clone());
             }
         }
-        for (name, after) in new.names.iter() {
-            let before = old.names.get(name);
-            let was_static = || {
-                let mut records =
-                    old.zone_of(name).into_iter().flat_map(|zone| zone.records_of(name));
-                records.any(|record| [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record.rtype))
-            };
-            let is_new = |pool: &&PoolId| before.map_or_else(was_static, |it| !it.uses_pool(pool));
-            for pool in after.pool_ids().filter(is_new) {
-                moved.entry((before.map(|it| &it.pool), pool)).or_default().push(name.clone());
-            }
+    }
+
+    let mut switches = Vec::new();
+    for ((before, after), names) in moved {
+        let before = before.and_then(|id| MonitoredPool::new(old, id));
+        switches.push(Switch { before, after: after.clone(), names });
+    }
+    switches
+}
+
+/// Returns whether a name has a static A, AAAA or CNAME record.
+fn has_static_answer(config: &Config, name: &DnsName) -> bool {
+    let mut records = config.zone_of(name).into_iter().flat_map(|zone| zone.records_of(name));
+    records.any(|record| [rtype::A, rtype::AAAA, rtype::CNAME].contains(&record.rtype))
+}
+
+/// Returns the secondary zones, other than catalog zones, whose apex was in a primary zone in `old`.
+fn new_secondary_zones(old: &Config, new: &Config) -> Vec<DnsName> {
+    let mut zones = Vec::new();
+    for apex in differing(&old.zones, &new.zones) {
+        let is_secondary =
+            new.zones.get(apex).is_some_and(|zone| zone.is_secondary() && !zone.is_catalog());
+        if is_secondary && old.zone_of(apex).is_some_and(|zone| !zone.is_secondary()) {
+            zones.push(apex.clone());
         }
-        let switches = moved.into_iter().map(|((before, after), names)| {
-            let before = before.and_then(|id| MonitoredPool::new(old, id));
-            Switch { before, after: after.clone(), names }
-        });
-        let became_secondary = |apex: &&DnsName| {
-            new.zones.get(*apex).is_some_and(|zone| zone.is_secondary() && !zone.is_catalog())
-                && old.zone_of(apex).is_some_and(|zone| !zone.is_secondary())
-        };
-        let zones = differing(&old.zones, &new.zones).into_iter().filter(became_secondary);
-        Self { changes, switches: switches.collect(), secondary_zones: zones.cloned().collect() }
+    }
+    zones
+}
+
+impl AppliedConfig {
+    fn is_recent(&self, now_ms: u64) -> bool {
+        now_ms.saturating_sub(self.at_ms) <= SUSPECT_MS
     }
 }
 
@@ -107,54 +145,80 @@ impl RecentChanges {
 
     /// Adds the changes that are new in `state`, and drops the changes that are no longer recent.
     pub(super) fn update(&mut self, state: &State, now_ms: u64) {
-        let is_recent =
-            |applied: &&AppliedConfig| now_ms.saturating_sub(applied.at_ms) <= SUSPECT_MS;
-        self.0.retain(|revision, _| state.applied.at(*revision).filter(is_recent).is_some());
-        let mut oldest = None;
-        for applied in state.applied.iter().rev().take_while(is_recent) {
+        self.0.retain(|revision, _| {
+            state.applied.at(*revision).is_some_and(|applied| applied.is_recent(now_ms))
+        });
+
+        let mut oldest_to_examine = None;
+        for applied in state.applied.iter().rev().take_while(|applied| applied.is_recent(now_ms)) {
             if self.0.contains_key(&applied.revision) {
                 continue;
             }
             let Ok(record) = applied.undo_record() else { return };
+
             // Reconstruct no configuration for a change of static records, because zones can be very large.
             if record.changes.are_only_records(&state.config) {
-                let (switches, secondary_zones) = (Vec::new(), Vec::new());
-                let change = RecentChange { changes: record.changes, switches, secondary_zones };
+                let change = RecentChange {
+                    changes: record.changes,
+                    switches: Vec::new(),
+                    secondary_zones: Vec::new(),
+                };
                 self.0.insert(applied.revision, change);
             } else {
-                oldest = Some(applied.revision);
+                oldest_to_examine = Some(applied.revision);
             }
         }
-        let Some(oldest) = oldest else { return };
+
+        if let Some(oldest) = oldest_to_examine {
+            self.examine_back_to(state, oldest);
+        }
+    }
+
+    /// Reconstructs the configurations back to the predecessor of `oldest`, and adds the changes that the cache lacks.
+    /// Stops at an entry that cannot be reverted.
+    fn examine_back_to(&mut self, state: &State, oldest: Revision) {
         let mut config = (*state.config).clone();
         for applied in state.applied.iter().rev().take_while(|applied| applied.revision >= oldest) {
-            let (new, Ok(record)) = (config.clone(), applied.undo_record()) else { return };
+            let Ok(record) = applied.undo_record() else { return };
+            let new = config.clone();
             if record.revert(&mut config).is_err() {
                 return;
             }
-            let examine = || RecentChange::new(record.changes, &config, &new);
-            self.0.entry(applied.revision).or_insert_with(examine);
+            self.0
+                .entry(applied.revision)
+                .or_insert_with(|| RecentChange::new(record.changes, &config, &new));
         }
     }
 
     /// Returns the command that reverts a change. `undo` is refused if a later change touched the same objects, so the
     /// command is then a rollback to the previous configuration.
     pub(super) fn way_back(&self, state: &State, revision: Revision) -> RevertTarget {
-        let is_in_effect = |later: &&AppliedConfig| {
-            state.applied.undone_by(later.revision).is_none()
-                && !matches!(later.past, Some(RevertTarget::Undo(undone)) if undone >= revision)
-        };
-        let own: Vec<_> =
-            self.get(revision).into_iter().flat_map(|own| own.changes.all()).collect();
-        let later = state.applied.after(revision).filter(is_in_effect);
-        let is_touched = later
-            .filter_map(|later| self.get(later.revision))
-            .any(|later| own.iter().any(|objects| later.changes.touch(objects)));
         // A refused undo in an app prints the command that restores that app.
-        match is_touched && state.applied.at(revision).is_some_and(|applied| applied.app.is_none())
-        {
-            true => RevertTarget::At(state.applied.before(revision)),
-            false => RevertTarget::Undo(revision),
+        let is_main_file = state.applied.at(revision).is_some_and(|applied| applied.app.is_none());
+        if is_main_file && self.is_touched_later(state, revision) {
+            RevertTarget::At(state.applied.before(revision))
+        } else {
+            RevertTarget::Undo(revision)
         }
+    }
+
+    /// Returns whether a later change that is still in effect has touched an object of the change at `revision`.
+    fn is_touched_later(&self, state: &State, revision: Revision) -> bool {
+        let Some(own) = self.get(revision) else { return false };
+        for later in state.applied.after(revision) {
+            // A change since `revision` and its undo cancel each other out.
+            let is_undone = state.applied.undone_by(later.revision).is_some();
+            let is_undo =
+                matches!(later.past, Some(RevertTarget::Undo(undone)) if undone >= revision);
+            if is_undone || is_undo {
+                continue;
+            }
+
+            let Some(later) = self.get(later.revision) else { continue };
+            if own.changes.all().into_iter().any(|objects| later.changes.touch(objects)) {
+                return true;
+            }
+        }
+        false
     }
 }

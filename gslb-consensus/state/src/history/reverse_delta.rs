@@ -45,13 +45,17 @@ impl ReverseDelta {
         self.pack_with(DroppedSettings::new(before, after), after.has(Feature::ChangeSummaries))
     }
 
+    /// Encodes the record in the oldest encoding that can hold it. In the released encoding, the summary and the expiries
+    /// follow the record only with `has_summary`.
     fn pack_with(&self, ended: DroppedSettings, has_summary: bool) -> ChunkBytes {
         let record = ((&self.changes, &ended, &self.delta), &self.summary);
         let bytes = oldest(&record, |_, bytes| {
+            // The released layout of `DroppedSettings` has no expiries, so they come last.
             let mut ended = ended.clone();
             let expiries = std::mem::take(&mut ended.weight_expiries);
             bytes.extend(&self.packed_changes);
             write(&(&ended, &self.delta), bytes)?;
+
             if has_summary {
                 write(&self.summary, bytes)?;
                 if !expiries.is_empty() {
@@ -78,6 +82,8 @@ impl UndoRecord {
         let (encoding, mut rest) = Encoding::detect(bytes.as_slice());
         let (changes, ended, delta) = encoding.take(&mut rest).map_err(|error| error.message)?;
         let mut record = Self { changes, ended, delta };
+
+        // In the released encoding, the expiries follow the summary.
         if let Ok((_summary, expiries)) = postcard::from_bytes::<(&str, WeightExpiries)>(rest) {
             record.ended.weight_expiries = expiries;
         }
@@ -89,7 +95,9 @@ impl UndoRecord {
         let changed = self.changes.changed.extract_from(config);
         let delta = std::iter::once(self.delta.as_slice());
         let previous = delta::apply_delta(&changed, delta).map_err(|error| error.to_string())?;
-        self.changes.all().into_iter().for_each(|objects| objects.copy(&previous, config));
+        for objects in self.changes.all() {
+            objects.copy(&previous, config);
+        }
         Ok(())
     }
 }

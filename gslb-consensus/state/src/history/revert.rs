@@ -1,5 +1,6 @@
 //! Undoes one applied configuration, or restores an earlier one.
 
+use super::AppliedConfig;
 use super::reverse_delta::UndoRecord;
 use crate::Generation;
 use crate::command::PutConfig;
@@ -74,6 +75,7 @@ impl State {
         {
             return self.resolve_inverse(inverse, revert);
         }
+
         let view = self.view_of(owner);
         let config = match revert.to {
             RevertTarget::Undo(revision) => view.config_without(revision)?,
@@ -82,15 +84,20 @@ impl State {
                 Err(reason) => refuse!(NotFound, reason),
             },
         };
+
         let Revert { to, expect, reason, overrules } = revert.clone();
-        let (config, past) = (Arc::new(config), Some(to));
-        let put = PutConfig { expect, reason, overrules, past, ..PutConfig::new(config) };
+        let put = PutConfig {
+            expect,
+            reason,
+            overrules,
+            past: Some(to),
+            ..PutConfig::new(Arc::new(config))
+        };
         Ok(Command::PutConfig(put).into())
     }
 
     /// Returns the current configuration with the objects changed at `revision` reset to their previous values.
     fn config_without(&self, revision: Revision) -> Result<Config, Reply> {
-        let unreadable = |reason| Reply::refused(RefusalCode::Invalid, reason);
         let Some(applied) = self.applied.at(revision) else {
             refuse!(NotFound, "{revision} cannot be undone: gslbctl history lists what can");
         };
@@ -100,41 +107,66 @@ impl State {
                 "{revision} moved objects to another owner: move them back with gslbctl apply --adopt"
             );
         }
-        if let Some(by) = self.applied.undone_by(revision) {
-            let (at, actor) = (by.revision, &by.actor);
-            refuse!(Conflict, "{revision} was undone already, at {at} by {actor}");
+        if let Some(undo) = self.applied.undone_by(revision) {
+            refuse!(
+                Conflict,
+                "{revision} was undone already, at {} by {}",
+                undo.revision,
+                undo.actor
+            );
         }
-        let back = applied.undo_record().map_err(unreadable)?;
-        let then = self.walked_back_to(revision).map_err(unreadable)?;
-        self.check_untouched(revision, &back, &then)?;
-        let (mut before, mut next) = (then, (*self.config).clone());
-        back.revert(&mut before).map_err(unreadable)?;
-        back.changes.all().into_iter().for_each(|objects| objects.copy(&before, &mut next));
+
+        let record = applied.undo_record().map_err(unreadable)?;
+        let mut past = self.walked_back_to(revision).map_err(unreadable)?;
+        self.check_untouched(revision, &record, &past)?;
+
+        // Go back one more step, and take only the objects of this change from there.
+        record.revert(&mut past).map_err(unreadable)?;
+        let mut next = (*self.config).clone();
+        for objects in record.changes.all() {
+            objects.copy(&past, &mut next);
+        }
         Ok(next)
     }
 
-    /// Refuses an undo if any of its objects has changed since, and names the later change.
+    /// Refuses an undo if any of its objects has changed since, and names the later change. `then` is the configuration
+    /// that was applied at `revision`.
     fn check_untouched(
         &self,
         revision: Revision,
-        back: &UndoRecord,
+        record: &UndoRecord,
         then: &Config,
     ) -> Result<(), Reply> {
-        for objects in back.changes.all() {
-            let others = objects.differing(then, &self.config);
-            let Some(path) = others.first() else { continue };
-            let mut later = self.applied.after(revision);
-            let by = later
-                .find(|entry| entry.undo_record().is_ok_and(|back| back.changes.touch(&others)));
-            let by = by.map_or_else(String::new, |by| {
-                let reason = if by.reason.is_empty() { String::new() } else { format!(": {}", by.reason) };
-                let (at, actor, before) = (by.revision, &by.actor, self.applied.before(revision));
-                let app = by.app.as_ref().map_or_else(String::new, |app| format!(" --app {app}"));
-                format!(" at {at} by {actor}{reason}. Undo that first (gslbctl undo {at}), or restore the whole \
-                     configuration as it was before (gslbctl apply --from-revision {before}{app})")
+        for objects in record.changes.all() {
+            let changed = objects.differing(then, &self.config);
+            let Some(path) = changed.first() else { continue };
+
+            let newest = self.applied.after(revision).find(|later| {
+                later.undo_record().is_ok_and(|record| record.changes.touch(&changed))
             });
+            let by = match newest {
+                Some(later) => describe_obstacle(later, self.applied.before(revision)),
+                None => String::new(),
+            };
             refuse!(Conflict, "{revision} cannot be undone alone: {path} was changed since{by}");
         }
         Ok(())
     }
+}
+
+/// Returns the end of a refusal, which names the `later` change that prevents an undo and the two alternatives. `before`
+/// is the revision that preceded the change to be undone.
+fn describe_obstacle(later: &AppliedConfig, before: Revision) -> String {
+    let AppliedConfig { revision: at, actor, reason, app, .. } = later;
+    let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };
+    let app = app.as_ref().map_or_else(String::new, |app| format!(" --app {app}"));
+    format!(
+        " at {at} by {actor}{reason}. Undo that first (gslbctl undo {at}), or restore the whole \
+         configuration as it was before (gslbctl apply --from-revision {before}{app})"
+    )
+}
+
+/// Returns the refusal for a history entry that cannot be read or reverted.
+fn unreadable(reason: String) -> Reply {
+    Reply::refused(RefusalCode::Invalid, reason)
 }

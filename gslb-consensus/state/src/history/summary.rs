@@ -3,7 +3,7 @@
 //! The line is part of the replicated state from format generation 15 on. It contains no settings of monitors, because
 //! those may be secret.
 
-use crate::config::changes::{Changes, Kind};
+use crate::config::changes::{Changes, Kind, Objects};
 use gslb_model::zone::{Zone, type_mnemonic};
 use gslb_model::{Config, DnsName, Endpoint, Pool, Region, SteeredName, differing};
 use std::collections::BTreeMap;
@@ -17,32 +17,52 @@ const SOA: u16 = 6;
 /// Returns a line such as `removed name old.shop.example.; changed region fra (weight 100 -> 50)`. Without the old and
 /// the new configuration, the line has no details in parentheses.
 pub(super) fn summarize(changes: &Changes, configs: Option<(&Config, &Config)>) -> String {
-    let total: usize = changes.all().into_iter().map(|objects| objects.len()).sum();
+    let total: usize = changes.all().into_iter().map(Objects::len).sum();
+    let is_small = total <= LISTED_MAX;
+
+    // Only the changed objects of a small change get details.
+    let detailed = if is_small { configs } else { None };
     let groups = [
-        ("removed", &changes.removed, None),
-        ("changed", &changes.changed, configs.filter(|_| total <= LISTED_MAX)),
-        ("added", &changes.added, None),
+        ("removed", list(&changes.removed, is_small, None)),
+        ("changed", list(&changes.changed, is_small, detailed)),
+        ("added", list(&changes.added, is_small, None)),
     ];
-    let clauses = groups.into_iter().filter_map(|(verb, objects, configs)| {
-        let mut items = Vec::new();
-        for Kind { one, many, count, keys } in objects.by_kind(LISTED_MAX) {
-            match keys.first() {
-                Some(first) if count > 1 && total > LISTED_MAX => {
-                    items.push(format!("{count} {many} ({first}, ...)"));
-                }
-                _ => items.extend(keys.iter().map(|key| format!("{one} {key}"))),
-            }
+
+    let mut clauses = Vec::new();
+    for (verb, items) in groups {
+        if !items.is_empty() {
+            clauses.push(format!("{verb} {}", items.join(", ")));
         }
-        if let Some((old, new)) = configs {
-            let details = details(&objects.extract_from(old), &objects.extract_from(new));
-            for (item, details) in items.iter_mut().zip(details) {
-                item.push_str(&in_parentheses(&details));
-            }
+    }
+    clauses.join("; ")
+}
+
+/// Returns an item for each object, such as `region fra`. Unless the change `is_small`, several objects of one kind
+/// share an item, such as `4 regions (fra, ...)`. With the old and the new configuration, the items have details.
+fn list(objects: &Objects, is_small: bool, configs: Option<(&Config, &Config)>) -> Vec<String> {
+    let mut items = Vec::new();
+    for Kind { one, many, count, keys } in objects.by_kind(LISTED_MAX) {
+        if !is_small
+            && count > 1
+            && let Some(first) = keys.first()
+        {
+            items.push(format!("{count} {many} ({first}, ...)"));
+        } else {
+            items.extend(keys.iter().map(|key| format!("{one} {key}")));
         }
-        items.extend(objects.places.then(|| "places".to_owned()));
-        (!items.is_empty()).then(|| format!("{verb} {}", items.join(", ")))
-    });
-    clauses.collect::<Vec<_>>().join("; ")
+    }
+
+    if let Some((old, new)) = configs {
+        let details = details(&objects.extract_from(old), &objects.extract_from(new));
+        for (item, details) in items.iter_mut().zip(details) {
+            item.push_str(&in_parentheses(&details));
+        }
+    }
+
+    if objects.places {
+        items.push("places".to_owned());
+    }
+    items
 }
 
 /// Returns the details of each object, in the order of `Objects::by_kind`. Both configurations have the same keys.
@@ -57,6 +77,7 @@ fn details(old: &Config, new: &Config) -> Vec<Vec<String>> {
     all
 }
 
+/// Returns the first details as ` (a, b, c, ...)`, or an empty string if there are none.
 fn in_parentheses(details: &[String]) -> String {
     let listed: Vec<&str> = details.iter().take(LISTED_MAX).map(String::as_str).collect();
     let more = if details.len() > LISTED_MAX { ", ..." } else { "" };
@@ -77,15 +98,17 @@ fn zone(old: &Zone, new: &Zone) -> Vec<String> {
     if old.is_secondary() || new.is_secondary() {
         return vec!["primaries".to_owned()];
     }
+
+    let removed = old.records.missing_in(&new.records);
+    let added = new.records.missing_in(&old.records);
     let mut rrsets: Vec<String> = Vec::new();
-    let (old_records, new_records) = (&old.records, &new.records);
-    let records = old_records.missing_in(new_records).chain(new_records.missing_in(old_records));
-    for record in records.filter(|record| record.rtype != SOA) {
+    for record in removed.chain(added).filter(|record| record.rtype != SOA) {
         let owner = relative(&record.owner_name(), &new.name);
         let rrset = format!("{owner} {}", type_mnemonic(record.rtype));
         if !rrsets.contains(&rrset) {
             rrsets.push(rrset);
         }
+        // One RRset beyond the limit shows that the list is incomplete.
         if rrsets.len() > LISTED_MAX {
             break;
         }
@@ -102,6 +125,7 @@ fn relative(owner: &DnsName, apex: &DnsName) -> String {
     owner.strip_suffix(&format!(".{apex}")).unwrap_or(&owner).to_owned()
 }
 
+/// Lists the changed settings of a region.
 fn region(old: &Region, new: &Region) -> Vec<String> {
     let details = [
         setting("weight", Some(old.weight), Some(new.weight)),
@@ -113,40 +137,51 @@ fn region(old: &Region, new: &Region) -> Vec<String> {
     details.into_iter().flatten().collect()
 }
 
+/// Lists the changed settings of a pool, and the first endpoints that differ.
 fn pool(old: &Pool, new: &Pool) -> Vec<String> {
-    fn by_id(pool: &Pool) -> BTreeMap<&str, &Endpoint> {
-        pool.endpoints.iter().map(|endpoint| (endpoint.id.as_str(), endpoint)).collect()
-    }
     let settings = [
         setting("monitor", old.monitor.as_ref(), new.monitor.as_ref()),
         setting("min_healthy", Some(old.min_healthy), Some(new.min_healthy)),
         (old.weights != new.weights).then(|| "weights".to_owned()),
     ];
-    let (before, after) = (by_id(old), by_id(new));
-    let endpoint = |id: &str| match (before.get(id), after.get(id)) {
-        (Some(a), Some(b)) => setting(id, Some(&a.target), Some(&b.target))
-            .unwrap_or_else(|| format!("endpoint {id}")),
-        (Some(_), None) => format!("{id} removed"),
-        (None, _) => format!("{id} added"),
-    };
-    let ids = differing(&before, &after).into_iter().take(LISTED_MAX + 1);
-    settings.into_iter().flatten().chain(ids.copied().map(endpoint)).collect()
+    let mut details: Vec<String> = settings.into_iter().flatten().collect();
+
+    let before = endpoints_by_id(old);
+    let after = endpoints_by_id(new);
+    for id in differing(&before, &after).into_iter().take(LISTED_MAX + 1) {
+        let detail = match (before.get(id), after.get(id)) {
+            (Some(old), Some(new)) => setting(id, Some(&old.target), Some(&new.target))
+                .unwrap_or_else(|| format!("endpoint {id}")),
+            (Some(_), None) => format!("{id} removed"),
+            (None, _) => format!("{id} added"),
+        };
+        details.push(detail);
+    }
+    details
 }
 
+fn endpoints_by_id(pool: &Pool) -> BTreeMap<&str, &Endpoint> {
+    pool.endpoints.iter().map(|endpoint| (endpoint.id.as_str(), endpoint)).collect()
+}
+
+/// Lists the changed settings of a steered name.
 fn name(old: &SteeredName, new: &SteeredName) -> Vec<String> {
-    let pools = |name: &SteeredName| match name.pools.is_empty() {
-        true => name.pool.to_string(),
-        false => {
-            format!("({})", Vec::from_iter(name.pools.iter().map(ToString::to_string)).join(", "))
-        }
-    };
     let details = [
-        setting("pool", Some(pools(old)), Some(pools(new))),
+        setting("pool", Some(describe_pools(old)), Some(describe_pools(new))),
         setting("policy", old.policy.as_ref(), new.policy.as_ref()),
         setting("ttl", Some(old.ttl), Some(new.ttl)),
         (old.records != new.records).then(|| "records".to_owned()),
     ];
     details.into_iter().flatten().collect()
+}
+
+/// Returns the `pool` of a name, or its list of `pools` in parentheses.
+fn describe_pools(name: &SteeredName) -> String {
+    if name.pools.is_empty() {
+        return name.pool.to_string();
+    }
+    let pools: Vec<String> = name.pools.iter().map(ToString::to_string).collect();
+    format!("({})", pools.join(", "))
 }
 
 #[cfg(test)]

@@ -58,10 +58,13 @@ impl RecentChanges {
             return Vec::new();
         }
         self.update(state, now_ms);
-        let (mut unexplained, mut suspects) = (pools_in_use(state), Vec::new());
+
+        let mut unexplained = pools_in_use(state);
+        let mut suspects = Vec::new();
         for applied in state.applied.iter().rev().filter(|applied| is_candidate(state, applied)) {
             let Some(change) = self.get(applied.revision) else { continue };
             let evidence = Evidence::new(state, applied, &failing);
+
             let mut symptoms = Vec::new();
             for switch in &change.switches {
                 if let Some(symptom) = evidence.symptom(switch)
@@ -70,15 +73,12 @@ impl RecentChanges {
                     symptoms.push(symptom);
                 }
             }
-            let is_empty = |apex: &&DnsName| {
-                state
-                    .secondary_zones
-                    .get(*apex)
-                    .is_some_and(|zone| zone.transferred_ms == 0 && zone.zone.is_none())
-            };
-            symptoms.extend(
-                change.secondary_zones.iter().filter(is_empty).cloned().map(Symptom::ZoneEmpty),
-            );
+            for apex in &change.secondary_zones {
+                if awaits_first_transfer(state, apex) {
+                    symptoms.push(Symptom::ZoneEmpty(apex.clone()));
+                }
+            }
+
             if !symptoms.is_empty() {
                 suspects.push(Suspect {
                     revision: applied.revision,
@@ -101,21 +101,27 @@ impl State {
         let pool = self.config.pools.get(id)?;
         let healthy = healthy_regions(pool, |endpoint| self.health.is_up(&endpoint.id));
         let endpoints = pool.endpoints.iter().filter(|endpoint| healthy.contains(&endpoint.region));
-        let (set, _) = endpoints
+        let (newest, _) = endpoints
             .filter_map(|endpoint| self.override_for(pool, endpoint))
-            .filter(|(set, _)| set.kind != OverrideKind::ForceUp)
-            .max_by_key(|(set, _)| set.changed)?;
+            .filter(|(entry, _)| entry.kind != OverrideKind::ForceUp)
+            .max_by_key(|(entry, _)| entry.changed)?;
+
+        // The override is no suspect if the pool's last failure began long after it.
         let health =
             pool.endpoints.iter().filter_map(|endpoint| self.health.agreed.get(&endpoint.id));
         let onset_ms = health.filter(|health| !health.up).map(|health| health.since_ms).max();
-        let is_timely = onset_ms.unwrap_or(0).saturating_sub(set.since_ms) <= SUSPECT_ONSET_MS
-            && now_ms.saturating_sub(set.since_ms) <= SUSPECT_MS;
-        (is_timely && self.is_traffic_change(set.changed)).then(|| Suspect {
-            revision: set.changed,
-            at_ms: set.since_ms,
-            actor: set.owner.clone(),
-            reason: set.reason.clone(),
-            way_back: RevertTarget::Undo(set.changed),
+        let is_timely = onset_ms.unwrap_or(0).saturating_sub(newest.since_ms) <= SUSPECT_ONSET_MS;
+        let is_recent = now_ms.saturating_sub(newest.since_ms) <= SUSPECT_MS;
+        if !is_timely || !is_recent || !self.is_traffic_change(newest.changed) {
+            return None;
+        }
+
+        Some(Suspect {
+            revision: newest.changed,
+            at_ms: newest.since_ms,
+            actor: newest.owner.clone(),
+            reason: newest.reason.clone(),
+            way_back: RevertTarget::Undo(newest.changed),
             symptoms: vec![Symptom::PoolDown(id.clone())],
         })
     }
@@ -128,6 +134,12 @@ fn is_candidate(state: &State, applied: &AppliedConfig) -> bool {
         .is_some_and(|previous| applied.at_ms.saturating_sub(previous.at_ms) <= SUSPECT_ONSET_MS);
     let is_correction = applied.past.is_some() && is_prompt;
     !is_correction && state.applied.undone_by(applied.revision).is_none()
+}
+
+/// Returns whether a secondary zone has no records, and has never been transferred.
+fn awaits_first_transfer(state: &State, apex: &DnsName) -> bool {
+    let Some(secondary) = state.secondary_zones.get(apex) else { return false };
+    secondary.transferred_ms == 0 && secondary.zone.is_none()
 }
 
 /// Returns the pools that steered names use, directly or as a fallback.
@@ -146,6 +158,7 @@ fn failing_since(state: &State) -> BTreeMap<&EndpointId, u64> {
     down.map(|(id, health)| (id, health.since_ms)).chain(held).collect()
 }
 
+/// Returns the regions of a pool in which enough endpoints pass.
 fn healthy_regions(pool: &Pool, passes: impl Fn(&Endpoint) -> bool) -> BTreeSet<&RegionId> {
     let regions = pool.endpoints_by_region().into_iter().filter(|(_, endpoints)| {
         let passing = endpoints.iter().filter(|endpoint| passes(endpoint)).count();
@@ -191,9 +204,17 @@ impl<'s> Evidence<'s> {
         since_ms.filter(|since_ms| since_ms.saturating_sub(self.at_ms) <= SUSPECT_ONSET_MS)
     }
 
+    /// Returns whether an endpoint has no current failure that began early enough to be due to the change.
+    fn passes(&self, id: &EndpointId) -> bool {
+        self.failed_at(id).is_none()
+    }
+
+    /// Returns whether an endpoint passed its health checks at the time of the change.
     fn passed_before(&self, id: &EndpointId) -> bool {
-        let is_newer = |since_ms: &u64| *since_ms >= self.at_ms;
-        self.passed.get(id).copied().unwrap_or_else(|| self.failing.get(id).is_none_or(is_newer))
+        if let Some(passed) = self.passed.get(id) {
+            return *passed;
+        }
+        self.failing.get(id).is_none_or(|since_ms| *since_ms >= self.at_ms)
     }
 
     /// Returns the endpoints of the old pool that would pass their health checks now.
@@ -202,53 +223,81 @@ impl<'s> Evidence<'s> {
         before: &'p MonitoredPool,
         now: &MonitoredPool,
     ) -> BTreeSet<&'p EndpointId> {
+        // Find the servers that are still probed in the same way, in the old pool as it is today or in the new pool.
         let same_id = MonitoredPool::new(&self.state.config, &before.pool.id);
         let alike = same_id.iter().chain([now]).filter(|pool| before.has_checks_of(pool));
         let probed: BTreeMap<_, &EndpointId> = alike
             .flat_map(|pool| &pool.pool.endpoints)
             .map(|endpoint| (server(endpoint), &endpoint.id))
             .collect();
-        let passes = |endpoint: &&Endpoint| match probed.get(&server(endpoint)) {
-            Some(id) => self.failed_at(id).is_none(),
-            None => self.passed_before(&endpoint.id),
-        };
-        before.pool.endpoints.iter().filter(passes).map(|endpoint| &endpoint.id).collect()
+
+        let mut passing = BTreeSet::new();
+        for endpoint in &before.pool.endpoints {
+            let would_pass = match probed.get(&server(endpoint)) {
+                Some(id) => self.passes(id),
+                None => self.passed_before(&endpoint.id),
+            };
+            if would_pass {
+                passing.insert(&endpoint.id);
+            }
+        }
+        passing
+    }
+
+    /// Returns the endpoints that have failed since the change, and whose server or checks are new.
+    fn new_failures(&self, before: &MonitoredPool, now: &MonitoredPool) -> Vec<EndpointId> {
+        let has_same_checks = before.has_checks_of(now);
+        let old_servers: BTreeSet<_> = before.pool.endpoints.iter().map(server).collect();
+
+        let mut failed = Vec::new();
+        for endpoint in &now.pool.endpoints {
+            if self.failed_at(&endpoint.id).is_none_or(|since_ms| since_ms < self.at_ms) {
+                continue;
+            }
+            if !has_same_checks || !old_servers.contains(&server(endpoint)) {
+                failed.push(endpoint.id.clone());
+            }
+        }
+        failed
     }
 
     /// Returns how the clients of a switch are worse off than with their old pool, or `None` if they are not.
     fn symptom(&self, Switch { before, after, names }: &Switch) -> Option<Symptom> {
         let config = &self.state.config;
         let now = MonitoredPool::new(config, after)?;
-        let passes = |endpoint: &Endpoint| self.failed_at(&endpoint.id).is_none();
-        let passing = now.pool.endpoints.iter().filter(|endpoint| passes(endpoint)).count();
-        let uses_pool =
-            |name: &DnsName| config.names.get(name).is_some_and(|name| name.uses_pool(after));
-        if passing == now.pool.endpoints.len() || !(names.is_empty() || names.iter().any(uses_pool))
-        {
+        let passing =
+            now.pool.endpoints.iter().filter(|endpoint| self.passes(&endpoint.id)).count();
+        if passing == now.pool.endpoints.len() {
             return None;
         }
+
+        // A later change may have moved all of these names away again.
+        let mut current_names = names.iter().filter_map(|name| config.names.get(name));
+        if !names.is_empty() && !current_names.any(|name| name.uses_pool(after)) {
+            return None;
+        }
+
+        // Static records have no health, so only a pool that is entirely down counts as worse.
+        let up = healthy_regions(&now.pool, |endpoint| self.passes(&endpoint.id));
         let Some(before) = before else {
-            let is_down = healthy_regions(&now.pool, passes).is_empty();
-            return is_down.then(|| Symptom::PoolDown(after.clone()));
+            return up.is_empty().then(|| Symptom::PoolDown(after.clone()));
         };
+
         let would_pass = self.would_pass(before, &now);
-        let is_held = self.state.brakes.since(after).is_some() && !would_pass.is_empty();
-        let has_same_checks = before.has_checks_of(&now);
-        let unchanged: BTreeSet<_> = before.pool.endpoints.iter().map(server).collect();
-        let failed = now.pool.endpoints.iter().filter(|endpoint| {
-            self.failed_at(&endpoint.id).is_some_and(|since_ms| since_ms >= self.at_ms)
-                && !(has_same_checks && unchanged.contains(&server(endpoint)))
-        });
-        let failed: Vec<EndpointId> = failed.map(|endpoint| endpoint.id.clone()).collect();
-        if !failed.is_empty() && (is_held || passing < would_pass.len()) {
+        let is_braked = self.state.brakes.since(after).is_some() && !would_pass.is_empty();
+        let failed = self.new_failures(before, &now);
+        if !failed.is_empty() && (is_braked || passing < would_pass.len()) {
             return Some(Symptom::EndpointsFail(after.clone(), failed));
         }
+
         let would_be_up =
             healthy_regions(&before.pool, |endpoint| would_pass.contains(&endpoint.id));
-        let (up, regions) = (healthy_regions(&now.pool, passes), now.pool.regions());
         if up.is_empty() && !would_be_up.is_empty() {
             return Some(Symptom::PoolDown(after.clone()));
         }
+
+        // A region that the new pool lacks is not down.
+        let regions = now.pool.regions();
         let lost = would_be_up.into_iter().filter(|id| regions.contains(id) && !up.contains(id));
         let lost: Vec<RegionId> = lost.cloned().collect();
         (!lost.is_empty()).then(|| Symptom::RegionsDown(after.clone(), lost))

@@ -30,13 +30,17 @@ impl Change for ConfirmConfig {
         if self.reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
+
         let revision = self.revision;
         if let Some(owner) = self.pending(state).map(|(owner, _)| owner.cloned()) {
             state.set_pending_rollback(owner.as_ref(), None);
             return Ok(None);
         }
+
+        // The change is not pending, so the rest only selects the refusal.
         if let Some(undo) = state.applied.undone_by(revision) {
-            let (at, actor) = (undo.revision, &undo.actor);
+            let at = undo.revision;
+            let actor = &undo.actor;
             refuse!(
                 Conflict,
                 "{revision} was rolled back at {at} by {actor}. To apply it again: gslbctl undo {at}"
@@ -61,6 +65,7 @@ impl ConfirmConfig {
         })
     }
 
+    /// Returns the owner and the pending rollback of this revision, or `None` if it does not wait for confirmation.
     fn pending<'s>(&self, state: &'s State) -> Option<(Option<&'s AppId>, &'s PendingRollback)> {
         state.pending_rollbacks().find(|(_, pending)| pending.revision == self.revision)
     }
@@ -85,6 +90,7 @@ pub(super) struct Rights {
 }
 
 impl Rights {
+    /// Collects the zones, regions and other objects in which two configurations differ.
     pub(super) fn new(old: &Config, new: &Config, overrode_safety: bool) -> Self {
         let mut rights = Self { overrode_safety, ..Self::default() };
         for object in changed_objects(old, new) {
@@ -104,15 +110,11 @@ impl Rights {
         rights
     }
 
+    /// Returns objects whose change requires these rights.
     fn objects(&self) -> Vec<ChangedObject> {
+        let other = self.other.iter().cloned().map(ChangedObject::Other);
         let zones = self.zones.iter().cloned().map(ChangedObject::Zone);
         let regions = self.regions.iter().cloned().map(ChangedObject::Region);
-        self.other
-            .clone()
-            .map(ChangedObject::Other)
-            .into_iter()
-            .chain(zones)
-            .chain(regions)
-            .collect()
+        other.chain(zones).chain(regions).collect()
     }
 }

@@ -60,9 +60,10 @@ impl Proposal {
 impl State {
     /// Returns the unconfirmed change of an app, or of the main file for `None`.
     pub fn pending_rollback_of(&self, owner: Option<&AppId>) -> Option<&PendingRollback> {
-        owner.map_or(self.pending_rollback.as_deref(), |app| {
-            self.apps.rollbacks.get(app).map(AsRef::as_ref)
-        })
+        match owner {
+            Some(app) => self.apps.rollbacks.get(app).map(AsRef::as_ref),
+            None => self.pending_rollback.as_deref(),
+        }
     }
 
     /// Returns all unconfirmed changes with their owners.
@@ -89,14 +90,15 @@ impl State {
     /// Refuses a proposal that conflicts with its owner's unconfirmed change, or has an invalid deadline.
     pub fn check_rollback(&self, proposal: &Proposal) -> Result<(), Reply> {
         let owner = proposal.app();
-        let pending = self.pending_rollback_of(owner);
+        let unconfirmed = self.pending_rollback_of(owner).map(|pending| pending.revision);
         match proposal.details.rollback {
             Some(Rollback::After(ms)) if !(ROLLBACK_MS_MIN..=ROLLBACK_MS_MAX).contains(&ms) => {
-                let [min, given] = [ROLLBACK_MS_MIN, ms].map(format_ms);
+                let min = format_ms(ROLLBACK_MS_MIN);
+                let given = format_ms(ms);
                 let hours = ROLLBACK_MS_MAX / 3_600_000;
                 refuse!(Invalid, "--rollback-after takes {min} to {hours}h, not {given}");
             }
-            Some(Rollback::Now(revision)) if pending.is_none_or(|p| p.revision != revision) => {
+            Some(Rollback::Now(revision)) if unconfirmed != Some(revision) => {
                 refuse!(
                     Conflict,
                     "{revision} was just confirmed or rolled back: see gslbctl history"
@@ -128,40 +130,44 @@ impl State {
         actor: &str,
     ) -> Result<(), Reply> {
         let owner = proposal.app();
-        match proposal.details.rollback {
-            Some(Rollback::Now(_)) => {
-                self.finish_rollback(owner);
-                return Ok(());
-            }
-            _ if Arc::ptr_eq(&before.config, &self.config) => return Ok(()),
-            Some(Rollback::After(ms)) => {
-                let pending = PendingRollback {
-                    revision: self.revision(),
-                    actor: actor.to_owned(),
-                    since_ms: self.time_ms,
-                    deadline_ms: self.time_ms.saturating_add(ms),
-                    rights: Rights::new(&before.config, &self.config, proposal.needs_admin()),
-                    secrets_withheld: Arc::clone(&before.secrets_withheld),
-                };
-                self.set_pending_rollback(owner, Some(Arc::new(pending)));
-            }
-            None if self.has_replaced_pending_change(before, owner) => {
-                self.cancel_rollback(owner, "the change was replaced");
-            }
-            None => {}
+        if proposal.is_rollback() {
+            self.finish_rollback(owner);
+            return Ok(());
         }
-        let mut others = self.pending_rollbacks().filter(|(other, _)| *other != owner);
-        others.try_for_each(|(other, pending)| self.check_can_roll_back(before, other, pending))
+        if Arc::ptr_eq(&before.config, &self.config) {
+            return Ok(());
+        }
+
+        if let Some(Rollback::After(ms)) = proposal.details.rollback {
+            let pending = PendingRollback {
+                revision: self.revision(),
+                actor: actor.to_owned(),
+                since_ms: self.time_ms,
+                deadline_ms: self.time_ms.saturating_add(ms),
+                rights: Rights::new(&before.config, &self.config, proposal.needs_admin()),
+                secrets_withheld: Arc::clone(&before.secrets_withheld),
+            };
+            self.set_pending_rollback(owner, Some(Arc::new(pending)));
+        } else if self.has_replaced_pending_change(before, owner) {
+            self.cancel_rollback(owner, "the change was replaced");
+        }
+
+        for (other, pending) in self.pending_rollbacks() {
+            if other != owner {
+                self.check_can_roll_back(before, other, pending)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns whether an object of the unconfirmed change differs from its version in `before`.
     fn has_replaced_pending_change(&self, before: &Self, owner: Option<&AppId>) -> bool {
-        let pending = self.pending_rollback_of(owner);
-        let applied = pending.and_then(|pending| self.applied.at(pending.revision));
-        applied.and_then(|applied| applied.undo_record().ok()).is_some_and(|back| {
-            let mut groups = back.changes.all().into_iter();
-            groups.any(|objects| objects.differing(&before.config, &self.config).first().is_some())
-        })
+        let Some(pending) = self.pending_rollback_of(owner) else { return false };
+        let Some(applied) = self.applied.at(pending.revision) else { return false };
+        let Ok(record) = applied.undo_record() else { return false };
+
+        let mut groups = record.changes.all().into_iter();
+        groups.any(|objects| objects.differing(&before.config, &self.config).first().is_some())
     }
 
     /// Drops an owner's pending rollback, if any, and adds the reason to the audit trail.

@@ -22,26 +22,36 @@ impl State {
         due.map(|(owner, pending)| self.rollback_of(owner, pending)).collect()
     }
 
+    /// Returns the proposal that rolls back an unconfirmed change in this state.
     fn rollback_of(&self, owner: Option<&AppId>, pending: &PendingRollback) -> Proposal {
-        let (revision, within) =
-            (pending.revision, format_ms(pending.deadline_ms - pending.since_ms));
-        let propose = |to| {
-            let reason =
-                format!("automatic rollback: {revision} was not confirmed within {within}");
-            let expect = Some(self.config_index);
-            let revert = Revert { to, expect, reason, overrules: false };
-            let mut proposal = Proposal::from(Command::Revert(revert));
-            proposal.details.rollback = Some(Rollback::Now(revision));
-            proposal.details.app = owner.cloned();
-            proposal
-        };
-        let undo = propose(RevertTarget::Undo(revision));
+        let revision = pending.revision;
+        let undo = self.rollback_to(RevertTarget::Undo(revision), owner, pending);
+
         // A later undo of another change stays in effect, unless it removed an object that the rollback needs. In that
         // case, restore the whole previous configuration.
         if self.last_change_by(owner) == revision.index || self.dry_run(&undo).is_ok() {
             return undo;
         }
-        propose(RevertTarget::At(self.applied.of(owner).before(revision)))
+        let previous = self.applied.of(owner).before(revision);
+        self.rollback_to(RevertTarget::At(previous), owner, pending)
+    }
+
+    /// Returns a [`Revert`] that is marked as the automatic rollback of `pending`.
+    fn rollback_to(
+        &self,
+        to: RevertTarget,
+        owner: Option<&AppId>,
+        pending: &PendingRollback,
+    ) -> Proposal {
+        let revision = pending.revision;
+        let within = format_ms(pending.deadline_ms - pending.since_ms);
+        let reason = format!("automatic rollback: {revision} was not confirmed within {within}");
+        let revert = Revert { to, expect: Some(self.config_index), reason, overrules: false };
+
+        let mut proposal = Proposal::from(Command::Revert(revert));
+        proposal.details.rollback = Some(Rollback::Now(revision));
+        proposal.details.app = owner.cloned();
+        proposal
     }
 
     /// Refuses a state in which the rollback of another owner would fail, although it was possible in `before`.
@@ -51,17 +61,11 @@ impl State {
         owner: Option<&AppId>,
         pending: &PendingRollback,
     ) -> Result<(), Reply> {
-        let errors = |state: &Self| match state.resolved(&state.rollback_of(owner, pending)) {
-            Ok(Some(Proposal { command: Command::PutConfig(put), .. })) => {
-                check_next(&state.config, &put.config).0
-            }
-            Err(Reply::Refused { faults, .. }) => faults,
-            _ => Vec::new(),
-        };
-        let Some(error) = errors(self).into_iter().next().filter(|_| errors(before).is_empty())
-        else {
+        let Some(error) = self.first_rollback_error(owner, pending) else { return Ok(()) };
+        if before.first_rollback_error(owner, pending).is_some() {
             return Ok(());
-        };
+        }
+
         refuse!(
             Conflict,
             "the apply of {} to {} is not confirmed yet, and could not be rolled back after this change ({error}): wait \
@@ -70,6 +74,22 @@ impl State {
             describe_owner(owner),
             pending.actor
         )
+    }
+
+    /// Returns the first error of a rollback in this state, or `None` if its configuration would be valid.
+    fn first_rollback_error(
+        &self,
+        owner: Option<&AppId>,
+        pending: &PendingRollback,
+    ) -> Option<String> {
+        let errors = match self.resolved(&self.rollback_of(owner, pending)) {
+            Ok(Some(Proposal { command: Command::PutConfig(put), .. })) => {
+                check_next(&self.config, &put.config).0
+            }
+            Err(Reply::Refused { faults, .. }) => faults,
+            _ => return None,
+        };
+        errors.first().map(ToString::to_string)
     }
 
     /// Rebases the runtime weights on the weights that `next` declares. A changed declared weight normally ends the
@@ -84,7 +104,8 @@ impl State {
         }
     }
 
-    /// Ends the wait for confirmation after the previous configuration was restored.
+    /// Ends the wait for confirmation after the previous configuration was restored. The owner's endpoints that received
+    /// no secret headers before the change receive none again.
     pub(super) fn finish_rollback(&mut self, owner: Option<&AppId>) {
         let Some(pending) = self.set_pending_rollback(owner, None) else { return };
         for endpoint in pending.secrets_withheld.iter() {
