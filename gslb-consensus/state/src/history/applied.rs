@@ -155,8 +155,8 @@ impl AppliedConfigs {
         });
     }
 
-    /// Evicts the oldest entries of removed apps beyond their shared limit. An app whose removal may still be rolled back
-    /// does not count as removed.
+    /// Evicts the oldest entries of removed apps beyond their shared limit. An app whose removal may still be rolled
+    /// back does not count as removed.
     fn forget_removed_apps(&mut self, owners: &Owners, awaits_rollback: impl Fn(&AppId) -> bool) {
         let apps = owners.apps();
         let is_removed = |entry: &AppliedConfig| {
@@ -266,9 +266,9 @@ impl State {
         }
     }
 
-    /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`. The search goes back
-    /// to the oldest entry that changed or removed a monitor, so the result is `false` without such an entry. Returns
-    /// `true` if an entry is unreadable, because it could contain a matching monitor.
+    /// Returns whether any monitor of an earlier configuration in the history satisfies `predicate`. The search goes
+    /// back to the oldest entry that changed or removed a monitor, so the result is `false` without such an entry.
+    /// Returns `true` if an entry is unreadable, because it could contain a matching monitor.
     pub fn had_monitor(&self, predicate: impl Fn(&Monitor) -> bool) -> bool {
         let records: Result<Vec<UndoRecord>, String> =
             self.applied.iter().rev().map(AppliedConfig::undo_record).collect();

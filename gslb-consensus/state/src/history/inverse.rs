@@ -161,8 +161,8 @@ impl State {
         self.is_traffic_change(inverse.revision) && self.undoing(inverse).is_err()
     }
 
-    /// Returns the command that undoes a change at the current time. Refuses if the stored command is unreadable, if the
-    /// object has changed since, or if the command would have no effect any more.
+    /// Returns the command that undoes a change at the current time. Refuses if the stored command is unreadable, if
+    /// the object has changed since, or if the command would have no effect any more.
     fn undoing(&self, inverse: &Inverse) -> Result<Command, Reply> {
         let command = match inverse.command() {
             Ok(Command::RestoreOverrides(all)) => Command::RestoreOverrides(all.in_state(self)),

@@ -45,8 +45,8 @@ impl ReverseDelta {
         self.pack_with(DroppedSettings::new(before, after), after.has(Feature::ChangeSummaries))
     }
 
-    /// Encodes the record in the oldest encoding that can hold it. In the released encoding, the summary and the expiries
-    /// follow the record only with `has_summary`.
+    /// Encodes the record in the oldest encoding that can hold it. In the released encoding, the summary and the
+    /// expiries follow the record only with `has_summary`.
     fn pack_with(&self, ended: DroppedSettings, has_summary: bool) -> ChunkBytes {
         let record = ((&self.changes, &ended, &self.delta), &self.summary);
         let bytes = oldest(&record, |_, bytes| {

@@ -154,8 +154,8 @@ impl State {
     }
 }
 
-/// Returns the end of a refusal, which names the `later` change that prevents an undo and the two alternatives. `before`
-/// is the revision that preceded the change to be undone.
+/// Returns the end of a refusal, which names the `later` change that prevents an undo and the two alternatives.
+/// `before` is the revision that preceded the change to be undone.
 fn describe_obstacle(later: &AppliedConfig, before: Revision) -> String {
     let AppliedConfig { revision: at, actor, reason, app, .. } = later;
     let reason = if reason.is_empty() { String::new() } else { format!(": {reason}") };

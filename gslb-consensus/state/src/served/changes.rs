@@ -223,7 +223,8 @@ impl LocalChanges {
     }
 
     /// Returns the part of another member's changes that a starting node adopts, or `None` if that part changes no
-    /// health and no host name. Manual failovers are adopted by their own rules, under which a majority can overrule them.
+    /// health and no host name. Manual failovers are adopted by their own rules, under which a majority can overrule
+    /// them.
     pub fn adoptable(mut self, state: &State) -> Option<Self> {
         for id in state.manual_sites().keys() {
             if self.removes(id) {

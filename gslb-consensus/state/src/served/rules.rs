@@ -197,8 +197,8 @@ impl State {
         self.report_addresses_alone(facts.node, &reports);
     }
 
-    /// Returns a result as a report on an address. Returns `None` if the verdict and all votes already match the result,
-    /// and the endpoint has no excluded address.
+    /// Returns a result as a report on an address. Returns `None` if the verdict and all votes already match the
+    /// result, and the endpoint has no excluded address.
     fn needed_address_report(
         &self,
         endpoint: &EndpointId,

@@ -42,8 +42,8 @@ impl Facts {
         failed.map(|(subject, _)| &subject.endpoint).collect()
     }
 
-    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients. Returns
-    /// no endpoint unless the node is probably cut off from a majority.
+    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients.
+    /// Returns no endpoint unless the node is probably cut off from a majority.
     pub(super) fn silent_last_endpoints(&self, base: &State, copy: &State) -> BTreeSet<EndpointId> {
         let silent = self.has_failed_with(Failure::Timeout);
         if silent.is_empty() || !self.is_likely_minority(base) {
@@ -247,8 +247,8 @@ impl State {
         found
     }
 
-    /// Returns whether a site has changed since `base` in a way that moves clients: it is `active` and has gone down, or
-    /// it has come up while another active site remains failed.
+    /// Returns whether a site has changed since `base` in a way that moves clients: it is `active` and has gone down,
+    /// or it has come up while another active site remains failed.
     fn causes_switch(
         &self,
         base: &Self,

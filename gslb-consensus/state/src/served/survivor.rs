@@ -240,8 +240,8 @@ impl LocalChanges {
         changed.map(|(pool, _)| base.recovery_ms(pool)).fold(HANDOVER_MS_MIN, u64::max)
     }
 
-    /// Returns whether `base` has caught up with these changes in its verdicts, addresses, elected leaders, degradations
-    /// and held failures.
+    /// Returns whether `base` has caught up with these changes in its verdicts, addresses, elected leaders,
+    /// degradations and held failures.
     fn agrees_with(&self, base: &State) -> bool {
         let changes_addresses = !self.hosts.is_empty()
             || !self.excluded_addresses.is_empty()

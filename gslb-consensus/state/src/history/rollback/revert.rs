@@ -104,8 +104,8 @@ impl State {
         }
     }
 
-    /// Ends the wait for confirmation after the previous configuration was restored. The owner's endpoints that received
-    /// no secret headers before the change receive none again.
+    /// Ends the wait for confirmation after the previous configuration was restored. The owner's endpoints that
+    /// received no secret headers before the change receive none again.
     pub(super) fn finish_rollback(&mut self, owner: Option<&AppId>) {
         let Some(pending) = self.set_pending_rollback(owner, None) else { return };
         for endpoint in pending.secrets_withheld.iter() {
