@@ -216,10 +216,17 @@ impl State {
 
     /// Returns whether the derived state is fully up to date, which must be true after every command.
     pub fn is_up_to_date(&self) -> bool {
-        let mut all = self.clone();
-        all.settle_settings(&Scope::Cluster);
-        all.awaiting_failback == self.awaiting_failback
-            && all.active_sites == self.active_sites
-            && all.slow_starts == self.slow_starts
+        self.outdated_sections().is_empty()
+    }
+
+    /// Returns the names of the fields that would change if every pass ran again for every pool.
+    pub fn outdated_sections(&self) -> Vec<&'static str> {
+        let mut settled = self.clone();
+        settled.update_all_held(Scheduled(()));
+        // `PlannedFailures` records an event instead of recomputing a value. The settings have the other passes.
+        let pools = Vec::from_iter(self.config.pools.values().map(Arc::as_ref));
+        settled.run_passes(&[Pass::Degradations], &pools);
+        settled.settle_settings(&Scope::Cluster);
+        settled.differing_sections(self)
     }
 }
