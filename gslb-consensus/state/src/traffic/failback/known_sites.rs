@@ -115,7 +115,7 @@ impl<'c> Origins<'c> {
     /// continues no earlier name.
     fn origin_of(&self, name: &'c SteeredName) -> Option<&'c DnsName> {
         if self.keeps_own_sites(name) {
-            return self.known.contains_key(&name.name).then_some(&name.name);
+            return self.known.get_key_value(&name.name).map(|(own, _)| own);
         }
 
         // The links are tried from the strongest to the weakest.
@@ -124,7 +124,7 @@ impl<'c> Origins<'c> {
         self.find(&servers, &Link::Pool(&name.pool))
             .or_else(|| self.find(&servers, &Link::check(self.next, name)))
             .or_else(|| self.find(&servers, &Link::Removed))
-            .or_else(|| self.had_any_of(&name.name, &servers).then_some(&name.name))
+            .or_else(|| self.find_own(&name.name, &servers))
             .or_else(|| self.find(&servers, &Link::Absent))
     }
 
@@ -141,10 +141,11 @@ impl<'c> Origins<'c> {
         servers.iter().find_map(|server| self.by_server.get(&(*server, link.clone())).copied())
     }
 
-    /// Returns whether the known sites of a name include one of these servers.
-    fn had_any_of(&self, name: &DnsName, servers: &BTreeSet<&Target>) -> bool {
-        let Some(sites) = self.known.get(name) else { return false };
-        sites.values().flat_map(|site| &site.servers).any(|server| servers.contains(server))
+    /// Returns the name itself if its known sites include one of these servers, or else `None`.
+    fn find_own(&self, name: &DnsName, servers: &BTreeSet<&Target>) -> Option<&'c DnsName> {
+        let (own, sites) = self.known.get_key_value(name)?;
+        let mut known_servers = sites.values().flat_map(|site| &site.servers);
+        known_servers.any(|server| servers.contains(server)).then_some(own)
     }
 }
 

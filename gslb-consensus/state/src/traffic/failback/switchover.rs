@@ -124,8 +124,8 @@ impl State {
         }
     }
 
-    /// Returns the regions that precede a failover order in the answers: the single site, or else the tier of the chosen
-    /// site. The result is empty if the pool has neither.
+    /// Returns the regions that precede a failover order in the answers: the single site, or else the tier of the
+    /// chosen site. The result is empty if the pool has neither.
     pub fn chosen_tier(&self, pool: &Pool, order: &Failover) -> Vec<RegionId> {
         if let Some(region) = self.single_site(pool) {
             return vec![region.clone()];
