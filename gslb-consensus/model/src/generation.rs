@@ -172,7 +172,9 @@ generations! {
         Elections: "Pools can set `expect = \"one\"`.",
         CalendarRecords: "The dates of audit records and events follow clocks that were set back.",
     ]
-    TWENTIETH = 20 { release: "0.9", first_kind: 298, state: 14, feed: 11, backup: 4 } []
+    TWENTIETH = 20 { release: "0.9", first_kind: 298, state: 14, feed: 11, backup: 4 } [
+        PausedHeldFailures: "In a frozen pool, a failed endpoint stays known as failed while its probes are paused.",
+    ]
 }
 
 impl Generation {

@@ -347,7 +347,16 @@ impl State {
             .map(|endpoint| &endpoint.id)
     }
 
+    /// Returns whether the votes put an endpoint up or down, or `None` if they decide nothing.
     fn voted_in_pool(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
+        // A pause freezes what is known about an endpoint. A held failure must not look like a recovery, or the
+        // clients would be sent to the paused region.
+        if self.has(Feature::PausedHeldFailures)
+            && self.held.contains_key(&endpoint.id)
+            && self.is_probe_paused(&endpoint.id)
+        {
+            return Some(false);
+        }
         self.voted_health(&endpoint.id, self.config.monitor_of(pool, endpoint)?)
     }
 

@@ -3,6 +3,7 @@
 use super::tests::{resume, traffic_file};
 use crate::bench::{Bench, clear, drain, endpoint, region};
 use crate::command::SetGeneration;
+use crate::health::PauseProbes;
 use crate::served::{Facts, Survivor};
 use crate::{Command, Generation, Proposal, RefusalCode, Resume, SwitchCause};
 
@@ -189,4 +190,32 @@ fn failback_of_an_app_needs_the_finished_upgrade() {
     bench.set("f1", false);
     bench.set("f1", true);
     bench.refused_because(of_app, RefusalCode::NotFound, "fra of app shop is not waiting");
+}
+
+#[test]
+fn paused_standby_with_a_held_failure_does_not_become_active() {
+    for (generation, held, active) in
+        [(Generation::NINETEENTH, 4, "iad"), (Generation::NEWEST, 6, "fra")]
+    {
+        let mut bench = linked(generation);
+        bench.set(ALL, false);
+        assert_eq!(bench.state.held.len(), 6);
+
+        let reason = "noisy check".to_owned();
+        let pause = PauseProbes {
+            region: "iad".parse().unwrap(),
+            for_ms: Some(3_600_000),
+            reason,
+            app: None,
+        };
+        bench.done(Command::PauseProbes(pause));
+        assert_eq!(bench.state.held.len(), held, "generation {generation}");
+
+        // Each further report recounts the votes.
+        for _ in 0..3 {
+            bench.votes(&[("f1", false), ("f2", false)]);
+            bench.pass(60_000);
+        }
+        assert_eq!(bench.active().0, active, "generation {generation}");
+    }
 }
