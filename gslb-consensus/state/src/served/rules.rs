@@ -12,7 +12,12 @@ use std::sync::Arc;
 
 impl LocalChanges {
     /// Returns the changes after the new `facts`, and the time of the next step that the clock causes, if any.
+    ///
+    /// The ordinary rules run on a copy of `base`, the committed state, and `safeguards.rs` limits their results. Two
+    /// kinds of pools with manual failback keep their committed active site: the *guarded* ones, which a likely majority
+    /// still steers, and those whose committed failure this node has yet to check itself.
     pub(super) fn advanced(&self, base: &State, mut facts: Facts) -> (Self, Option<u64>) {
+        // With `when_stale = "subtract"`, the node may take endpoints out, but never put any back.
         if facts.only_removes {
             facts.keep_only_removals(base);
         }
@@ -26,6 +31,8 @@ impl LocalChanges {
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
         copy.keep_sites_of(base, guarded.iter().copied());
         let mut changes = Self::between(base, &copy);
+
+        // A failed standby that a failover has passed over awaits failback too, and must be remembered with it.
         for standby in &copy.skipped_standbys(base) {
             changes.add_failover(standby);
         }

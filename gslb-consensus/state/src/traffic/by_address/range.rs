@@ -91,7 +91,7 @@ impl State {
     }
 
     /// Returns the endpoints that have an address within `range`, in one pool or in all pools. A host name has the
-    /// addresses that are committed for it. An alias of a steered name matches if that name cannot leave the range.
+    /// addresses that are committed for it. A steered name has those of its public pools, without its fallback.
     pub fn endpoints_at(
         &self,
         range: AddressRange,
@@ -122,8 +122,8 @@ impl State {
 
     /// Returns the addresses by which a host name can match a range. An unresolved host name has none.
     ///
-    /// A host name without addresses of its own, such as a steered name, is represented by the result of
-    /// [`Self::confined_address`]. `confined` caches those results for one range.
+    /// A steered name has the addresses of its public pools. Before [`crate::Feature::OwnAliases`] it has none, and is
+    /// represented by the result of [`Self::confined_address`]. `confined` caches those results for one range.
     fn addresses_to_match(
         &self,
         host: &DnsName,

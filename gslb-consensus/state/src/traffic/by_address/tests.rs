@@ -95,6 +95,29 @@ fn range_covers_its_endpoints_in_all_pools_and_regions() {
 }
 
 #[test]
+fn alias_to_a_steered_name_matches_by_its_pools() {
+    let nested = r#"
+[[pools]]
+id = "outer"
+endpoints = [{ id = "o1", region = "fra", alias = "inner.a.example" }]
+
+[[names]]
+name = "inner.a.example"
+pool = "api"
+policy = "sorry"
+"#;
+    let bench = Bench::new(Generation::NEWEST, 1, &(traffic_file() + nested));
+    let is_covered = |range: &str| {
+        let found =
+            bench.state.endpoints_at(range.parse().unwrap(), Some(&"outer".parse().unwrap()));
+        found.iter().any(|found| found.is_covered())
+    };
+    assert!(is_covered("192.0.0.0/4"), "the range has both endpoints of the name");
+    assert!(!is_covered("192.0.2.0/24"), "one endpoint is outside the range");
+    assert!(!is_covered("192.0.2.77"), "the fallback does not count");
+}
+
+#[test]
 fn range_without_an_endpoint_is_refused() {
     let mut bench = cluster();
     for (command, expected) in [
