@@ -174,6 +174,8 @@ generations! {
     ]
     TWENTIETH = 20 { release: "0.9", first_kind: 298, state: 14, feed: 11, backup: 4 } [
         PausedHeldFailures: "In a frozen pool, a failed endpoint stays known as failed while its probes are paused.",
+        CompleteSchedule: "Failovers, slow starts and degradations follow at once when a node goes silent or returns, \
+            or an endpoint gets another target.",
     ]
 }
 

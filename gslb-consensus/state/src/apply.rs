@@ -170,6 +170,7 @@ impl State {
         let result = self.check_drill_conflict(envelope, judge).and_then(|()| {
             self.check_rollover_pause(&proposal.command)?;
             let address_inputs = AddressInputs::of(self);
+            let voters = self.voters();
             let by = Sender::from_envelope(envelope);
             let unchanged = self.app_grant(by).map(|_| self.clone());
             let id = proposal.apply(self, by)?;
@@ -189,6 +190,11 @@ impl State {
             }
             if let Some(before) = &before {
                 self.settle_after_command(before, &proposal.command);
+            }
+            if self.voters() != voters {
+                self.settle_changed_voters();
+            }
+            if let Some(before) = &before {
                 unchanged.map_or(Ok(()), |it| self.protect_settings(&it, proposal, by))?;
                 self.violations(before, proposal).into_iter().try_for_each(judge)?;
             }

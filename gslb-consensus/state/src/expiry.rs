@@ -3,6 +3,7 @@
 use super::State;
 use super::audit::{AuditEntry, cluster_action};
 use super::command::change::NONE;
+use crate::Feature;
 use crate::sites::Unprobed;
 use std::sync::Arc;
 
@@ -99,8 +100,11 @@ impl State {
         self.advance_drills();
         self.advance_health();
         self.confirm_paths();
-        // Check the abort conditions of drills here, right after cluster time has advanced. The usual check after a
-        // command is skipped if that command is refused or is a retry.
+
+        // These steps also follow each command, but not one that is refused early or is a retry.
+        if self.has(Feature::CompleteSchedule) {
+            self.reconcile_outer_pools();
+        }
         self.evaluate_drills();
     }
 }

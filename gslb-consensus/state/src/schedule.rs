@@ -11,9 +11,11 @@
 //! new order needs a `Feature`.
 
 use crate::command::change::Scope;
+use crate::health::HealthTable;
 use crate::{Command, Feature, State, SwitchCause};
 use gslb_model::{Pool, PoolId};
 use std::borrow::Borrow;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The proof that the schedule is the caller of a pass.
@@ -28,8 +30,12 @@ pub(crate) enum Trigger {
     /// All failures of the moment are known. This follows the last `HealthCommitted`, the end of a waiting time, and
     /// failovers that were made without a quorum.
     FailuresKnown,
-    /// An operator has accepted the results that the mass-failure brake had frozen.
-    BrakeAccepted,
+    /// Votes were dropped, or count differently, without a new report on their endpoints.
+    VotesChanged,
+    /// A pass has itself changed the health of an endpoint, in these pools or behind their aliases.
+    HealthChangedByPass,
+    /// An operator has accepted the results that the mass-failure brake had frozen, before format generation 20.
+    BrakeAcceptedBefore20,
     /// Addresses behind host names have failed or recovered.
     AddressHealthChanged,
     /// Addresses behind host names have become degraded or healthy.
@@ -75,6 +81,11 @@ struct Row {
 }
 
 impl Trigger {
+    /// Returns whether the trigger needs [`Feature::CompleteSchedule`]. Without it, the pools wait for another trigger.
+    fn needs_complete_schedule(self) -> bool {
+        matches!(self, Self::VotesChanged | Self::HealthChangedByPass)
+    }
+
     fn row(self) -> Row {
         use Pass::{
             Degradations, Election, FailbackByOrder, HeldFailures, NeededEndpoints,
@@ -96,8 +107,14 @@ impl Trigger {
                 SlowStart,
             ]),
             Self::FailuresKnown => only_sites(SwitchCause::Failure),
+            // The committed health stays, so there is no new failure to classify, and no endpoint becomes needed.
+            Self::VotesChanged => Row {
+                first: &[Degradations, HeldFailures, Election],
+                active_sites: Some(SwitchCause::Failure),
+                last: &[SlowStart],
+            },
             // The site decision must see that the failures are no longer held.
-            Self::BrakeAccepted => Row {
+            Self::BrakeAcceptedBefore20 => Row {
                 first: &[HeldFailures, PlannedFailures, FailbackByOrder],
                 active_sites: Some(SwitchCause::Failure),
                 last: &[SlowStart],
@@ -109,7 +126,9 @@ impl Trigger {
                 last: &[],
             },
             // Slow start waits while a region is avoided, so it follows the degradations.
-            Self::AddressesDegraded => only_passes(&[Degradations, SlowStart]),
+            Self::AddressesDegraded | Self::HealthChangedByPass => {
+                only_passes(&[Degradations, SlowStart])
+            }
             Self::AvoidanceChanged => only_passes(&[SlowStart]),
             // No vote has changed, so there is no new failure to classify as planned. A drain can make a new endpoint
             // needed, which all later passes must see.
@@ -132,6 +151,9 @@ impl State {
         trigger: Trigger,
         pools: impl IntoIterator<Item = &'p P>,
     ) {
+        if trigger.needs_complete_schedule() && !self.has(Feature::CompleteSchedule) {
+            return;
+        }
         let pools: Vec<&Pool> = pools.into_iter().map(P::borrow).collect();
         let row = trigger.row();
 
@@ -179,6 +201,25 @@ impl State {
         // Any such command can change the votes that count, or the sites that confirm a failure.
         self.update_all_held(Scheduled(()));
         self.settle_settings_of(before, command);
+        self.settle_changed_votes(&before.health);
+    }
+
+    /// Settles the pools whose votes differ from those in the table `before`.
+    pub(crate) fn settle_changed_votes(&mut self, before: &HealthTable) {
+        let config = Arc::clone(&self.config);
+        let mut pools = BTreeSet::new();
+        for changed in before.votes.differing(&self.health.votes) {
+            pools.extend(config.endpoint(changed.key).map(|(pool, _)| &pool.id));
+        }
+        self.settle_ids(Trigger::VotesChanged, pools);
+    }
+
+    /// Settles the pools that depend on all nodes, after a node has gone silent, returned or moved. The nodes confirm
+    /// the failures of frozen pools, and the loss of a site's nodes makes a failure during a drain count.
+    pub(crate) fn settle_changed_voters(&mut self) {
+        let pools: BTreeSet<PoolId> =
+            self.brakes.pools.keys().chain(self.active_sites.keys()).cloned().collect();
+        self.settle_ids(Trigger::VotesChanged, &pools);
     }
 
     /// Settles the pools whose settings `command` has changed since the state `before`.

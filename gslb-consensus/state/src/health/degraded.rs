@@ -263,20 +263,26 @@ impl State {
             // The monitor's sites have no current vote yet. The servers may return later than their node.
             return current;
         }
+        // Like the health, a degradation stays until there are results that can end it.
+        let has_no_news = votes.clone().next().is_none() || self.is_probe_paused(id);
+        if has_no_news && self.has(Feature::CompleteSchedule) {
+            return current;
+        }
 
         // The probes of a host name stay at one address, so they show little about the others. The results of the
-        // addresses therefore replace the endpoint's own result, except for a cooldown.
+        // addresses therefore replace the endpoint's own result, except for a cooldown that the brake does not hide.
+        let (pool, _) = self.config.endpoint(id)?;
+        let is_frozen = self.brakes.since(&pool.id).is_some();
         let was_healthy = !was_down && current.is_none();
         let mut cause = self.degradation_by(id, monitor, votes, was_healthy);
-        if cause != Some(Degradation::Cooldown)
+        let hides_cooldown = is_frozen && self.has(Feature::CompleteSchedule);
+        if (cause != Some(Degradation::Cooldown) || hides_cooldown)
             && let Some(cause_of_addresses) = self.shared_degradation(id)
         {
             cause = cause_of_addresses;
         }
         let cause = cause?;
 
-        let (pool, _) = self.config.endpoint(id)?;
-        let is_frozen = self.brakes.since(&pool.id).is_some();
         if is_frozen && self.brake_hides_degradation(id, monitor, cause) {
             return None;
         }

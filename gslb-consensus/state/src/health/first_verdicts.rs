@@ -12,7 +12,7 @@
 
 use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
 use crate::Feature;
-use crate::schedule::Scheduled;
+use crate::schedule::{Scheduled, Trigger};
 use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
 use serde::{Deserialize, Serialize};
@@ -316,7 +316,7 @@ impl State {
         if self.awaiting_verdict.is_empty() {
             return;
         }
-        let waiting: Vec<&Endpoint> = pool
+        let mut waiting: Vec<&Endpoint> = pool
             .endpoints
             .iter()
             .filter(|endpoint| self.awaiting_verdict.contains(&endpoint.id))
@@ -326,11 +326,15 @@ impl State {
         }
 
         let covered = self.covered_groups(pool, &BTreeSet::new());
-        for endpoint in waiting {
-            if !covered.contains(&group(endpoint)) {
-                self.forget_health(&endpoint.id);
-            }
+        waiting.retain(|endpoint| !covered.contains(&group(endpoint)));
+        if waiting.is_empty() {
+            return;
         }
+
+        for endpoint in waiting {
+            self.forget_health(&endpoint.id);
+        }
+        self.settle(Trigger::HealthChangedByPass, [pool]);
     }
 
     /// Forgets the failures of addresses that an undo or a rollback has replaced, so that the restored addresses are

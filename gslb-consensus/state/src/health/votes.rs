@@ -150,7 +150,7 @@ impl HealthTable {
     }
 
     /// Returns whether a node has reported, and its votes have not expired.
-    pub(super) fn is_live(&self, node: u64) -> bool {
+    pub(crate) fn is_live(&self, node: u64) -> bool {
         self.probing_nodes.get(&node).is_some_and(|probing_node| probing_node.live)
     }
 

@@ -36,7 +36,11 @@ impl Change for PutHosts {
                 None => drop(hosts.remove(name)),
             }
         }
+
+        // An endpoint that switches to its new host name loses its votes.
+        let health = Arc::clone(&state.health);
         state.release_previous_targets();
+        state.settle_changed_votes(&health);
         Ok(None)
     }
 }

@@ -27,7 +27,27 @@ impl Change for MarkSilent {
     }
 }
 
+/// A member, as far as it affects how votes count.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Voter {
+    node: u64,
+    site: Option<String>,
+    is_live: bool,
+    is_silent: bool,
+}
+
 impl State {
+    /// Returns the members that can vote on endpoints.
+    pub(crate) fn voters(&self) -> Vec<Voter> {
+        let voter = |(node, _)| Voter {
+            node,
+            site: self.sites.get(&node).cloned(),
+            is_live: self.health.is_live(node),
+            is_silent: self.is_silent(node),
+        };
+        self.serving_members().map(voter).collect()
+    }
+
     /// Applies a monitor's quorum to the verdicts of nodes (`true` for up). Returns `None` if they decide nothing.
     pub fn count_votes(
         &self,

@@ -12,6 +12,7 @@ mod random_commands;
 mod recorder;
 mod scripts;
 mod selection;
+mod settled;
 mod small_services;
 
 use gslb_state::Generation;

@@ -34,6 +34,8 @@ pub(super) struct Recorder {
     /// The effects of the latest entries.
     pub(super) effects: Vec<Effect>,
     last: Option<Command>,
+    /// Examines the state after each command.
+    pub(super) check: fn(&State, &Command),
 }
 
 fn kind(command: &Command) -> u16 {
@@ -47,7 +49,14 @@ impl Recorder {
         let state = State::decode(&start).ok()?;
         let fits = start[0] == first.formats().state && required_generation(&state.config) <= first;
         let log = Log { name: script.name.clone(), start, entries: Vec::new(), end: [0; 4] };
-        fits.then_some(Self { generation, state, log, effects: Vec::new(), last: None })
+        fits.then_some(Self {
+            generation,
+            state,
+            log,
+            effects: Vec::new(),
+            last: None,
+            check: |_, _| {},
+        })
     }
 
     /// Raises the state to the recorded generation, if it started in an older one.
@@ -200,6 +209,7 @@ impl Recorder {
                 .is_some_and(|it| matches!(it.proof, Proof::UserCertificate | Proof::Token)),
             is_repeated: self.last.as_ref() == Some(&command),
         });
+        (self.check)(&after, &command);
         (self.state, self.last) = (after, Some(command));
         Some(())
     }

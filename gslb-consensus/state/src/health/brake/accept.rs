@@ -41,9 +41,16 @@ impl Change for AcceptBrake {
             refuse!(NotFound, "the verdicts of pool {id} are not frozen: see gslbctl health");
         }
 
-        if pool.monitor.is_some() {
-            state.accept_votes(pool);
-            state.settle(Trigger::BrakeAccepted, [pool]);
+        if pool.monitor.is_none() {
+            return Ok(None);
+        }
+
+        state.accept_votes(pool);
+        if state.has(Feature::CompleteSchedule) {
+            state.settle(Trigger::HealthCommitted, [pool]);
+            state.settle(Trigger::FailuresKnown, [pool]);
+        } else {
+            state.settle(Trigger::BrakeAcceptedBefore20, [pool]);
         }
         Ok(None)
     }

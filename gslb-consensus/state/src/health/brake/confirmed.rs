@@ -9,6 +9,7 @@
 //! A *site* is a location of nodes here, except in "active site" and [`State::site`], which refer to regions of a pool.
 
 use super::HealthChange;
+use crate::schedule::Trigger;
 use crate::{EndpointState, Feature, State, Vote};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
@@ -190,6 +191,9 @@ impl State {
                 self.accept_votes(pool);
             }
             self.reevaluate_pools([&**pool]);
+            if pool.id != outer_pool.id {
+                self.settle(Trigger::HealthChangedByPass, [outer_pool]);
+            }
         }
     }
 

@@ -117,13 +117,25 @@ impl State {
             let linked = Vec::from_iter(
                 self.linked_pools(&pool.id).pools.iter().map(|pool| pool.id.clone()),
             );
-            for id in &linked {
+            self.decide_active_site(&pool.id, &linked, cause);
+            decided.extend(linked);
+        }
+    }
+
+    /// Decides and stores the active site of a pool, which is one of the `linked` pools.
+    fn decide_active_site(&mut self, pool: &PoolId, linked: &[PoolId], cause: SwitchCause) {
+        loop {
+            let held_before = self.held.len();
+            for id in linked {
                 self.commit_confirmed_failures(id);
             }
-
-            let outcome = self.linked_pools(&pool.id).decide(cause);
+            let outcome = self.linked_pools(pool).decide(cause);
             self.store_outcome(outcome);
-            decided.extend(linked);
+
+            // A committed failure can be the reason to commit those of another linked pool.
+            if self.held.len() >= held_before || !self.has(Feature::CompleteSchedule) {
+                return;
+            }
         }
     }
 
