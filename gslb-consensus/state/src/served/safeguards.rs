@@ -1,6 +1,6 @@
 //! The only ways in which an isolated node decides differently from a leader. `docs/no-quorum.md` has the same list.
 //!
-//! 1. A node whose own network may be broken changes nothing further (`Survivor::advance`).
+//! 1. A node whose own network may be broken changes nothing further (`own_network`).
 //! 2. One site's lookup never removes the last passing address (`with_passing_addresses`).
 //! 3. Against a likely majority, the node does not switch a name with manual failback (`guarded_pools`), and silence
 //!    selects no declared `all_down` (`silent_last_endpoints`). Such failures are recorded as a degradation, which
@@ -9,7 +9,7 @@
 //!    (`skipped_standbys`).
 //! 4. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
-use super::{Facts, Failure, LocalChanges, OwnResults};
+use super::{Connectivity, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
 use crate::is_nonempty_and_all;
 use crate::{Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, State};
@@ -17,6 +17,12 @@ use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredN
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+
+/// Returns whether the exception *own network* applies: the node keeps its last answers, because its probes prove
+/// nothing while its network may be broken.
+pub(super) fn own_network(facts: &Facts) -> bool {
+    facts.connectivity == Connectivity::Broken
+}
 
 impl Facts {
     /// Drops everything that could add an endpoint to the committed answers.

@@ -7,6 +7,7 @@
 //! ```
 
 use super::LocalChanges;
+use super::safeguards;
 use crate::addresses::AddressVerdict;
 use crate::is_nonempty_and_all;
 use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
@@ -173,7 +174,7 @@ impl Survivor {
             });
         }
 
-        if facts.connectivity == Connectivity::Broken {
+        if safeguards::own_network(&facts) {
             if facts.contact.hears_leader && !facts.contact.overdue.is_empty() {
                 // The node abstains, so it would never commit its votes.
                 *self = Self::default();

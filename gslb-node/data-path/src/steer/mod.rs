@@ -27,9 +27,9 @@ mod dial;
 pub mod explain;
 mod ipv4_lead;
 mod map_key;
+mod preference;
 mod region_set;
 mod stages;
-mod standing;
 mod tiers;
 
 #[cfg(test)]
@@ -42,7 +42,7 @@ pub use classifier::{Classifier, RankBuffer, RankRows, Ranks};
 pub use decision::{Decision, Serving, Steering};
 pub use ipv4_lead::{Ipv4Lead, family_tiers};
 pub use map_key::{Digest, MapKey, MapKeys};
+pub use preference::{Offer, PerPool, Preference, RegionOffers, pool_parts};
 pub use region_set::RegionSet;
 pub use stages::{Stage, Stages};
-pub use standing::{Offer, PerPool, Standing, Standings, pool_parts};
 pub use tiers::{Candidate, Tiers, tiers};

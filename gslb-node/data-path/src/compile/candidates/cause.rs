@@ -1,10 +1,11 @@
 //! The reason why a name passes over a candidate. `status`, `explain`, incidents and the history all report it.
 
-use super::facts::{Candidate, Role, UnconfirmedFailure};
+use super::candidate::Candidate;
+use super::facts::{Facts, Home, Role, UnconfirmedFailure};
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use geo::Continent;
-use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::sites::PathState;
 use gslb_state::{EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,16 +83,18 @@ impl fmt::Display for Reason {
 impl Cause<'_> {
     /// Describes the reason, with the measurement behind it if there is one.
     pub fn detailed(&self, state: &State) -> String {
-        let detail = match self.reason {
-            Reason::Degraded => {
-                state.degradation_of(&self.endpoint.into()).map(|it| it.to_string())
-            }
-            Reason::FailedRequests => {
-                state.error_share(self.pool, self.region).map(|it| it.to_string())
-            }
-            _ => None,
-        };
-        detail.map_or_else(|| self.reason.to_string(), |it| format!("{} ({it})", self.reason))
+        let reason = self.reason;
+        if reason == Reason::Degraded
+            && let Some(degradation) = state.degradation_of(&self.endpoint.into())
+        {
+            return format!("{reason} ({degradation})");
+        }
+        if reason == Reason::FailedRequests
+            && let Some(error_share) = state.error_share(self.pool, self.region)
+        {
+            return format!("{reason} ({error_share})");
+        }
+        reason.to_string()
     }
 }
 
@@ -101,112 +104,173 @@ impl fmt::Display for Cause<'_> {
     }
 }
 
-/// Returns the cause that follows from the state of an endpoint and the settings of its regions. `is_manual` is set for
-/// a name with manual failback.
-pub(super) fn own_cause<'s>(
+/// Returns the first cause that follows from the settings of an endpoint and of its regions. It has no failures, because
+/// the name may still use a failed endpoint.
+pub(super) fn of_settings<'s>(
     state: &State,
-    own: &Candidate<'s>,
-    is_manual: bool,
+    facts: &Facts<'s>,
+    has_manual_failback: bool,
 ) -> Option<Cause<'s>> {
-    let (pool, entry): (&Pool, &Endpoint) = (own.pool, own.entry);
-    let (region, site) = (&entry.region, entry.physical_region());
-    let by_state = match state.state_without_nesting(pool, entry) {
-        (EndpointState::Up, _) => None,
-        (_, StateSource::SiteOverride | StateSource::SitePoolOverride) => {
-            Some((Reason::TakenOut, site))
+    let Facts { pool, entry, .. } = *facts;
+    let mut found: Vec<(Reason, &RegionId)> = Vec::new();
+
+    // The overrides of the endpoint, and the wait for its first result.
+    let (own_state, source) = state.state_without_nesting(pool, entry);
+    if own_state != EndpointState::Up {
+        if matches!(source, StateSource::SiteOverride | StateSource::SitePoolOverride) {
+            found.push((Reason::TakenOut, entry.physical_region()));
+        } else if source.is_override() {
+            found.push((Reason::TakenOut, &entry.region));
+        } else if source == StateSource::NoVerdictYet {
+            found.push((Reason::NoVerdictYet, &entry.region));
         }
-        (_, source) if source.is_override() => Some((Reason::TakenOut, region)),
-        (_, StateSource::NoVerdictYet) => Some((Reason::NoVerdictYet, region)),
-        // `Candidate::cause` adds failures, because the name may still use a failed endpoint.
-        _ => None,
-    };
-    let is_deleted = matches!(own.withdrawal, Some((StateSource::Deleted, _)));
-    let has_no_address = state.current_addresses(entry).is_some_and(|all| all.is_empty());
-    let of_region = [
-        (Reason::AliasLoop, state.nested_failure(pool, entry) == Some(StateSource::AliasLoop)),
-        (
-            Reason::NoAddress,
-            is_deleted || (has_no_address && state.steered_target(entry).is_none()),
-        ),
-        (Reason::AwaitsFailback, is_manual && state.awaits_failback(&pool.id, region)),
-        (Reason::HeldBack, is_manual && state.is_held_back(&pool.id, region)),
-        (Reason::FailedRequests, state.error_share(&pool.id, region).is_some()),
-        (Reason::Capacity, state.load_shedding.contains_key(region)),
-        (Reason::SlowStart, (1..WHOLE).contains(&state.slow_start_share(&pool.id, region))),
-    ];
-    let of_region =
-        of_region.into_iter().filter(|(_, applies)| *applies).map(|(reason, _)| (reason, region));
-    let settings = entry.regions().flat_map(|id| {
-        let drills = state.drills.running.values().filter(move |it| it.applies_to(&pool.id, id));
-        let drills = drills.map(|it| if it.keep == 0 { Reason::Drill } else { Reason::DrillRamp });
-        let weight = state.has_runtime_weight_0(&pool.id, id).then_some(Reason::ZeroWeight);
-        drills.chain(weight).map(move |reason| (reason, id))
-    });
-    let (reason, region) = of_region.chain(by_state).chain(settings).min()?;
+    }
+
+    if let Some(reason) = first_reason_in_region(state, facts, has_manual_failback) {
+        found.push((reason, &entry.region));
+    }
+
+    // Drills and weights can apply to the endpoint's region or to its site.
+    for region in entry.regions() {
+        for drill in state.drills.running.values() {
+            if drill.applies_to(&pool.id, region) {
+                let reason = if drill.keep == 0 { Reason::Drill } else { Reason::DrillRamp };
+                found.push((reason, region));
+            }
+        }
+        if state.has_runtime_weight_0(&pool.id, region) {
+            found.push((Reason::ZeroWeight, region));
+        }
+    }
+
+    let (reason, region) = found.into_iter().min()?;
     Some(Cause { reason, region, pool: &pool.id, endpoint: &entry.id })
 }
 
-impl<'s> Candidate<'s> {
-    /// Returns the cause that counts after the name has judged the candidate.
-    fn cause(&self, state: &State, from: Option<Continent>) -> Option<Cause<'s>> {
-        // An alias has probes of its own, whose degradation also applies to healthy endpoints behind it.
-        let is_own = self.grade.state != EndpointState::Up
-            || state.health.agreed.get(&self.origin.id).is_some_and(|it| {
-                it.degraded.is_some()
-                    || self.path > Some(PathState::Doubtful)
-                    || (!it.up && self.unconfirmed.is_some())
-            });
-        let ((pool, region), endpoint) = match is_own {
-            true => (self.home, &self.origin.id),
-            false => ((&self.pool.id, &self.entry.region), &self.entry.id),
-        };
-        let has_removing_setting = self.setting.is_some_and(|it| it.reason <= Reason::ZeroWeight);
-        let has_failed =
-            !state.health.is_up(endpoint) && !state.awaiting_verdict.contains(endpoint);
-        let judged = match (self.grade.state, self.unconfirmed) {
-            // The brake of an outer name has revived the candidate, but its own name has given it up.
-            (EndpointState::Up, Some(UnconfirmedFailure::Brake(_))) if has_failed => {
-                Some((Reason::Failed, region))
-            }
-            (EndpointState::Up, _) if self.path >= Some(PathState::JustBroken) => {
-                Some((Reason::Unreachable(from?), region))
-            }
-            (EndpointState::Up, _) if self.grade.avoidance == Avoidance::None => None,
-            (EndpointState::Up, _) if self.path == Some(PathState::Recovering) => {
-                Some((Reason::PathCooldown(from?), region))
-            }
-            (EndpointState::Up, _) => Some((Reason::Degraded, region)),
-            (_, Some(UnconfirmedFailure::Uplink)) => self
-                .origin
-                .regions()
-                .find(|it| state.offline_regions.contains(*it))
-                .map(|it| (Reason::Uplink, it)),
-            (_, None) if has_removing_setting && !has_failed => None,
-            // The nested name offers nothing, and its own candidates have the causes.
-            (_, None) if state.steered_target(self.origin).is_some() && !has_failed => None,
-            _ => Some((Reason::Failed, region)),
-        };
-        let judged = judged.map(|(reason, region)| Cause { reason, region, pool, endpoint });
-        judged.into_iter().chain(self.setting).min()
+/// Returns the first of the reasons that always name the endpoint's own region. They are tested in the order of
+/// [`Reason`].
+fn first_reason_in_region(
+    state: &State,
+    facts: &Facts<'_>,
+    has_manual_failback: bool,
+) -> Option<Reason> {
+    let Facts { pool, entry, .. } = *facts;
+    let region = &entry.region;
+    let is_deleted =
+        facts.withdrawal.is_some_and(|withdrawal| withdrawal.source == StateSource::Deleted);
+    let has_no_address = state.steered_target(entry).is_none()
+        && state.current_addresses(entry).is_some_and(|addresses| addresses.is_empty());
+
+    if state.nested_failure(pool, entry) == Some(StateSource::AliasLoop) {
+        Some(Reason::AliasLoop)
+    } else if is_deleted || has_no_address {
+        Some(Reason::NoAddress)
+    } else if has_manual_failback && state.awaits_failback(&pool.id, region) {
+        Some(Reason::AwaitsFailback)
+    } else if facts.is_held_back {
+        Some(Reason::HeldBack)
+    } else if state.error_share(&pool.id, region).is_some() {
+        Some(Reason::FailedRequests)
+    } else if state.load_shedding.contains_key(region) {
+        Some(Reason::Capacity)
+    } else if (1..WHOLE).contains(&state.slow_start_share(&pool.id, region)) {
+        Some(Reason::SlowStart)
+    } else {
+        None
     }
 }
 
 /// Collects the causes of judged candidates. While a region has usable candidates, their causes explain its loss of
-/// clients better than those of the removed candidates.
+/// clients better than those of the removed candidates. `from` is the continent for which they were judged.
 pub(super) fn by_region<'s>(
     state: &State,
     candidates: &[Candidate<'s>],
     from: Option<Continent>,
 ) -> Causes<'s> {
-    let (mut usable, mut all) = (Causes::new(), Causes::new());
-    for it in candidates.iter().filter(|it| it.role != Role::Fallback) {
-        let is_usable =
-            it.grade.state == EndpointState::Up && it.role == Role::Regular && it.is_offered;
-        if let Some(cause) = it.cause(state, from) {
-            let causes = if is_usable { &mut usable } else { &mut all };
-            causes.entry((&it.pool.id, &it.entry.region)).or_default().insert(cause);
-        }
+    let mut of_usable = Causes::new();
+    let mut of_removed = Causes::new();
+    for candidate in candidates.iter().filter(|candidate| !candidate.is_fallback()) {
+        let facts = candidate.facts();
+        let of_health = of_health(state, candidate, from);
+        let Some(cause) = of_health.into_iter().chain(facts.setting).min() else { continue };
+
+        let is_usable = candidate.is_up() && candidate.role() == Role::Regular && facts.is_offered;
+        let causes = if is_usable { &mut of_usable } else { &mut of_removed };
+        causes.entry((&facts.pool.id, &facts.entry.region)).or_default().insert(cause);
     }
-    all.append(&mut usable);
-    all
+
+    // For a region that is in both maps, `append` keeps only the causes of the usable candidates.
+    of_removed.append(&mut of_usable);
+    of_removed
+}
+
+/// Returns the failure or degradation of a judged candidate, or `None` if its health costs it no clients.
+fn of_health<'s>(
+    state: &State,
+    candidate: &Candidate<'s>,
+    from: Option<Continent>,
+) -> Option<Cause<'s>> {
+    let facts = candidate.facts();
+
+    // An alias has probes of its own, whose degradation also applies to healthy endpoints behind it.
+    let mut home = Home { pool: &facts.pool.id, region: &facts.entry.region };
+    let mut endpoint = &facts.entry.id;
+    if is_impaired_itself(state, candidate) {
+        home = facts.home;
+        endpoint = &facts.origin.id;
+    }
+    let has_failed = !state.health.is_up(endpoint) && !state.awaiting_verdict.contains(endpoint);
+
+    let mut region = home.region;
+    let reason = if candidate.is_up() {
+        reason_while_up(candidate, has_failed, from)?
+    } else if candidate.unconfirmed() == Some(UnconfirmedFailure::Uplink) {
+        region = facts.origin.regions().find(|id| state.offline_regions.contains(*id))?;
+        Reason::Uplink
+    } else if has_failed || candidate.unconfirmed().is_some() || !has_other_cause(state, facts) {
+        Reason::Failed
+    } else {
+        return None;
+    };
+    Some(Cause { reason, region, pool: home.pool, endpoint })
+}
+
+/// Returns whether the final endpoint of a candidate has a problem, as opposed to an alias on the way to it.
+fn is_impaired_itself(state: &State, candidate: &Candidate<'_>) -> bool {
+    if !candidate.is_up() {
+        return true;
+    }
+    let facts = candidate.facts();
+    let Some(health) = state.health.agreed.get(&facts.origin.id) else { return false };
+    health.degraded.is_some()
+        || facts.path > Some(PathState::Doubtful)
+        || (!health.up && candidate.unconfirmed().is_some())
+}
+
+/// Returns the reason for which a candidate that counts as up loses clients, if there is one.
+fn reason_while_up(
+    candidate: &Candidate<'_>,
+    has_failed: bool,
+    from: Option<Continent>,
+) -> Option<Reason> {
+    let path = candidate.facts().path;
+    if candidate.is_held() && has_failed {
+        // The brake of an outer name has restored the candidate, but its own name has given it up.
+        Some(Reason::Failed)
+    } else if path >= Some(PathState::JustBroken) {
+        from.map(Reason::Unreachable)
+    } else if candidate.avoidance() == Avoidance::None {
+        None
+    } else if path == Some(PathState::Recovering) {
+        from.map(Reason::PathCooldown)
+    } else {
+        Some(Reason::Degraded)
+    }
+}
+
+/// Returns whether something other than a failure explains why a candidate is not up. That is a setting that removes it
+/// completely, or a nested name that offers nothing, whose own candidates have the causes.
+fn has_other_cause(state: &State, facts: &Facts<'_>) -> bool {
+    facts.setting.is_some_and(|setting| setting.reason <= Reason::ZeroWeight)
+        || state.steered_target(facts.origin).is_some()
 }

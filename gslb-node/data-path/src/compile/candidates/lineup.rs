@@ -2,10 +2,10 @@
 
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Group};
-use crate::steer::{Offer, RankRows, RegionSet, Standing, Standings};
+use crate::steer::{Offer, Preference, RankRows, RegionOffers, RegionSet};
 use geo::Continent;
 use gslb_model::{AllDown, Fallback, Policy, Pool};
-use gslb_state::State;
+use gslb_state::{RegionInPool, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -28,58 +28,76 @@ pub struct Contender {
     pub share: f64,
     is_canary: bool,
     /// `None` for the fallback.
-    standings: Option<Standings>,
+    offers: Option<RegionOffers>,
 }
 
-/// Returns the pools of a group, each with its share and whether it is a canary. A canary has less than half the share
-/// or declared weight of the largest pool that is up, but more than 0.
-pub(super) fn members<'s>(
-    state: &'s State,
-    group: Group<'s>,
-) -> Option<Vec<(&'s Arc<Pool>, f64, bool)>> {
-    let entries = group.split.and_then(|(name, at)| {
-        Some(state.config.names.get(name)?.groups().into_iter().nth(at)?.entries)
+/// One pool of a group.
+pub(super) struct Member<'s> {
+    pub(super) pool: &'s Arc<Pool>,
+    share: f64,
+    pub(super) is_canary: bool,
+}
+
+/// The size of a pool within its group. Sizes are compared by their shares first.
+#[derive(Clone, Copy, Default, PartialEq, PartialOrd)]
+struct Size {
+    share: f64,
+    declared_weight: f64,
+}
+
+impl Size {
+    /// Returns whether the share or the declared weight is above 0, but less than half that of the `largest` pool.
+    fn is_canary_beside(self, largest: Self) -> bool {
+        is_small(self.share, largest.share)
+            || is_small(self.declared_weight, largest.declared_weight)
+    }
+}
+
+fn is_small(own: f64, largest: f64) -> bool {
+    own > 0.0 && own * 2.0 < largest
+}
+
+/// Returns the pools of a group, or `None` if one does not exist. A canary is much smaller than the largest pool that
+/// is up.
+pub(super) fn members<'s>(state: &'s State, group: Group<'s>) -> Option<Vec<Member<'s>>> {
+    let declared = group.split.and_then(|(name, position)| {
+        state.config.names.get(name)?.groups().into_iter().nth(position)
     });
-    let Some(entries) = entries else {
-        return Some(vec![(state.config.pools.get(group.pool)?, 1.0, false)]);
+    let Some(declared) = declared else {
+        let pool = state.config.pools.get(group.pool)?;
+        return Some(vec![Member { pool, share: 1.0, is_canary: false }]);
     };
-    let sized = group.shares(state).into_iter().zip(entries);
-    let sized = sized.map(|((id, share), entry)| {
-        Some((state.config.pools.get(id)?, [share, entry.weight.into()]))
-    });
-    let sized: Vec<_> = sized.collect::<Option<_>>()?;
-    let up = sized.iter().filter(|(pool, _)| state.regions_in(pool).values().any(|it| it.is_up()));
-    let largest =
-        up.fold([0.0; 2], |largest, (_, size)| if *size > largest { *size } else { largest });
-    let is_canary = |size: [f64; 2]| {
-        size.into_iter().zip(largest).any(|(own, most)| own > 0.0 && own * 2.0 < most)
-    };
-    Some(sized.iter().map(|&(pool, size @ [share, _])| (pool, share, is_canary(size))).collect())
+
+    let mut sized = Vec::new();
+    let mut largest = Size::default();
+    for ((id, share), entry) in group.shares(state).into_iter().zip(declared.entries) {
+        let pool = state.config.pools.get(id)?;
+        let size = Size { share, declared_weight: entry.weight.into() };
+        if size > largest && state.regions_in(pool).values().any(RegionInPool::is_up) {
+            largest = size;
+        }
+        sized.push((pool, size));
+    }
+
+    let mut members = Vec::new();
+    for (pool, size) in sized {
+        members.push(Member { pool, share: size.share, is_canary: size.is_canary_beside(largest) });
+    }
+    Some(members)
 }
 
 impl Lineup {
-    /// Takes the answer source of each pool, with its share and whether it is a canary.
-    pub(super) fn new(pools: Vec<(AnswerSource, f64, bool)>) -> Self {
-        let ipv4_fallback = ipv4_fallback(pools.iter().map(|(source, ..)| source));
-
-        let contender = |(source, share, is_canary): (AnswerSource, _, bool)| {
-            let (view, regions) = (&source.view, source.view.regions.len());
-            let is_together = source.policy.as_deref().is_some_and(Policy::keeps_families_together);
-            let offer = |at, kind| {
-                let follows_ipv4 =
-                    is_together && view.offer(at, Kind::V4).standing <= Standing::TurnedOff;
-                view.offer(at, if follows_ipv4 { Kind::V4 } else { kind })
-            };
-            let standings = Standings::new(
-                [Kind::V4, Kind::V6].map(|kind| (0..regions).map(|at| offer(at, kind)).collect()),
-            );
-            Contender { source, share, is_canary, standings: Some(standings) }
-        };
-        Self {
-            pools: pools.into_iter().map(contender).collect(),
-            ipv4_fallback,
-            detours: BTreeMap::new(),
+    /// Builds the lineup from the pools of a group, each with the source of its answers.
+    pub(super) fn new(members: Vec<(Member<'_>, AnswerSource)>) -> Self {
+        let mut pools = Vec::with_capacity(members.len());
+        for (Member { share, is_canary, .. }, source) in members {
+            let by_family = [Kind::V4, Kind::V6].map(|kind| offers_of_regions(&source, kind));
+            let offers = Some(RegionOffers::new(by_family));
+            pools.push(Contender { source, share, is_canary, offers });
         }
+
+        let ipv4_fallback = ipv4_fallback(&pools);
+        Self { pools, ipv4_fallback, detours: BTreeMap::new() }
     }
 
     /// Returns the pools, followed by the fallback for A queries.
@@ -88,16 +106,28 @@ impl Lineup {
     }
 }
 
+/// Returns the offer of each region of a pool for one address family. If the policy keeps the families together, a
+/// region whose IPv4 works makes the same offer for IPv6.
+fn offers_of_regions(source: &AnswerSource, kind: Kind) -> Vec<Offer> {
+    let view = &source.view;
+    let is_together = source.policy.as_deref().is_some_and(Policy::keeps_families_together);
+
+    let mut offers = Vec::with_capacity(view.regions.len());
+    for region in 0..view.regions.len() {
+        let follows_ipv4 = is_together && view.offer(region, Kind::V4).preference.is_up();
+        offers.push(view.offer(region, if follows_ipv4 { Kind::V4 } else { kind }));
+    }
+    offers
+}
+
 impl Contender {
     pub fn is_fallback(&self) -> bool {
-        self.standings.is_none()
+        self.offers.is_none()
     }
 
     /// Returns whether the pool takes clients without a fence from a degraded pool.
     pub fn is_refuge(&self) -> bool {
-        self.offers_within(self.regions())
-            .iter()
-            .any(|it| it.standing == Standing::Healthy && it.is_refuge)
+        self.offers_within(self.regions()).into_iter().any(Offer::takes_degraded_clients)
     }
 
     /// Returns whether the offers differ between clients.
@@ -107,11 +137,8 @@ impl Contender {
 
     /// Returns the offers for the A queries and for the other queries of a client. Does not allocate.
     pub fn offers(&self, ranks: &impl RankRows) -> [Offer; 2] {
-        self.offers_within(if self.is_fenced() {
-            self.source.allowed(ranks)
-        } else {
-            self.regions()
-        })
+        let allowed = if self.is_fenced() { self.source.allowed(ranks) } else { self.regions() };
+        self.offers_within(allowed)
     }
 
     fn regions(&self) -> RegionSet {
@@ -119,43 +146,65 @@ impl Contender {
     }
 
     fn offers_within(&self, allowed: RegionSet) -> [Offer; 2] {
-        let Some(all) = &self.standings else {
-            return [Standing::Fallback, Standing::Absent].map(Offer::new);
+        let Some(offers) = &self.offers else {
+            return [Preference::AllDownAnswer, Preference::Absent].map(Offer::new);
         };
-        all.within(allowed).map(|it| Offer { is_refuge: it.is_refuge && !self.is_canary, ..it })
+        // A canary takes no clients from other pools.
+        offers
+            .within(allowed)
+            .map(|offer| Offer { is_refuge: offer.is_refuge && !self.is_canary, ..offer })
     }
 }
 
-/// Returns the fallback if it has a working IPv4 address, and some clients have none in a region that is up.
-fn ipv4_fallback<'a>(
-    mut sources: impl Iterator<Item = &'a AnswerSource> + Clone,
-) -> Option<Contender> {
-    let standings = |view: &'a PoolView| {
-        (0..view.regions.len()).map(move |at| view.offer(at, Kind::V4).standing)
-    };
-    let mut regions = sources
-        .clone()
-        .flat_map(|it| standings(&it.view).zip(&it.view.status))
-        .filter(|(_, it)| it.up);
-    let source = sources.find(|it| it.view.is_up())?;
-    let (policy, lacks_ipv4) =
-        (source.policy.as_deref()?, |(standing, _)| standing > Standing::TurnedOff);
-    let is_needed = match &policy.all_down {
-        AllDown::Fallback(Fallback::Addresses(all)) => {
-            all.iter().any(IpAddr::is_ipv4)
-                && if policy.has_fence() {
-                    regions.any(lacks_ipv4)
-                } else {
-                    regions.all(lacks_ipv4)
-                }
+/// Returns the fallback for A queries, or `None` if no client needs it or all pools are down anyway.
+fn ipv4_fallback(pools: &[Contender]) -> Option<Contender> {
+    let source = pools.iter().map(|pool| &pool.source).find(|source| source.view.is_up())?;
+    if !needs_ipv4_fallback(pools, source) {
+        return None;
+    }
+
+    // A source whose regions are all down answers with its fallback.
+    let mut source = source.clone();
+    for region in &mut Arc::make_mut(&mut source.view).status {
+        region.up = false;
+    }
+    Some(Contender { source, share: 0.0, is_canary: false, offers: None })
+}
+
+/// Returns whether the fallback of `source` has a working IPv4 address, and some clients get none from the regions that
+/// are up in `pools`.
+fn needs_ipv4_fallback(pools: &[Contender], source: &AnswerSource) -> bool {
+    let Some(policy) = source.policy.as_deref() else { return false };
+    let AllDown::Fallback(fallback) = &policy.all_down else { return false };
+
+    let mut has_region_with_ipv4 = false;
+    let mut has_region_without_ipv4 = false;
+    for view in pools.iter().map(|pool| &pool.source.view) {
+        for (preference, _) in
+            ipv4_preferences(view).zip(&view.status).filter(|(_, region)| region.up)
+        {
+            has_region_with_ipv4 |= preference.is_up();
+            has_region_without_ipv4 |= !preference.is_up();
         }
-        AllDown::Fallback(Fallback::Pool(_)) => {
-            regions.all(lacks_ipv4)
-                && standings(source.fallback.as_deref()?).any(|it| it <= Standing::Short)
+    }
+
+    match fallback {
+        Fallback::Addresses(addresses) => {
+            // A fence may permit only the region that lacks IPv4.
+            let is_lacking =
+                if policy.has_fence() { has_region_without_ipv4 } else { !has_region_with_ipv4 };
+            is_lacking && addresses.iter().any(IpAddr::is_ipv4)
         }
-        _ => false,
-    };
-    let mut source = is_needed.then(|| source.clone())?;
-    Arc::make_mut(&mut source.view).status.iter_mut().for_each(|region| region.up = false);
-    Some(Contender { source, share: 0.0, is_canary: false, standings: None })
+        Fallback::Pool(_) => {
+            let Some(view) = &source.fallback else { return false };
+            !has_region_with_ipv4
+                && ipv4_preferences(view)
+                    .any(|preference| preference <= Preference::BelowMinHealthy)
+        }
+    }
+}
+
+/// Returns the rank of each region of a pool for A queries.
+fn ipv4_preferences(view: &PoolView) -> impl Iterator<Item = Preference> {
+    (0..view.regions.len()).map(|region| view.offer(region, Kind::V4).preference)
 }

@@ -14,7 +14,7 @@ use super::sticky::Candidate;
 use super::table::{Answers, Drawn, Table, TableError};
 use crate::compile::maps::{Classes, Ranker};
 use crate::compile::published::{Published, Steered};
-use crate::steer::{Offer, PerPool, RankBuffer, Ranks, Standing, pool_parts};
+use crate::steer::{Offer, PerPool, Preference, RankBuffer, Ranks, pool_parts};
 use crate::wire::code::rtype;
 use geo::Prefix;
 use gslb_model::{PoolId, SteeredName};
@@ -316,7 +316,7 @@ impl Member {
                 let (class, scope) =
                     published.classify(self.steered.map, query.subnet, query.source);
                 let offers = all.get(usize::from(class)).or_else(|| all.last());
-                (offers.copied().unwrap_or([Offer::new(Standing::Absent); 2]), scope)
+                (offers.copied().unwrap_or([Offer::new(Preference::Absent); 2]), scope)
             }
             Reach::ByRanks(ranker, pool) => {
                 let subnet =

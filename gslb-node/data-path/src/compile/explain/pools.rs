@@ -6,7 +6,7 @@ use crate::compile::pool::rulings::Service;
 use crate::compile::pool_choice::{Sources, candidate};
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Causes, Contender, Group};
-use crate::steer::{Standing, pool_parts};
+use crate::steer::{Preference, pool_parts};
 use geo::PlaceTable;
 use gslb_api::{ExplainedPool, ExplainedPools, PoolStanding};
 use gslb_model::SteeredName;
@@ -74,7 +74,7 @@ impl<'q> Question<'q> {
             pool: pool.source.view.pool.id.to_string(),
             usual_share,
             share: if is_sticky { f64::from(std::ptr::eq(pool, best)) } else { part },
-            standing: standing(offer.standing, &pool.source.view),
+            standing: standing(offer.preference, &pool.source.view),
             reason: causes
                 .iter()
                 .filter(|((id, _), _)| **id == pool.source.view.pool.id)
@@ -98,18 +98,20 @@ impl<'q> Question<'q> {
     }
 }
 
-fn standing(standing: Standing, view: &PoolView) -> PoolStanding {
+fn standing(preference: Preference, view: &PoolView) -> PoolStanding {
     let up = view.rulings.0.values().filter(|it| it.whole.state == EndpointState::Up);
-    match standing {
-        Standing::Healthy => match up.map(|it| it.whole.service).min() {
+    match preference {
+        Preference::Healthy => match up.map(|it| it.whole.service).min() {
             Some(Service::Failing) => PoolStanding::Failing,
             Some(Service::Degraded | Service::Unreachable { .. }) => PoolStanding::Degraded,
             _ => PoolStanding::Healthy,
         },
-        Standing::Degraded => PoolStanding::Degraded,
-        Standing::TurnedOff => PoolStanding::TurnedOff,
-        Standing::Fallback | Standing::Short | Standing::Failing => PoolStanding::Failing,
-        Standing::Out => PoolStanding::Out,
-        Standing::Absent => PoolStanding::Absent,
+        Preference::Degraded => PoolStanding::Degraded,
+        Preference::RuntimeWeight0 => PoolStanding::TurnedOff,
+        Preference::AllDownAnswer | Preference::BelowMinHealthy | Preference::Failed => {
+            PoolStanding::Failing
+        }
+        Preference::Drained => PoolStanding::Out,
+        Preference::Absent => PoolStanding::Absent,
     }
 }

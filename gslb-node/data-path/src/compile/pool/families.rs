@@ -4,7 +4,7 @@ use super::degraded::group_avoidance;
 use super::pool_view::{Kind, PoolView};
 use crate::steer::blend::WHOLE;
 use crate::steer::{
-    Avoidance, Avoided, Ipv4Lead, Offer, RegionSet, RegionStatus, Serving, Standing, family_tiers,
+    Avoidance, Avoided, Ipv4Lead, Offer, Preference, RegionSet, RegionStatus, Serving, family_tiers,
 };
 use gslb_model::Policy;
 use gslb_state::{Dial, EndpointState};
@@ -115,18 +115,18 @@ impl PoolView {
         };
         let region = match (self.best_state(at, kind), self.status.get(at)) {
             (Some(EndpointState::Up), Some(region)) if region.up => region,
-            _ if self.passes(at, kind) => return Offer::new(Standing::Short),
+            _ if self.passes(at, kind) => return Offer::new(Preference::BelowMinHealthy),
             (Some(EndpointState::Up | EndpointState::Sick), Some(region)) if region.servable => {
-                return Offer::new(Standing::Failing);
+                return Offer::new(Preference::Failed);
             }
-            (Some(_), _) => return Offer::new(Standing::Out),
-            (None, _) => return Offer::new(Standing::Absent),
+            (Some(_), _) => return Offer::new(Preference::Drained),
+            (None, _) => return Offer::new(Preference::Absent),
         };
         let (avoidance, is_refuge) = self.avoidance(at, kind);
-        let standing = match avoidance {
-            _ if region.dial == Dial::ZERO => return Offer::new(Standing::TurnedOff),
-            Avoidance::None => Standing::Healthy,
-            Avoidance::Trial | Avoidance::Full => Standing::Degraded,
+        let preference = match avoidance {
+            _ if region.dial == Dial::ZERO => return Offer::new(Preference::RuntimeWeight0),
+            Avoidance::None => Preference::Healthy,
+            Avoidance::Trial | Avoidance::Full => Preference::Degraded,
         };
         let dial = (region.weight > 0)
             .then(|| region.dial.times(region.capacity).scale(WHOLE.into()) as u16);
@@ -135,6 +135,6 @@ impl PoolView {
         } else {
             (WHOLE, None)
         };
-        Offer { standing, avoidance, is_refuge, kept, dial, sheds_errors: self.sheds_errors }
+        Offer { preference, avoidance, is_refuge, kept, dial, sheds_errors: self.sheds_errors }
     }
 }

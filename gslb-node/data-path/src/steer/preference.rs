@@ -1,4 +1,5 @@
-//! Divides the answers to one client among the pools of a group. It runs at query time, so it must not allocate.
+//! The ranks of preference, by which the answers to one client are divided among the pools of a group. That runs at
+//! query time, so it must not allocate.
 
 use super::blend::WHOLE;
 use super::{Avoidance, RegionSet, TRIAL_PER_MILLE};
@@ -9,28 +10,41 @@ use std::cmp::Ordering;
 /// A list with inline capacity for the pools of a group and its fallback.
 pub type PerPool<T> = SmallVec<[T; NAME_POOLS_MAX + 1]>;
 
-/// The best service that a pool offers to a client, from best to worst.
+/// The ranks of preference in `docs/concepts.md`, from best to worst. A client gets the first rank that has endpoints.
+///
+/// `PoolView::offer` gives each region its rank. [`pool_parts`] chooses among pools by it, and `choice` within a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
+pub enum Preference {
+    /// Rank 1. A standby has this rank too, but no weight.
     Healthy,
+    /// Rank 2: the endpoints are slow, fail some requests, or have a broken path.
     Degraded,
-    /// The healthy regions have the runtime weight 0.
-    TurnedOff,
-    /// The declared fallback, while only IPv6 keeps the pools up.
-    Fallback,
-    /// Some endpoints work, but no region has enough of them.
-    Short,
-    Failing,
-    /// Operators or drills have taken all endpoints out.
-    Out,
+    /// Rank 3: the endpoints work, but `set-weight` has given their region the weight 0.
+    RuntimeWeight0,
+    /// Rank 4: the declared fallback. It competes with the pools only while IPv6 alone keeps them up. Otherwise, a pool
+    /// that is down returns its `all_down` answer by itself.
+    AllDownAnswer,
+    /// Rank 5: some endpoints work, but their region has fewer than `min_healthy` of them.
+    BelowMinHealthy,
+    /// Rank 6: the endpoints fail their checks.
+    Failed,
+    /// The end of rank 6: operators or drills have taken all endpoints out.
+    Drained,
     /// The pool has no endpoint that the client may get.
     Absent,
+}
+
+impl Preference {
+    /// Returns whether a region with this rank is up, which is so in the first three ranks.
+    pub fn is_up(self) -> bool {
+        self <= Self::RuntimeWeight0
+    }
 }
 
 /// The service of one region, or of the best regions of a pool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Offer {
-    pub standing: Standing,
+    pub preference: Preference,
     pub avoidance: Avoidance,
     /// Whether the clients of a degraded pool may move here.
     pub is_refuge: bool,
@@ -43,9 +57,9 @@ pub struct Offer {
 }
 
 impl Offer {
-    pub const fn new(standing: Standing) -> Self {
+    pub const fn new(preference: Preference) -> Self {
         Self {
-            standing,
+            preference,
             avoidance: Avoidance::None,
             is_refuge: false,
             kept: WHOLE,
@@ -54,15 +68,20 @@ impl Offer {
         }
     }
 
+    /// Returns whether the clients of a degraded pool move to this offer.
+    pub fn takes_degraded_clients(self) -> bool {
+        self.preference == Preference::Healthy && self.is_refuge
+    }
+
     /// Adds a region of the same pool, in ascending order. Traffic stays in the pool if any region accepts it.
     fn join(self, other: Self) -> Self {
-        match self.standing.cmp(&other.standing) {
+        match self.preference.cmp(&other.preference) {
             // The clients of a degraded region stay there unless a healthy region is a refuge.
-            Ordering::Less if other.standing == Standing::Degraded && !self.is_refuge => other,
+            Ordering::Less if other.preference == Preference::Degraded && !self.is_refuge => other,
             Ordering::Less => self,
             Ordering::Greater => other,
             Ordering::Equal => Self {
-                standing: self.standing,
+                preference: self.preference,
                 avoidance: self.avoidance.max(other.avoidance),
                 is_refuge: self.is_refuge || other.is_refuge,
                 kept: self.kept.max(other.kept),
@@ -89,9 +108,9 @@ fn fraction(per_mille: u16) -> f64 {
 
 /// The regions of a pool by their offer, for IPv4 and for IPv6.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standings([Vec<(Offer, RegionSet)>; 2]);
+pub struct RegionOffers([Vec<(Offer, RegionSet)>; 2]);
 
-impl Standings {
+impl RegionOffers {
     /// Takes the offer of each region, by position.
     pub fn new(by_family: [Vec<Offer>; 2]) -> Self {
         Self(by_family.map(|regions| {
@@ -113,9 +132,9 @@ impl Standings {
         let [v4, v6] = self.0.each_ref().map(|levels| {
             let offers =
                 levels.iter().filter(|(_, regions)| !regions.intersection(allowed).is_empty());
-            offers.fold(Offer::new(Standing::Absent), |best, (offer, _)| best.join(*offer))
+            offers.fold(Offer::new(Preference::Absent), |best, (offer, _)| best.join(*offer))
         });
-        let denies = v4.standing <= Standing::TurnedOff && v6.standing > Standing::TurnedOff;
+        let denies = v4.preference.is_up() && !v6.preference.is_up();
         [v4, if denies { Offer { is_refuge: false, ..v4 } } else { v6 }]
     }
 }
@@ -124,7 +143,7 @@ impl Standings {
 pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
     // A degraded pool starts with its usual share, and loses it below if there is a refuge.
     let rank =
-        |(offer, share): &(Offer, f64)| (offer.standing.max(Standing::Degraded), *share <= 0.0);
+        |(offer, share): &(Offer, f64)| (offer.preference.max(Preference::Degraded), *share <= 0.0);
     let among = |is_eligible: &dyn Fn(&(Offer, f64)) -> bool| {
         let best = pools.iter().filter(|it| is_eligible(it)).map(rank).min();
         let weight = |it: &(Offer, f64)| match is_eligible(it) && Some(rank(it)) == best {
@@ -136,9 +155,9 @@ pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
     };
     let mut parts = among(&|_| true);
     for (at, (offer, _)) in
-        pools.iter().enumerate().filter(|(_, it)| it.0.standing == Standing::Degraded)
+        pools.iter().enumerate().filter(|(_, it)| it.0.preference == Preference::Degraded)
     {
-        let is_refuge = |it: &(Offer, f64)| it.0.standing == Standing::Healthy && it.0.is_refuge;
+        let is_refuge = |(offer, _): &(Offer, f64)| offer.takes_degraded_clients();
         let most = pools
             .iter()
             .filter(|it| is_refuge(it))
@@ -153,7 +172,7 @@ pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
     for (at, own @ (offer, _)) in pools.iter().enumerate().filter(|(_, it)| it.0.accepted() < 1.0) {
         let is_peer = |it: &(Offer, f64)| {
             (rank(it) == rank(own) || (offer.sheds_errors && it.0.is_refuge))
-                && it.0.standing <= offer.standing
+                && it.0.preference <= offer.preference
         };
         let most =
             pools.iter().filter(|it| is_peer(it)).map(|it| it.0.accepted()).fold(0.0, f64::max);

@@ -1,0 +1,231 @@
+//! Runs the stages of the decision for one name: collect the facts, judge them, and build a view of each pool.
+
+use super::candidate::Candidate;
+use super::cause;
+use super::facts::{self, Facts, Role, UsedPool};
+use super::judge::{NameRules, judge};
+use super::lineup::{self, Lineup};
+use super::rulings::rulings;
+use crate::compile::pool::rulings::Rulings;
+use crate::compile::pool_view::PoolView;
+use crate::compile::{AnswerSource, Group};
+use geo::Continent;
+use gslb_model::{AllDown, DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId};
+use gslb_state::{Feature, State};
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+/// Everything by which the views of one state can differ.
+#[derive(PartialEq, Eq, Hash)]
+struct ViewKey {
+    pool: PoolId,
+    is_resolved: bool,
+    rulings: Rulings,
+    /// The regions that precede all others.
+    chosen: Vec<RegionId>,
+    /// The regions to which clients fail open only if they may get no other one.
+    long_failed: Vec<RegionId>,
+}
+
+/// The views that names share.
+#[derive(Default)]
+pub(in crate::compile) struct Views(HashMap<ViewKey, Arc<PoolView>>);
+
+impl Views {
+    fn get_or_build(&mut self, state: &State, pool: &Arc<Pool>, key: ViewKey) -> Arc<PoolView> {
+        let view = self.0.entry(key).or_insert_with_key(|key| {
+            let view = PoolView::with_rulings(state, pool, key.is_resolved, &key.rulings);
+            Arc::new(view.ranking_last(&key.long_failed).preferring(state, &key.chosen))
+        });
+        Arc::clone(view)
+    }
+}
+
+/// The work on one queried name, including the names behind its aliases.
+pub(super) struct Evaluation<'s, 'v> {
+    pub(super) state: &'s State,
+    views: &'v mut Views,
+    /// The nested names that are being decided, outermost first.
+    pub(super) path: Vec<&'s DnsName>,
+    /// The number of names that were decided behind the current outermost alias.
+    pub(super) steps: usize,
+    /// Whether the facts include the settings that reports name as causes.
+    pub(super) needs_causes: bool,
+    /// The continent of the clients for which the name is decided.
+    pub(super) continent: Option<Continent>,
+    /// The continents that cannot reach a candidate.
+    pub(super) detours: BTreeSet<Continent>,
+}
+
+/// The result for one group of a name.
+pub(super) struct Decided<'s> {
+    pub(super) lineup: Lineup,
+    /// Empty if there was nothing to decide.
+    pub(super) candidates: Vec<Candidate<'s>>,
+}
+
+impl<'s, 'v> Evaluation<'s, 'v> {
+    pub(super) fn new(state: &'s State, views: &'v mut Views) -> Self {
+        Self {
+            state,
+            views,
+            path: Vec::new(),
+            steps: 0,
+            needs_causes: false,
+            continent: None,
+            detours: BTreeSet::new(),
+        }
+    }
+
+    /// Decides how a group uses its pools. Returns `None` if a pool does not exist. `flattens` is set if the client gets
+    /// addresses, from this name or from an outer one.
+    pub(super) fn decide(&mut self, group: Group<'s>, flattens: bool) -> Option<Decided<'s>> {
+        let state = self.state;
+        let policy = group.policy.and_then(|id| state.config.policies.get(id));
+        let fallback_pool =
+            policy.and_then(|policy| state.config.pools.get(policy.all_down.pool()?));
+        let members = lineup::members(state, group)?;
+
+        // The candidates of all pools are judged together, so that one pool can replace another.
+        let mut pools = Vec::new();
+        for member in &members {
+            let is_canary = member.is_canary;
+            pools.push(UsedPool { pool: member.pool, role: Role::Regular, is_canary });
+        }
+        if let Some(pool) = fallback_pool {
+            pools.push(UsedPool { pool, role: Role::Fallback, is_canary: false });
+        }
+        let candidates = self.candidates(&pools, policy.map(Arc::as_ref), flattens);
+
+        // Each pool then gets a view with its part of the result.
+        let outage_ms = state.total_failure_ms(members.iter().map(|member| member.pool.as_ref()));
+        let mut view_of = |pool: &Arc<Pool>, order: Option<&Failover>| {
+            let key = ViewKey {
+                pool: pool.id.clone(),
+                is_resolved: group.is_resolved,
+                rulings: rulings(&candidates, pool, group.is_resolved),
+                chosen: chosen_regions(state, pool, order),
+                long_failed: match outage_ms {
+                    Some(outage_ms) => state.long_failed_regions(pool, outage_ms),
+                    None => Vec::new(),
+                },
+            };
+            self.views.get_or_build(state, pool, key)
+        };
+        let fallback = fallback_pool.map(|pool| view_of(pool, None));
+        let order = manual_order(policy.map(Arc::as_ref));
+        let mut sources = Vec::new();
+        for member in members {
+            let view = view_of(member.pool, order);
+            let source = AnswerSource { policy: policy.cloned(), view, fallback: fallback.clone() };
+            sources.push((member, source));
+        }
+
+        Some(Decided { lineup: Lineup::new(sources), candidates })
+    }
+
+    /// Collects and judges the candidates of a name's pools. Returns none if there is nothing to decide, which is the
+    /// usual case.
+    pub(super) fn candidates(
+        &mut self,
+        pools: &[UsedPool<'s>],
+        policy: Option<&Policy>,
+        flattens: bool,
+    ) -> Vec<Candidate<'s>> {
+        let state = self.state;
+        let has_manual_failback = manual_order(policy).is_some();
+        let single_site = match pools.first() {
+            Some(first) if has_manual_failback => state.single_site(first.pool),
+            _ => None,
+        };
+        if single_site.is_none() && !self.needs_candidates(pools) {
+            return Vec::new();
+        }
+
+        // The standbys of a single site are no alternative, so they are not judged.
+        let mut eligible = Vec::new();
+        let mut standbys = Vec::new();
+        for &used in pools {
+            let site = if used.role == Role::Regular { single_site } else { None };
+            for own in self.endpoints(used, policy) {
+                match site {
+                    None => eligible.extend(self.addresses(own, flattens)),
+                    Some(site) if *site == own.entry.region => {
+                        eligible.extend(self.addresses(own.at_single_site(state), flattens));
+                    }
+                    Some(_) => standbys.extend(self.addresses(own, flattens)),
+                }
+            }
+        }
+
+        let rules = NameRules {
+            audiences: policy.map_or_else(|| [None].into(), Policy::audiences),
+            all_down: policy.map_or(&AllDown::All, |policy| &policy.all_down),
+            has_manual_failback,
+            is_nested: !self.path.is_empty(),
+            compares_severities: state.steers_with(Feature::AutoDegrade),
+        };
+        let mut candidates = judge(eligible, &rules);
+        candidates.extend(standbys.into_iter().map(Candidate::undecided));
+        candidates
+    }
+
+    /// Returns whether a report or an outer name reads the candidates, or the states of the endpoints alone may not give
+    /// the right answers.
+    fn needs_candidates(&self, pools: &[UsedPool<'_>]) -> bool {
+        if self.needs_causes || !self.path.is_empty() {
+            return true;
+        }
+
+        // A check that has broken in several pools is visible only to the whole name.
+        let down = pools.iter().filter(|used| self.state.is_down_unconfirmed(used.pool));
+        if pools.len() > 1 && down.count() > 1 {
+            return true;
+        }
+        pools.iter().any(|used| facts::needs_judging(self.state, used.pool))
+    }
+
+    /// Returns the facts about the endpoints of one pool, with the causes for reports and the pool's election.
+    fn endpoints(&self, used: UsedPool<'s>, policy: Option<&Policy>) -> Vec<Facts<'s>> {
+        let state = self.state;
+        let has_manual_failback = manual_order(policy).is_some();
+        let mut endpoints = facts::endpoints(state, used, has_manual_failback);
+
+        if self.needs_causes {
+            for facts in &mut endpoints {
+                facts.setting = cause::of_settings(state, facts, has_manual_failback);
+            }
+        }
+        if used.pool.expects_one() {
+            let leader = offered_leader(state, used.pool, policy);
+            for facts in &mut endpoints {
+                *facts = facts.in_election(state, leader);
+            }
+        }
+        endpoints
+    }
+}
+
+/// Returns the failover order of a policy with manual failback.
+fn manual_order(policy: Option<&Policy>) -> Option<&Failover> {
+    policy?.failover().filter(|failover| failover.is_manual())
+}
+
+/// Returns the leader that a name answers with. A declared `all_down` replaces the last leader after a minute.
+fn offered_leader<'p>(
+    state: &State,
+    pool: &'p Pool,
+    policy: Option<&Policy>,
+) -> Option<&'p Endpoint> {
+    let leader = state.leader(pool)?;
+    let declares_all_down = policy.is_some_and(|policy| policy.all_down.is_declared());
+    if declares_all_down && state.has_leader_lapsed(leader) { None } else { Some(leader) }
+}
+
+/// Returns the regions that precede all others, because of an election or a switchover in the manual failover `order`.
+fn chosen_regions(state: &State, pool: &Pool, order: Option<&Failover>) -> Vec<RegionId> {
+    if pool.expects_one() {
+        return Vec::from_iter(state.leader(pool).map(|leader| leader.region.clone()));
+    }
+    order.map(|order| state.chosen_tier(pool, order)).unwrap_or_default()
+}

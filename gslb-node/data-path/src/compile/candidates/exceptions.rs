@@ -1,0 +1,98 @@
+//! The exceptions to the order of preference, by their names in `docs/behaviour.md`.
+//!
+//! Each function returns whether its exception applies, in which case clients keep an endpoint that the ranks alone
+//! would take from them. The exceptions *probe pause* and *own network* are in the state crate, because they keep the
+//! results of probes from becoming facts.
+
+use super::candidate::Candidate;
+use super::facts::{Guard, UnconfirmedFailure};
+use super::judge::{Alternatives, NameRules, Refuges, Remainder};
+use gslb_model::Pool;
+use gslb_state::{Degradation, State};
+
+/// Keeps a failed candidate that the mass-failure brake holds, because its check may be broken.
+///
+/// The clients leave if the failure is confirmed and they have an alternative. They also leave a region in which nothing
+/// passes, if the same monitor passes elsewhere.
+pub(super) fn brake<'s>(candidate: &Candidate<'s>, alternatives: &Alternatives<'s>) -> bool {
+    let Some(UnconfirmedFailure::Brake(held)) = candidate.unconfirmed() else { return false };
+    if held.is_confirmed {
+        !alternatives.exist()
+    } else {
+        !alternatives.prove_check_of(candidate.facts())
+    }
+}
+
+/// Keeps all failures that the brake holds in a name with manual failback, while any of its own candidates would remain.
+///
+/// Only an operator can reverse a switch. A switch that is not in the committed health would not wait for that
+/// failback. Without a remaining candidate, the clients get `all_down`, which is no switch.
+pub(super) fn manual_failback<'s>(
+    family: &[&mut Candidate<'s>],
+    rules: &NameRules<'_>,
+    alternatives: &Alternatives<'s>,
+) -> bool {
+    if !rules.has_manual_failback {
+        return false;
+    }
+    let mut own = family.iter().filter(|candidate| !candidate.is_fallback());
+    own.any(|candidate| candidate.works() || (candidate.is_up() && brake(candidate, alternatives)))
+}
+
+/// Treats a working standby as failed while the active site has time to recover from a failure of all regions. This is
+/// part of the exception for manual failback.
+pub(super) fn standby_waits(candidate: &Candidate<'_>) -> bool {
+    candidate.facts().is_held_back && candidate.is_up() && !candidate.is_fallback()
+}
+
+/// Keeps the clients of a degraded candidate, because the healthy candidates could not serve them all.
+///
+/// That is so if less than a third of the working candidates are healthy, or if the only healthy ones are in a canary
+/// pool. A canary takes clients only from its own pool. Candidates without a monitor count for nothing.
+pub(super) fn overload<'s>(candidate: &Candidate<'s>, refuges: &Refuges<'_, 's>) -> bool {
+    let has_too_few_healthy = refuges.healthy * 3 < refuges.working;
+    let has_refuge =
+        refuges.has_regular_pool || refuges.canary_pools.contains(candidate.facts().home.pool);
+    has_too_few_healthy || !has_refuge
+}
+
+/// Ignores a degradation in a pool for a while, because moving clients for this cause has spread the problem.
+pub(super) fn undone_move(state: &State, pool: &Pool, cause: Degradation) -> bool {
+    state.undone_move(&pool.id, cause).is_some()
+}
+
+/// Leaves an endpoint with failing requests a small share of its answers, because only requests can show its recovery.
+pub(super) fn trial(cause: Degradation) -> bool {
+    cause == Degradation::RequestErrors
+}
+
+/// Ignores the IPv6 candidates `behind` an alias, because resolvers use one CNAME for both address families.
+///
+/// This applies if the name answers with CNAME records, some IPv4 candidate of the name is up, and the alias leads to
+/// IPv4 candidates too.
+pub(super) fn alias(behind: &[Candidate<'_>], is_cname: bool, name_has_ipv4: bool) -> bool {
+    is_cname && name_has_ipv4 && behind.iter().any(|candidate| !candidate.facts().is_ipv6())
+}
+
+/// Keeps a candidate that only an isolated node finds down, because the majority probably still serves it.
+///
+/// Such a failure never switches a name with manual failback. Without any reply from the endpoint, it does not select a
+/// declared `all_down` either.
+pub(super) fn likely_majority(
+    candidate: &Candidate<'_>,
+    guard: Guard,
+    remainder: &Remainder<'_>,
+) -> bool {
+    remainder.rules.has_manual_failback
+        || (guard == Guard::Silence && remainder.selects_all_down(candidate))
+}
+
+/// Keeps the last leader of an election while no server passes, because a new leader usually follows within seconds.
+///
+/// The clients leave only for a working candidate, and never if the name has manual failback. A declared `all_down`
+/// follows after a minute, when the name no longer offers that leader.
+pub(super) fn last_leader(candidate: &Candidate<'_>, remainder: &Remainder<'_>) -> bool {
+    remainder.rules.has_manual_failback
+        || !remainder.has_working_candidate
+        || remainder.selects_all_down(candidate)
+}

@@ -1,0 +1,247 @@
+//! Reads the facts about each endpoint of a pool from the state.
+
+use super::{Facts, Guard, Home, Role, UnconfirmedFailure, UsedPool, Withdrawal};
+use crate::compile::candidates::exceptions;
+use crate::compile::pool::rulings::Grade;
+use crate::steer::Avoidance;
+use gslb_model::{Endpoint, Pool, RegionId};
+use gslb_state::health::AvoidedEndpoints;
+use gslb_state::{
+    Degradation, Dial, EndpointState, Feature, Health, OverrideKind, RegionInPool, State,
+    StateSource,
+};
+use std::collections::BTreeMap;
+
+/// Returns whether a name could treat any endpoint of a pool differently from its state.
+pub(in crate::compile::candidates) fn needs_judging(state: &State, pool: &Pool) -> bool {
+    pool.expects_one() || pool.endpoints.iter().any(|endpoint| is_in_doubt(state, pool, endpoint))
+}
+
+fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
+    let is_impaired =
+        state.health.agreed.get(&endpoint.id).is_some_and(|health| {
+            health.degraded.is_some() || health.avoided_paths().next().is_some()
+        });
+    is_impaired
+        || state.steered_target(endpoint).is_some()
+        || state.degraded_addresses.contains_key(&endpoint.id)
+        || unconfirmed_failure(state, endpoint).is_some()
+        || state.is_held_back(&pool.id, &endpoint.region)
+        || withdrawal(state, pool, endpoint).is_some()
+}
+
+/// Returns the facts about each endpoint of a pool, still without addresses.
+pub(in crate::compile::candidates) fn endpoints<'s>(
+    state: &'s State,
+    used: UsedPool<'s>,
+    has_manual_failback: bool,
+) -> Vec<Facts<'s>> {
+    let pool = used.pool;
+    let reader = PoolReader {
+        state,
+        used,
+        has_manual_failback,
+        regions: state.regions_in(pool),
+        avoided: state.avoided(pool),
+    };
+    let endpoints = pool.endpoints.iter().zip(state.endpoint_states(pool));
+    endpoints.map(|(entry, with_nesting)| reader.facts(entry, with_nesting)).collect()
+}
+
+/// The values that all endpoints of a pool share.
+struct PoolReader<'s> {
+    state: &'s State,
+    used: UsedPool<'s>,
+    has_manual_failback: bool,
+    regions: BTreeMap<&'s RegionId, RegionInPool>,
+    avoided: AvoidedEndpoints,
+}
+
+impl<'s> PoolReader<'s> {
+    /// Collects the facts about an endpoint. `with_nesting` is its state if the steered name behind it counts too.
+    fn facts(&self, entry: &'s Endpoint, with_nesting: EndpointState) -> Facts<'s> {
+        let state = self.state;
+        let pool = self.used.pool;
+
+        // The state has applied a site's weight 0 without regard to fences, so the name judges that weight again.
+        let (own_state, source) = state.state_without_nesting(pool, entry);
+        let withdrawal = withdrawal(state, pool, entry);
+        let entry_state = if source == StateSource::SiteWeight && withdrawal.is_some() {
+            EndpointState::Up
+        } else if own_state > EndpointState::Sick {
+            with_nesting
+        } else {
+            own_state
+        };
+
+        let region = self.regions.get(&entry.region);
+        let is_region_up = region.is_some_and(RegionInPool::is_up);
+        let role = if is_region_up || source == StateSource::SiteWeight {
+            self.used.role
+        } else {
+            self.used.role.max(Role::BelowMinHealthy)
+        };
+
+        // `force up` overrules every result of the probes.
+        let health = state.health.agreed.get(&entry.id);
+        let is_forced_up = state.is_forced_up(pool, entry);
+        let (degradation, unconfirmed) = if is_forced_up {
+            (None, None)
+        } else {
+            let degraded = health.and_then(|health| health.degraded);
+            (degraded.map(|degraded| degraded.cause), unconfirmed_failure(state, entry))
+        };
+        let degraded = degradation.map_or(Avoidance::None, |cause| avoidance(state, pool, cause));
+        let is_avoided_in_pool = self.avoided.contains_key(&entry.id);
+        let avoidance = if is_avoided_in_pool { degraded } else { Avoidance::None };
+
+        let has_passed = health.is_some_and(|health| health.up && health.has_verdict());
+        let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
+        Facts {
+            pool,
+            entry,
+            entry_state,
+            is_held_back: self.has_manual_failback && state.is_held_back(&pool.id, &entry.region),
+            origin: entry,
+            home: Home { pool: &pool.id, region: &entry.region },
+            address: None,
+            is_nested: false,
+            is_offered: true,
+            check: pool.monitor_of(entry),
+            passes: has_passed && !state.held.contains_key(&entry.id),
+            failed_ms,
+            hides_failure: is_forced_up && failed_ms.is_some(),
+            unbraked_failure: health.filter(|health| self.may_be_broken_check(health, source)),
+            unconfirmed,
+            degraded,
+            severity: degradation.map(Degradation::severity),
+            path: None,
+            role,
+            is_canary: self.used.is_canary,
+            has_weight_0: region.is_some_and(|region| region.dial == Dial::ZERO),
+            withdrawal,
+            setting: None,
+            grade: Grade { state: entry_state, avoidance, ..Grade::UP },
+        }
+    }
+
+    /// Returns whether an endpoint has a committed failure that a broken check could explain. That needs a pool with a
+    /// brake, and an endpoint whose state comes from its probes.
+    fn may_be_broken_check(&self, health: &Health, source: StateSource) -> bool {
+        if self.used.pool.brake.percent() >= 100 || source != StateSource::Probes {
+            return false;
+        }
+        if self.state.steers_with(Feature::JudgedChecks) {
+            health.unconfirmed_until_ms.is_some()
+        } else {
+            // Older format generations mark no failure. The brake cannot judge a pool with only one region.
+            !health.up && self.regions.len() == 1
+        }
+    }
+}
+
+/// Returns how much of its traffic an endpoint or address should lose because of a degradation.
+pub(super) fn avoidance(state: &State, pool: &Pool, cause: Degradation) -> Avoidance {
+    if exceptions::undone_move(state, pool, cause) {
+        Avoidance::None
+    } else if exceptions::trial(cause) {
+        Avoidance::Trial
+    } else {
+        Avoidance::Full
+    }
+}
+
+fn unconfirmed_failure(state: &State, endpoint: &Endpoint) -> Option<UnconfirmedFailure> {
+    let id = &endpoint.id;
+    if state.is_offline(endpoint) {
+        return Some(UnconfirmedFailure::Uplink);
+    }
+    if let Some(held) = state.held.get(id) {
+        return Some(UnconfirmedFailure::Brake(*held));
+    }
+    if !state.is_guarded(id) {
+        return None;
+    }
+    let has_replied = state.degradation_of(&id.into()) == Some(Degradation::GuardedFailure);
+    Some(UnconfirmedFailure::Guarded(if has_replied { Guard::Failure } else { Guard::Silence }))
+}
+
+/// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none.
+fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdrawal> {
+    if !state.steers_with(Feature::WholeNames) {
+        return None;
+    }
+
+    // The state skips a drill in a pool that has no other region, but the name may have another pool.
+    let skipped_drill = state.drills.running.values().find(|drill| {
+        endpoint.regions().any(|region| {
+            drill.applies_to(&pool.id, region) && state.drill_on(&pool.id, region).is_none()
+        })
+    });
+    let has_site_weight_0 =
+        endpoint.site.as_ref().is_some_and(|site| state.has_runtime_weight_0(&pool.id, site));
+    let is_deleted = state.kept_addresses.contains_key(&endpoint.id)
+        && state.current_addresses(endpoint).is_some_and(|addresses| addresses.is_empty());
+
+    let withdrawals = [
+        skipped_drill.map(|drill| Withdrawal { source: StateSource::Drill, kept: drill.keep }),
+        has_site_weight_0.then_some(Withdrawal::complete(StateSource::SiteWeight)),
+        is_deleted.then_some(Withdrawal::complete(StateSource::Deleted)),
+    ];
+    withdrawals.into_iter().flatten().min_by_key(|withdrawal| withdrawal.kept)
+}
+
+impl Facts<'_> {
+    /// Returns the facts for the active site of a name with `single_site`, where drains, drills and weights do not count.
+    pub(in crate::compile::candidates) fn at_single_site(self, state: &State) -> Self {
+        let Self { pool, entry, .. } = self;
+        let entry_state = state.state_at_single_site(pool, entry);
+        let is_site_up = state.site(pool, &entry.region).is_up();
+        let withdrawal =
+            self.withdrawal.filter(|withdrawal| withdrawal.source == StateSource::Deleted);
+        let is_taken_out = entry_state > EndpointState::Sick || withdrawal.is_some();
+        let facts = Self {
+            entry_state,
+            role: if is_site_up { Role::Regular } else { Role::BelowMinHealthy },
+            has_weight_0: false,
+            withdrawal,
+            setting: if is_taken_out { self.setting } else { None },
+            grade: Grade { state: entry_state, ..self.grade },
+            ..self
+        };
+
+        // Without the drain of the endpoint, the `force up` of its region counts again.
+        if state.is_forced(pool, entry, OverrideKind::ForceUp) {
+            Self { unconfirmed: None, hides_failure: !state.health.is_up(&entry.id), ..facts }
+        } else {
+            facts
+        }
+    }
+
+    /// Returns the facts for a pool with `expect = "one"`. Only its `leader` is up, whatever the drains, drills and
+    /// weights are.
+    pub(in crate::compile::candidates) fn in_election(
+        self,
+        state: &State,
+        leader: Option<&Endpoint>,
+    ) -> Self {
+        let facts = Self {
+            unconfirmed: None,
+            role: Role::Regular,
+            has_weight_0: false,
+            withdrawal: None,
+            setting: None,
+            ..self
+        };
+
+        if leader.is_none_or(|leader| leader.id != self.entry.id) {
+            let cause = Some(StateSource::NotLeader);
+            let grade = Grade { state: EndpointState::Sick, cause, ..Grade::UP };
+            return Self { entry_state: EndpointState::Sick, grade, ..facts };
+        }
+
+        let has_failed = !state.election(self.entry).passes() || state.is_guarded(&self.entry.id);
+        let unconfirmed = has_failed.then_some(UnconfirmedFailure::Guarded(Guard::LastLeader));
+        Self { entry_state: EndpointState::Up, unconfirmed, grade: Grade::UP, ..facts }
+    }
+}

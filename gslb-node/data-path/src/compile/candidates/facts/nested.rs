@@ -1,0 +1,210 @@
+//! An alias to a steered name. That *inner* name decides first, and its result becomes the facts of the outer name.
+
+use super::{Facts, Role, Withdrawal};
+use crate::compile::Group;
+use crate::compile::candidates::candidate::Candidate;
+use crate::compile::candidates::evaluation::Evaluation;
+use crate::compile::pool::rulings::Grade;
+use crate::compile::prediction::Outlook;
+use crate::steer::{Avoidance, RegionStatus, TRIAL_PER_MILLE};
+use gslb_model::limits::NESTED_ALIASES_MAX;
+use gslb_model::{DnsName, PoolId, SteeredName};
+use gslb_state::{Dial, EndpointState, Feature, State, StateSource};
+use std::collections::BTreeSet;
+
+/// The largest share of any client's answers that a candidate on trial gets, with room for rounding.
+const TRIAL_SHARE_LIMIT: f64 = (TRIAL_PER_MILLE + 1) as f64 / 1e3;
+
+impl<'s> Evaluation<'s, '_> {
+    /// Decides the steered name behind `alias`, and returns its candidates, followed by its fallback addresses. Returns
+    /// `None` for a loop, and if the alias must not reveal any address of the name.
+    pub(super) fn nested_candidates(
+        &mut self,
+        name: &'s DnsName,
+        alias: &Facts<'s>,
+        flattens: bool,
+    ) -> Option<Vec<Facts<'s>>> {
+        let state = self.state;
+        let steered = state.config.names.get(name)?;
+        // Any client can get the alias, so pools with `sources` do not count.
+        steered.public_pools().next()?;
+
+        self.steps = if self.path.is_empty() { 0 } else { self.steps + 1 };
+        if (flattens && has_fence(state, steered)) || self.is_loop(name, alias) {
+            return None;
+        }
+        geo::checkpoint::step();
+
+        let group = Group::all_of(steered, state.config.resolves_aliases(steered)).next()?;
+        self.path.push(name);
+        let decided = self.decide(group, flattens || group.is_resolved);
+        self.path.pop();
+        let decided = decided?;
+
+        // The outlook shows which candidates the inner name's policy gives to some client.
+        let outlook = Outlook::new(state, group, decided.lineup)?;
+        let (shares, fallback_addresses) = outlook.largest_shares();
+        let inner_name = InnerName::new(state, alias, &decided.candidates, flattens);
+        let mut found = Vec::new();
+        for candidate in &decided.candidates {
+            let facts = candidate.as_facts();
+            let id = &facts.entry.id;
+            let share = shares.get(&(id, facts.address)).or_else(|| shares.get(&(id, None)));
+            found.push(inner_name.offer(facts, region_of(&outlook, &facts)?, share.copied()));
+        }
+
+        // The dial of an alias covers both families, so it cannot move the clients of only one. A withdrawal can.
+        if flattens && found.iter().any(|facts| facts.is_offered && !facts.has_weight_0) {
+            for facts in found.iter_mut().filter(|facts| facts.grade.dial == Dial::ZERO) {
+                facts.withdrawal = Some(Withdrawal::complete(StateSource::SiteWeight));
+            }
+        }
+
+        found.extend(fallback_addresses.into_iter().map(|address| alias.as_fallback().at(address)));
+        Some(found)
+    }
+
+    /// Returns whether following an alias to `name` would never end. The state finds the loops among regular pools. The
+    /// path and the number of steps also limit those through fallback pools.
+    fn is_loop(&self, name: &DnsName, alias: &Facts<'_>) -> bool {
+        self.path.contains(&name)
+            || self.steps > 2 * NESTED_ALIASES_MAX
+            || self.state.nested_failure(alias.pool, alias.entry) == Some(StateSource::AliasLoop)
+    }
+}
+
+fn has_fence(state: &State, name: &SteeredName) -> bool {
+    let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
+    policy.is_some_and(|policy| policy.has_fence())
+}
+
+/// Returns the status of a candidate's region in the inner name.
+fn region_of<'o>(outlook: &'o Outlook, facts: &Facts<'_>) -> Option<&'o RegionStatus> {
+    let mut views = outlook.sources().map(|source| &source.view).chain(&outlook.source.fallback);
+    let view = views.find(|view| view.pool.id == facts.pool.id)?;
+    let position = view.regions.binary_search_by(|region| region.id.cmp(&facts.entry.region));
+    view.status.get(position.ok()?)
+}
+
+/// What all candidates of an inner name have in common.
+struct InnerName<'s> {
+    /// Whether the outer name returns the addresses themselves, instead of a CNAME.
+    is_flattened: bool,
+    /// Whether the weights and ramps of the inner name also move the clients of the outer name.
+    passes_traffic_on: bool,
+    is_behind_manual_failback: bool,
+    /// The pools with an address that a flattened answer avoids.
+    pools_with_avoided: BTreeSet<&'s PoolId>,
+}
+
+impl<'s> InnerName<'s> {
+    fn new(
+        state: &State,
+        alias: &Facts<'_>,
+        candidates: &[Candidate<'s>],
+        is_flattened: bool,
+    ) -> Self {
+        let mut pools_with_avoided = BTreeSet::new();
+        for candidate in candidates {
+            if is_flattened && candidate.avoidance() != Avoidance::None {
+                pools_with_avoided.insert(candidate.facts().home.pool);
+            }
+        }
+        Self {
+            is_flattened,
+            passes_traffic_on: state.steers_with(Feature::WholeNames),
+            is_behind_manual_failback: state.has_manual_failback(&alias.pool.id),
+            pools_with_avoided,
+        }
+    }
+
+    /// Adds what the inner name's policy does with a candidate in `region`. `share` is the largest share of any client's
+    /// answers that contain the candidate, or `None` if no client gets it.
+    fn offer(&self, mut facts: Facts<'s>, region: &RegionStatus, share: Option<f64>) -> Facts<'s> {
+        if !region.up {
+            facts.role = facts.role.max(Role::BelowMinHealthy);
+        }
+        // A canary replaces only the addresses of its own pool.
+        facts.grade.is_refuge =
+            !facts.is_canary || self.pools_with_avoided.contains(facts.home.pool);
+
+        let mut is_given = share.is_some();
+        if self.passes_traffic_on {
+            // A partial failure within the inner name must not split the clients of an active site.
+            let capacity =
+                if self.is_behind_manual_failback { Dial::WHOLE } else { region.capacity };
+            facts.grade.kept = facts.grade.kept.min(region.kept_per_mille.max(1));
+            facts.grade.dial = facts.grade.dial.min(region.dial.times(capacity));
+        } else if self.is_flattened {
+            // Until the upgrade is finished, a healthy standby keeps the clients that flattening has given it.
+            is_given |= facts.can_take_over() && facts.grade.avoidance == Avoidance::None;
+        }
+
+        // A trial within the inner name is no reason to avoid its CNAME.
+        let is_on_trial = facts.grade.avoidance == Avoidance::Trial
+            && share.is_none_or(|share| share < TRIAL_SHARE_LIMIT);
+        facts.is_offered &= is_given && (self.is_flattened || !is_on_trial);
+        facts
+    }
+}
+
+impl Facts<'_> {
+    /// Returns the facts about a fallback address of the name behind this alias. No check covers such an address.
+    fn as_fallback(&self) -> Self {
+        Self {
+            check: None,
+            passes: false,
+            unconfirmed: None,
+            role: Role::Fallback,
+            grade: Grade::UP,
+            ..*self
+        }
+    }
+
+    /// Turns a candidate of an inner name into one of the outer name. The worse of the two facts counts.
+    pub(super) fn behind(self, alias: &Self) -> Self {
+        // The probes of the alias do not reach the fallback of the inner name.
+        let is_unprobed = self.role == Role::Fallback && alias.entry_state <= EndpointState::Sick;
+        let alias_state = if is_unprobed { EndpointState::Up } else { alias.entry_state };
+        let alias_failure = if is_unprobed { None } else { alias.unconfirmed };
+        let is_alias_up = alias_state == EndpointState::Up;
+
+        // For the outer name, an endpoint that is drained in the inner name has simply failed.
+        let grade = Grade {
+            state: alias_state.max(self.grade.state.min(EndpointState::Sick)),
+            cause: (is_alias_up && !self.can_take_over()).then_some(StateSource::SteeredName),
+            avoidance: self.grade.avoidance.max(alias.grade.avoidance),
+            is_reserve: self.role != Role::Regular,
+            ..self.grade
+        };
+        Self {
+            pool: alias.pool,
+            entry: alias.entry,
+            entry_state: alias.entry_state,
+            is_held_back: alias.is_held_back,
+            is_nested: true,
+            check: self.check.or(alias.check),
+            unbraked_failure: if is_alias_up { self.unbraked_failure } else { None },
+            unconfirmed: self.unconfirmed.or(alias_failure),
+            degraded: self.degraded.max(alias.degraded),
+            severity: self.severity.max(alias.severity),
+            role: self.role.max(alias.role),
+            is_canary: self.is_canary || alias.is_canary,
+            has_weight_0: self.has_weight_0 || alias.has_weight_0,
+            withdrawal: self.withdrawal.or(alias.withdrawal),
+            setting: self.setting.into_iter().chain(alias.setting).min(),
+            grade,
+            ..self
+        }
+    }
+
+    /// Like [`Self::behind`], for an alias that is forced up. The inner name then only selects the addresses.
+    pub(super) fn behind_forced_up(self, alias: &Self) -> Self {
+        Self {
+            address: self.address,
+            is_offered: self.is_offered,
+            hides_failure: alias.hides_failure || self.hides_failure,
+            ..*alias
+        }
+    }
+}

@@ -1,0 +1,148 @@
+//! Combines the judged candidates of a name into one ruling for each endpoint of a pool.
+
+use super::candidate::Candidate;
+use super::exceptions;
+use super::facts::UnconfirmedFailure;
+use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
+use crate::steer::Avoidance;
+use gslb_model::limits::ALIAS_ADDRESSES_MAX;
+use gslb_model::{Pool, Target};
+use gslb_state::sites::PathState;
+use gslb_state::{Dial, EndpointState, StateSource};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// Returns the rulings for one pool of a name. `candidates` has those of all its pools, and the candidates of one
+/// endpoint are adjacent. `is_resolved` is set if the name replaces aliases with their addresses.
+pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bool) -> Rulings {
+    let name_has_ipv4 = candidates.iter().any(is_served_over_ipv4);
+
+    let mut rulings = BTreeMap::new();
+    for behind in candidates.chunk_by(|a, b| a.facts().entry.id == b.facts().entry.id) {
+        let Some(first) = behind.first().map(Candidate::facts) else { continue };
+        if first.pool.id != pool.id {
+            continue;
+        }
+
+        // An endpoint keeps its own state, unless a nested name or the decision has changed it.
+        let mut whole = grade_of_endpoint(behind, is_resolved, name_has_ipv4);
+        if !first.is_nested && whole.cause.is_none() {
+            whole.state = first.entry_state;
+        }
+        let addresses = if is_resolved {
+            grades_of_addresses(behind, first.is_nested)
+        } else {
+            BTreeMap::new()
+        };
+        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses });
+    }
+    Rulings(rulings)
+}
+
+fn is_served_over_ipv4(candidate: &Candidate<'_>) -> bool {
+    candidate.is_up() && candidate.facts().is_offered && !candidate.facts().is_ipv6()
+}
+
+/// Returns the grade of an endpoint as a whole, from the candidates `behind` it.
+fn grade_of_endpoint(behind: &[Candidate<'_>], is_resolved: bool, name_has_ipv4: bool) -> Grade {
+    let ignores_ipv6 = exceptions::alias(behind, !is_resolved, name_has_ipv4);
+    let mut grades = Vec::new();
+    for candidate in behind {
+        let facts = candidate.facts();
+        if facts.is_offered && !(ignores_ipv6 && facts.is_ipv6()) {
+            grades.push(final_grade(candidate));
+        }
+    }
+    let mut whole = joined(&grades, is_resolved);
+
+    // IPv6 addresses without a replacement must not keep the IPv4 clients of their alias.
+    let ipv4 = behind.iter().filter(|candidate| is_served_over_ipv4(candidate));
+    if let Some((_, dial)) = Grade::accepted(ipv4.map(Candidate::grade)) {
+        whole.dial = dial;
+    }
+    whole
+}
+
+/// Returns the grade of each offered address `behind` an endpoint. An address that occurs twice gets its better state.
+/// A nested name contributes only its first [`ALIAS_ADDRESSES_MAX`] addresses.
+fn grades_of_addresses(behind: &[Candidate<'_>], is_nested: bool) -> BTreeMap<IpAddr, Grade> {
+    let mut grades: BTreeMap<IpAddr, Grade> = BTreeMap::new();
+    for candidate in behind.iter().filter(|candidate| candidate.facts().is_offered) {
+        let Some(address) = candidate.facts().address else { continue };
+        let grade = final_grade(candidate);
+        let is_stored = match grades.get(&address) {
+            Some(known) => grade.state < known.state,
+            None => !is_nested || grades.len() < ALIAS_ADDRESSES_MAX,
+        };
+        if is_stored {
+            grades.insert(address, grade);
+        }
+    }
+    grades
+}
+
+/// Returns the grade of a candidate in the form that the view of a pool needs.
+fn final_grade(candidate: &Candidate<'_>) -> Grade {
+    let grade = candidate.grade();
+
+    // A nested name that is down may still return working addresses. They count as failed, but precede real failures.
+    let is_reserve = grade.is_reserve && grade.state == EndpointState::Up;
+    let state = if is_reserve { EndpointState::Sick } else { grade.state };
+
+    let is_healthy =
+        candidate.works() && candidate.facts().check.is_some() && candidate.counts_as_healthy();
+    let can_gain_clients = !candidate.must_not_gain_clients() && grade.dial != Dial::ZERO;
+    let is_refuge = grade.is_refuge && is_healthy && can_gain_clients;
+    Grade { state, is_reserve, is_refuge, service: service(candidate), ..grade }
+}
+
+/// Returns the service that clients get from a candidate if the name gives it to them.
+fn service(candidate: &Candidate<'_>) -> Service {
+    let facts = candidate.facts();
+    let is_kept_despite_failure = matches!(
+        candidate.unconfirmed(),
+        Some(UnconfirmedFailure::Brake(_) | UnconfirmedFailure::Guarded(_))
+    );
+    let is_forced_alias = facts.hides_failure && matches!(facts.entry.target, Target::Alias(_));
+
+    if is_kept_despite_failure || is_forced_alias {
+        Service::Failing
+    } else if candidate.is_fallback() {
+        Service::Fallback
+    } else if facts.path >= Some(PathState::JustBroken) {
+        Service::Unreachable { is_confirmed: facts.path == Some(PathState::Broken) }
+    } else if candidate.severity().is_some() {
+        Service::Degraded
+    } else if facts.is_nested && facts.passes && candidate.works() {
+        Service::Passing
+    } else {
+        Service::Healthy
+    }
+}
+
+/// Joins the grades of an endpoint's candidates. Only those with the best state count. Without any candidate, the
+/// endpoint is down.
+fn joined(grades: &[Grade], is_resolved: bool) -> Grade {
+    let Some(best) = grades.iter().min_by_key(|grade| (grade.state, !grade.is_reserve)) else {
+        let cause = Some(StateSource::SteeredName);
+        return Grade { state: EndpointState::Sick, cause, ..Grade::UP };
+    };
+    let peers = grades.iter().filter(|grade| grade.state == best.state);
+
+    let mut avoidance = Avoidance::None;
+    let mut service = best.service;
+    let mut has_refuge = false;
+    for grade in peers.clone() {
+        avoidance = avoidance.max(grade.avoidance);
+        service = service.max(grade.service);
+        has_refuge |= grade.is_refuge;
+    }
+
+    // Flattening can omit single addresses, but a CNAME leads to all of them.
+    if has_refuge && is_resolved {
+        avoidance = Avoidance::None;
+    }
+    let is_refuge = has_refuge && avoidance == Avoidance::None;
+    let (kept, dial) = Grade::accepted(peers.copied()).unwrap_or((best.kept, best.dial));
+    Grade { avoidance, is_refuge, kept, dial, service, ..*best }
+}
