@@ -3,7 +3,7 @@
 use super::data::{Data, Values};
 use super::steered::{Hosts, Unserved};
 use super::view::{Found, Lookup, View, rebase, records_of};
-use crate::outlook::CHAIN_MAX;
+use crate::outlook::RESOLVER_CNAMES_MAX;
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
 use gslb_model::zone::{lowercase_names, type_number};
@@ -133,7 +133,7 @@ struct Resolver<'v, 's> {
 
 impl Resolver<'_, '_> {
     fn follow(&mut self, name: &DnsName, branch: &Branch) {
-        if self.chain.len() > CHAIN_MAX || self.chain.contains(name) {
+        if self.chain.len() > RESOLVER_CNAMES_MAX || self.chain.contains(name) {
             return self.fail(Failure::Loop, name);
         }
         let is_first = self.chain.is_empty();

@@ -8,7 +8,9 @@ use super::view::{Found, View};
 use crate::compile::pool_view::Kind;
 use crate::compile::{Group, Steered};
 use crate::demand::Tally;
-use crate::outlook::{AnswerQuality, CHAIN_MAX, ClientClass, Outlook, Outlooks, SampleClient};
+use crate::outlook::{
+    AnswerQuality, ClientClass, Outlook, Outlooks, RESOLVER_CNAMES_MAX, SampleClient,
+};
 use gslb_model::endpoint::ProbeHost;
 use gslb_model::host_name::HostName;
 use gslb_model::{Client, DnsName, Endpoint, Target};
@@ -125,7 +127,7 @@ pub fn new_dead_ends(old: &State, new: &State) -> BTreeMap<Destination, BTreeSet
     let [mut before, mut after] = [old, new].map(|state| Resolver::new(state, &failing));
     let (mut known, mut judged, mut pointers) = (BTreeMap::new(), BTreeSet::new(), None);
     // Each round goes one alias further away from the changed names.
-    for _ in 0..=CHAIN_MAX {
+    for _ in 0..=RESOLVER_CNAMES_MAX {
         for name in &next {
             let start = after.start(name);
             if !after.may_fail(&start) {

@@ -40,7 +40,7 @@ pub use losses::still_lost;
 pub use name_servers::Host;
 pub use report::ZoneUsage;
 
-use crate::outlook::CHAIN_MAX;
+use crate::outlook::RESOLVER_CNAMES_MAX;
 use affected::Affected;
 use answers::{Answers, Rrset};
 use gslb_model::DnsName;
@@ -130,7 +130,7 @@ fn compare(old: &State, new: &State, follow: Follow) -> Comparison {
     let (mut judge, mut pointers) = (Judge::new(&old, &new), None);
     let (mut next, mut changed, mut judged) = (names, subtrees, BTreeSet::new());
     // Each round goes one alias further away from the changed names.
-    for _ in 0..=CHAIN_MAX {
+    for _ in 0..=RESOLVER_CNAMES_MAX {
         for name in &next {
             // A name without answers cannot lose any.
             if follow == Follow::Losses && !old.lookup(name).is_answered() {

@@ -4,7 +4,7 @@ use super::pointers::REDIRECTED_MAX;
 use super::*;
 use crate::compile::Steered;
 use crate::demand::{QueryRates, Sample, Tally};
-use crate::outlook::CHAIN_MAX;
+use crate::outlook::RESOLVER_CNAMES_MAX;
 use crate::tests::{sampled_a_query, state, two_regions, with_override};
 use gslb_api::AnswerChanges;
 use gslb_model::record::rtype;
@@ -296,7 +296,7 @@ fn chain_beyond_limit_counts_as_loop() {
         compare_answers(&state(&traffic_file()), &edited(&[("api 60 A 192.0.2.40", &records)]))
             .has_losses()
     };
-    assert_eq!([CHAIN_MAX, CHAIN_MAX + 1].map(is_lost), [false, true]);
+    assert_eq!([RESOLVER_CNAMES_MAX, RESOLVER_CNAMES_MAX + 1].map(is_lost), [false, true]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub use crate::compile::prediction::{
     Answer, AnswerQuality, ClientClass, Outlook, SampleClient, Shares,
 };
 pub(crate) use crate::compile::prediction::{
-    CHAIN_MAX, Outlooks, join_ranks, nested_groups, share_of,
+    Outlooks, RESOLVER_CNAMES_MAX, join_ranks, nested_groups, share_of,
 };
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};

@@ -12,7 +12,7 @@ mod sample_clients;
 pub use answer::{Answer, AnswerQuality};
 pub use groups::{ClientClass, Outlook};
 pub(crate) use groups::{Outlooks, join_ranks};
-pub(crate) use nested::{CHAIN_MAX, nested_groups};
+pub(crate) use nested::{RESOLVER_CNAMES_MAX, nested_groups};
 pub use pool::Shares;
 pub(crate) use pool::share_of;
 pub use sample_clients::SampleClient;

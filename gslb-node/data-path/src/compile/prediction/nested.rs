@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// Maximum number of CNAMEs in a chain. Resolvers give up on a longer chain, as they do on a loop.
-pub(crate) const CHAIN_MAX: usize = 16;
+pub(crate) const RESOLVER_CNAMES_MAX: usize = 16;
 
 /// A steered name that an alias leads to.
 pub(super) struct Nested {
@@ -74,7 +74,7 @@ impl Outlook {
     pub(crate) fn steps(&self, class: &ClientClass) -> (Vec<Step<'_>>, f64) {
         let mut all = Vec::new();
         let mut level = vec![Step { key: None, outlook: self, class: class.clone(), part: 1.0 }];
-        for _ in 0..=CHAIN_MAX {
+        for _ in 0..=RESOLVER_CNAMES_MAX {
             let mut arriving = BTreeMap::<usize, f64>::new();
             for (at, _, part) in level.iter().flat_map(|step| self.departures(step)) {
                 *arriving.entry(at).or_default() += part;
