@@ -7,6 +7,7 @@ use gslb_state::{CheckResult, Checks};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
+/// The records that the clients of one class can get for one kind of query.
 #[derive(Clone, Debug)]
 pub struct Answer<'o> {
     pub kind: Kind,
@@ -40,39 +41,49 @@ pub enum AnswerQuality {
 impl<'o> Answer<'o> {
     /// Combines the answers of several pools, each with its fraction of the queries.
     pub(super) fn mixed(kind: Kind, parts: impl Iterator<Item = (Self, f64)>) -> Self {
-        let (pools, endpoints, addresses) = (Vec::new(), Vec::new(), Vec::new());
-        let mut all = Self {
+        let mut mixed = Self {
             kind,
-            pools,
-            endpoints,
-            addresses,
+            pools: Vec::new(),
+            endpoints: Vec::new(),
+            addresses: Vec::new(),
             all_down: None,
             is_servfail: false,
             rated: BTreeMap::new(),
         };
-        let mut answered = 0.0;
+
+        let mut part_with_endpoints = 0.0;
         for (answer, part) in parts {
-            answered += if answer.endpoints.is_empty() { 0.0 } else { part };
-            all.pools.extend(answer.pools);
-            all.rated.extend(answer.rated);
-            all.endpoints
-                .extend(answer.endpoints.into_iter().map(|(it, share)| (it, share * part)));
-            all.all_down = all.all_down.or(answer.all_down);
-            all.is_servfail |= answer.is_servfail;
-            all.addresses = answer.addresses;
+            if !answer.endpoints.is_empty() {
+                part_with_endpoints += part;
+            }
+            for (endpoint, share) in answer.endpoints {
+                mixed.endpoints.push((endpoint, share * part));
+            }
+            mixed.pools.extend(answer.pools);
+            mixed.rated.extend(answer.rated);
+            mixed.all_down = mixed.all_down.or(answer.all_down);
+            mixed.is_servfail |= answer.is_servfail;
+            mixed.addresses = answer.addresses;
         }
-        all.endpoints.iter_mut().for_each(|(_, share)| *share /= answered);
-        all
+
+        // The shares must add up to 1, even if some pools return no endpoints.
+        for (_, share) in &mut mixed.endpoints {
+            *share /= part_with_endpoints;
+        }
+        mixed
     }
 
     /// Returns the endpoints with their pools.
     pub fn endpoints_in_pools(&self) -> impl Iterator<Item = (&'o Pool, &'o Endpoint, f64)> {
-        self.endpoints.iter().filter_map(|&(endpoint, share)| {
-            let has_it = |pool: &&&Pool| {
-                pool.endpoints.as_ptr_range().contains(&std::ptr::from_ref(endpoint))
-            };
-            Some((*self.pools.iter().find(has_it)?, endpoint, share))
-        })
+        self.endpoints
+            .iter()
+            .filter_map(|&(endpoint, share)| Some((self.pool_of(endpoint)?, endpoint, share)))
+    }
+
+    /// Returns the pool from which one of `endpoints` is borrowed. Comparing pointers avoids a search in each pool.
+    fn pool_of(&self, endpoint: &Endpoint) -> Option<&'o Pool> {
+        let pointer = std::ptr::from_ref(endpoint);
+        self.pools.iter().copied().find(|pool| pool.endpoints.as_ptr_range().contains(&pointer))
     }
 
     /// Returns the addresses and CNAME targets that the clients can get.
@@ -83,21 +94,32 @@ impl<'o> Answer<'o> {
 
     /// Returns the quality and share of each endpoint, or else of the whole answer.
     pub fn qualities(&self, checks: &Checks) -> Vec<(AnswerQuality, f64)> {
-        let rate = |(pool, endpoint, share): (_, &Endpoint, _)| match checks.result(pool, endpoint)
-        {
-            _ if let Some(known) = self.rated.get(&(&endpoint.id, &endpoint.target)) => {
-                (*known, share)
-            }
-            CheckResult::Failing => (AnswerQuality::Failing, share),
-            _ if self.all_down == Some(AllDownAnswer::Fallback) => (AnswerQuality::Fallback, share),
-            CheckResult::Passing => (AnswerQuality::Healthy, share),
-            CheckResult::NoResult | CheckResult::Unchecked => (AnswerQuality::Unchecked, share),
+        if !self.endpoints.is_empty() {
+            return self
+                .endpoints_in_pools()
+                .map(|(pool, endpoint, share)| (self.quality_of(checks, pool, endpoint), share))
+                .collect();
+        }
+
+        let quality = if !self.addresses.is_empty() {
+            AnswerQuality::Fallback
+        } else if self.is_servfail {
+            AnswerQuality::Servfail
+        } else {
+            AnswerQuality::Nodata
         };
-        match () {
-            _ if !self.endpoints.is_empty() => self.endpoints_in_pools().map(rate).collect(),
-            _ if !self.addresses.is_empty() => vec![(AnswerQuality::Fallback, 1.0)],
-            _ if self.is_servfail => vec![(AnswerQuality::Servfail, 1.0)],
-            _ => vec![(AnswerQuality::Nodata, 1.0)],
+        vec![(quality, 1.0)]
+    }
+
+    fn quality_of(&self, checks: &Checks, pool: &Pool, endpoint: &Endpoint) -> AnswerQuality {
+        if let Some(quality) = self.rated.get(&(&endpoint.id, &endpoint.target)) {
+            return *quality;
+        }
+        match checks.result(pool, endpoint) {
+            CheckResult::Failing => AnswerQuality::Failing,
+            _ if self.all_down == Some(AllDownAnswer::Fallback) => AnswerQuality::Fallback,
+            CheckResult::Passing => AnswerQuality::Healthy,
+            CheckResult::NoResult | CheckResult::Unchecked => AnswerQuality::Unchecked,
         }
     }
 }

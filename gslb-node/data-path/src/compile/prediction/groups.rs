@@ -7,7 +7,7 @@ use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
 use crate::steer::{Ranks, RegionStatus, pool_parts};
 use geo::Continent;
-use gslb_model::{Client, Filter, Policy, RegionId};
+use gslb_model::{Client, Endpoint, Filter, Policy, RegionId};
 use gslb_state::{Feature, State};
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
@@ -19,8 +19,11 @@ use std::sync::Arc;
 pub struct Outlook {
     /// The answer source of the main pool. All pools of a group have the same policy.
     pub source: AnswerSource,
+    /// The pools, in the order of the group.
     members: Vec<Member>,
+    /// The fallback for A queries, while only IPv6 keeps a pool up.
     ipv4_fallback: Option<Member>,
+    /// The outlooks for the continents that cannot reach an endpoint.
     pub(crate) detours: BTreeMap<Continent, Self>,
     /// The steered names behind the CNAMEs, sorted by alias. Only [`Outlooks::following`] adds them.
     pub(super) nested: Vec<Nested>,
@@ -29,15 +32,49 @@ pub struct Outlook {
 /// The properties of a client that determine its answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ClientClass {
+    /// The ranks in each pool of the group. Empty rows separate the pools.
     pub ranks: Ranks,
     pub continent: Option<Continent>,
     /// The ranks in each nested name that the outlook follows.
     pub nested: Vec<Ranks>,
 }
 
+/// One pool of a group.
 struct Member {
     outlook: PoolOutlook,
     contender: Contender,
+}
+
+impl Member {
+    fn new(state: &State, contender: Contender) -> Self {
+        Self { outlook: PoolOutlook::new(state, contender.source.clone()), contender }
+    }
+}
+
+/// A pool that answers some queries of a class.
+struct ChosenPool<'o, 'r> {
+    outlook: &'o PoolOutlook,
+    /// The ranks of the class in this pool.
+    ranks: Cow<'r, Ranks>,
+    /// The fraction of the queries that the pool answers.
+    part: f64,
+}
+
+impl<'o> ChosenPool<'o, '_> {
+    fn answer(&self, kind: Kind) -> Answer<'o> {
+        self.outlook.answer(&self.ranks, kind)
+    }
+
+    /// Returns the CNAMEs that the pool gives to the class, or else its addresses of one family.
+    fn cnames_or_addresses(&self, family: Kind) -> Answer<'o> {
+        if self.outlook.kinds.contains(&Kind::Alias) {
+            let cnames = self.answer(Kind::Alias);
+            if !cnames.endpoints.is_empty() {
+                return cnames;
+            }
+        }
+        self.answer(family)
+    }
 }
 
 /// Joins the ranks of one client in several pools. Empty rows separate the pools.
@@ -45,8 +82,19 @@ pub(crate) fn join_ranks(by_pool: &[Ranks]) -> Ranks {
     by_pool.join(&Vec::new())
 }
 
+/// Returns a copy of a policy that has only its `fence` filters.
+fn with_only_fences(policy: &Policy) -> Policy {
+    let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
+    Policy {
+        id: policy.id.clone(),
+        filters: fences.cloned().collect(),
+        all_down: policy.all_down.clone(),
+        ..*policy
+    }
+}
+
 impl Outlook {
-    /// Returns `None` if one of the group's pools does not exist.
+    /// Predicts the answers of a group. Returns `None` if one of the group's pools does not exist.
     pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
         Self::new(state, group, group.lineup(state)?)
     }
@@ -54,33 +102,29 @@ impl Outlook {
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
     /// could prefer. `SampleClient::by_fence` then covers all clients.
     pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
-        let mut lineup = Lineup { detours: BTreeMap::new(), ..group.lineup(state)? };
-        for policy in lineup.pools.iter_mut().filter_map(|it| it.source.policy.as_mut()) {
-            let fences = policy.filters.iter().filter(|filter| matches!(filter, Filter::Fence(_)));
-            let (id, all_down) = (policy.id.clone(), policy.all_down.clone());
-            *policy =
-                Arc::new(Policy { id, filters: fences.cloned().collect(), all_down, ..**policy });
+        let mut lineup = group.lineup(state)?;
+        lineup.detours.clear();
+        for pool in &mut lineup.pools {
+            if let Some(policy) = &mut pool.source.policy {
+                *policy = Arc::new(with_only_fences(policy));
+            }
         }
         Self::new(state, group, lineup)
     }
 
+    /// Predicts the answers that follow from a lineup. Returns `None` if the lineup lacks the group's main pool.
     pub(in crate::compile) fn new(state: &State, group: Group<'_>, lineup: Lineup) -> Option<Self> {
-        let member = |contender: Contender| Member {
-            outlook: PoolOutlook::new(state, contender.source.clone()),
-            contender,
-        };
-        let members = Vec::from_iter(lineup.pools.into_iter().map(member));
-        let mut sources = members.iter().map(|member| &member.outlook.source);
-        let source = sources.find(|source| source.view.pool.id == *group.pool)?.clone();
-        let detours =
-            lineup.detours.into_iter().map(|(from, it)| Some((from, Self::new(state, group, it)?)));
-        Some(Self {
-            source,
-            members,
-            detours: detours.collect::<Option<_>>()?,
-            ipv4_fallback: lineup.ipv4_fallback.map(member),
-            nested: Vec::new(),
-        })
+        let main = lineup.pools.iter().find(|pool| pool.source.view.pool.id == *group.pool)?;
+        let source = main.source.clone();
+        let members = lineup.pools.into_iter().map(|pool| Member::new(state, pool)).collect();
+
+        let mut detours = BTreeMap::new();
+        for (continent, detour) in lineup.detours {
+            detours.insert(continent, Self::new(state, group, detour)?);
+        }
+
+        let ipv4_fallback = lineup.ipv4_fallback.map(|fallback| Member::new(state, fallback));
+        Some(Self { source, members, ipv4_fallback, detours, nested: Vec::new() })
     }
 
     /// Returns the answer source of each pool.
@@ -98,48 +142,64 @@ impl Outlook {
         let client = client.into();
         let ranks = match self.members.as_slice() {
             [only] => only.outlook.ranks(client),
-            all => join_ranks(&Vec::from_iter(all.iter().map(|it| it.outlook.ranks(client)))),
+            members => {
+                let by_pool: Vec<Ranks> =
+                    members.iter().map(|member| member.outlook.ranks(client)).collect();
+                join_ranks(&by_pool)
+            }
         };
-        let nested = self.nested.iter().map(|it| it.outlook.ranks(client).ranks).collect();
+        let nested = self.nested.iter().map(|name| name.outlook.ranks(client).ranks).collect();
         ClientClass { ranks, continent: client.place.continent, nested }
     }
 
+    /// Returns the outlook for the continent of a class, or `None` if that continent has no detour.
     pub(crate) fn detour(&self, class: &ClientClass) -> Option<&Self> {
         self.detours.get(&class.continent?)
     }
 
     /// Returns each pool with its part of the ranks of a class.
-    fn split<'r>(&self, ranks: &'r Ranks) -> Vec<(&Member, Cow<'r, Ranks>)> {
+    fn split_ranks<'r>(&self, ranks: &'r Ranks) -> Vec<(&Member, Cow<'r, Ranks>)> {
         if let [only] = self.members.as_slice() {
             return vec![(only, Cow::Borrowed(ranks))];
         }
-        let parts = ranks.split(Vec::is_empty).map(|rows| Cow::Owned(rows.to_vec()));
-        self.members.iter().zip(parts).collect()
+        let by_pool = ranks.split(Vec::is_empty).map(|rows| Cow::Owned(rows.to_vec()));
+        self.members.iter().zip(by_pool).collect()
     }
 
-    /// Returns the pools that answer a class, each with its ranks and its fraction of the answers.
-    fn chosen<'r>(&self, ranks: &'r Ranks, kind: Kind) -> Vec<(&PoolOutlook, Cow<'r, Ranks>, f64)> {
-        let mut pools = self.split(ranks);
-        pools.extend(self.ipv4_fallback.iter().map(|it| (it, Cow::default())));
-        let offer = |(Member { contender, .. }, ranks): &(&Member, Cow<'_, Ranks>)| {
-            let [a, other] = contender.offers(&**ranks);
-            (if kind == Kind::V4 { a } else { other }, contender.share)
-        };
-        let parts = pool_parts(&Vec::from_iter(pools.iter().map(offer)));
-        let chosen = pools.into_iter().zip(parts).filter(|(_, part)| *part > 0.0);
-        chosen.map(|((member, ranks), part)| (&member.outlook, ranks, part)).collect()
+    /// Returns the pools that answer the queries of a class for one kind of record.
+    fn chosen_pools<'r>(&self, ranks: &'r Ranks, kind: Kind) -> Vec<ChosenPool<'_, 'r>> {
+        let mut members = self.split_ranks(ranks);
+        if let Some(fallback) = &self.ipv4_fallback {
+            members.push((fallback, Cow::default()));
+        }
+
+        let mut offers = Vec::with_capacity(members.len());
+        for (member, ranks) in &members {
+            let [for_ipv4, for_others] = member.contender.offers(&**ranks);
+            let offer = if kind == Kind::V4 { for_ipv4 } else { for_others };
+            offers.push((offer, member.contender.share));
+        }
+
+        let mut chosen = Vec::new();
+        for ((member, ranks), part) in members.into_iter().zip(pool_parts(&offers)) {
+            if part > 0.0 {
+                chosen.push(ChosenPool { outlook: &member.outlook, ranks, part });
+            }
+        }
+        chosen
     }
 
     /// Returns the regions that no fence forbids for a class, each with its best status in any pool.
-    pub fn allowed(
-        &self,
-        ClientClass { ranks, .. }: &ClientClass,
-    ) -> Vec<(&RegionId, &RegionStatus)> {
-        let pools = self.split(ranks).into_iter();
-        let mut all = Vec::from_iter(pools.flat_map(|(it, ranks)| it.outlook.allowed(&ranks)));
-        all.sort_by_key(|(id, status)| (*id, !status.up, !status.servable));
-        all.dedup_by_key(|(id, _)| *id);
-        all
+    pub fn allowed(&self, class: &ClientClass) -> Vec<(&RegionId, &RegionStatus)> {
+        let mut allowed = Vec::new();
+        for (member, ranks) in self.split_ranks(&class.ranks) {
+            allowed.extend(member.outlook.allowed(&ranks));
+        }
+
+        // The best status of each region sorts first, and is the one that stays.
+        allowed.sort_by_key(|(id, status)| (*id, !status.up, !status.servable));
+        allowed.dedup_by_key(|(id, _)| *id);
+        allowed
     }
 
     /// Returns the shares of the regions that a class is steered to. A client that follows a CNAME counts only in the
@@ -149,45 +209,75 @@ impl Outlook {
     }
 
     /// Returns the shares of the regions in the group's own answers to a class.
-    pub(crate) fn own_shares(&self, class @ ClientClass { ranks, .. }: &ClientClass) -> Shares {
+    pub(crate) fn own_shares(&self, class: &ClientClass) -> Shares {
         if let Some(detour) = self.detour(class) {
             return detour.own_shares(class);
         }
-        if let ([only], None) = (self.members.as_slice(), &self.ipv4_fallback) {
-            return only.outlook.shares(ranks);
+        if let [only] = self.members.as_slice()
+            && self.ipv4_fallback.is_none()
+        {
+            return only.outlook.shares(&class.ranks);
         }
-        let mut all: BTreeMap<RegionId, f64> = BTreeMap::new();
-        // A family without addresses sends no client to any region.
-        let kinds = self.members.iter().chain(&self.ipv4_fallback).flat_map(|it| &it.outlook.kinds);
-        let families: &[Kind] =
-            match [Kind::V4, Kind::V6].map(|only| kinds.clone().all(|it| *it == only)) {
-                [true, _] => &[Kind::V4],
-                [_, true] => &[Kind::V6],
-                _ => &[Kind::V4, Kind::V6],
-            };
-        for (pool, ranks, part) in families.iter().flat_map(|it| self.chosen(ranks, *it)) {
-            for (region, share) in pool.shares(&ranks).iter() {
-                *all.entry(region.clone()).or_default() += share * part / families.len() as f64;
+
+        let families = self.families();
+        let mut by_region: BTreeMap<RegionId, f64> = BTreeMap::new();
+        for &family in families {
+            for pool in self.chosen_pools(&class.ranks, family) {
+                for (region, share) in pool.outlook.shares(&pool.ranks).iter() {
+                    *by_region.entry(region.clone()).or_default() +=
+                        share * pool.part / families.len() as f64;
+                }
             }
         }
-        all.into_iter().collect()
+        by_region.into_iter().collect()
+    }
+
+    /// Returns the address families that count for the shares. A family without addresses sends no client to any region.
+    fn families(&self) -> &'static [Kind] {
+        if self.has_only(Kind::V4) {
+            &[Kind::V4]
+        } else if self.has_only(Kind::V6) {
+            &[Kind::V6]
+        } else {
+            &[Kind::V4, Kind::V6]
+        }
+    }
+
+    /// Returns whether the pools and the IPv4 fallback have no other kind of record than `kind`.
+    fn has_only(&self, kind: Kind) -> bool {
+        let members = self.members.iter().chain(&self.ipv4_fallback);
+        members.flat_map(|member| &member.outlook.kinds).all(|other| *other == kind)
     }
 
     /// Returns the answers to a class, except for an address family that its regions or its fallback lack.
     pub fn answers(&self, class: &ClientClass) -> Vec<Answer<'_>> {
-        let is_served = |kind: &Kind| self.members.iter().any(|it| it.outlook.kinds.contains(kind));
-        let kinds = [Kind::V4, Kind::V6, Kind::Alias].into_iter().filter(is_served);
-        let mut all = Vec::from_iter(kinds.map(|kind| self.answer(class, kind)));
-        let has_records = |answer: &Answer<'_>| answer.targets().next().is_some();
-        if all.iter().any(has_records) {
-            all.retain(has_records);
+        let mut answers = Vec::new();
+        for kind in [Kind::V4, Kind::V6, Kind::Alias] {
+            if self.members.iter().any(|member| member.outlook.kinds.contains(&kind)) {
+                answers.push(self.answer(class, kind));
+            }
         }
-        all
+
+        // If all answers are empty, they stay, because they show how the queries fail.
+        if answers.iter().any(has_records) {
+            answers.retain(has_records);
+        }
+        answers
     }
 
+    /// Returns the endpoints in all answers to a class, each with its share of its answer.
+    pub(crate) fn endpoint_shares(
+        &self,
+        class: &ClientClass,
+    ) -> impl Iterator<Item = (&Endpoint, f64)> + use<'_> {
+        self.answers(class).into_iter().flat_map(|answer| answer.endpoints)
+    }
+
+    /// Returns the answer to a class for one kind of record, combined over all pools.
     pub fn answer(&self, class: &ClientClass, kind: Kind) -> Answer<'_> {
-        let chosen = self.detour(class).unwrap_or(self).chosen(&class.ranks, kind).into_iter();
-        Answer::mixed(kind, chosen.map(|(pool, ranks, part)| (pool.answer(&ranks, kind), part)))
+        let outlook = self.detour(class).unwrap_or(self);
+        let chosen = outlook.chosen_pools(&class.ranks, kind);
+        Answer::mixed(kind, chosen.iter().map(|pool| (pool.answer(kind), pool.part)))
     }
 
     /// Returns the answer of each pool to an A or AAAA query, which may be a CNAME, with its fraction of the queries.
@@ -196,19 +286,19 @@ impl Outlook {
         class: &ClientClass,
         family: Kind,
     ) -> Vec<(Answer<'_>, f64)> {
-        let chosen = self.detour(class).unwrap_or(self).chosen(&class.ranks, family).into_iter();
-        let answers = chosen.map(|(pool, ranks, part)| {
-            let alias = pool.kinds.contains(&Kind::Alias).then(|| pool.answer(&ranks, Kind::Alias));
-            let alias = alias.filter(|it| !it.endpoints.is_empty());
-            (alias.unwrap_or_else(|| pool.answer(&ranks, family)), part)
-        });
-        answers.collect()
+        let outlook = self.detour(class).unwrap_or(self);
+        let chosen = outlook.chosen_pools(&class.ranks, family);
+        chosen.iter().map(|pool| (pool.cnames_or_addresses(family), pool.part)).collect()
     }
+}
+
+fn has_records(answer: &Answer<'_>) -> bool {
+    answer.targets().next().is_some()
 }
 
 /// Number of outlooks that are kept, so that later pools can reuse their decisions.
 const RECENT_MAX: usize = 8;
-/// Number of outlooks of nested names that are kept, because many names may lead to the same ones.
+/// Number of outlooks of nested names that are kept, because many names may have aliases to the same ones.
 const NESTED_MAX: usize = 64;
 
 /// Creates the outlooks of one state. A pool reuses the decisions of a recent pool with the same regions, health and
@@ -244,31 +334,34 @@ impl<'s> Outlooks<'s> {
     /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.
     pub(crate) fn create(&mut self, group: Group<'_>) -> Option<Outlook> {
         let mut outlook = Outlook::for_group(self.state, group)?;
-        let Some(known) = &mut self.nested else { return Some(outlook) };
-        if known.len() > NESTED_MAX {
-            known.clear();
+        let Some(cache) = &mut self.nested else { return Some(outlook) };
+        if cache.len() > NESTED_MAX {
+            cache.clear();
         }
-        for (alias, (key, inner)) in nested_groups(self.state, group) {
-            let inner = match known.entry(key) {
-                Entry::Occupied(found) => Rc::clone(found.get()),
-                Entry::Vacant(new) => {
-                    Rc::clone(new.insert(Rc::new(Outlook::for_group(self.state, inner)?)))
+
+        for (alias, (key, inner_group)) in nested_groups(self.state, group) {
+            let inner = match cache.entry(key) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    entry.insert(Rc::new(Outlook::for_group(self.state, inner_group)?))
                 }
             };
-            outlook.nested.push(Nested { alias: alias.clone(), key, outlook: inner });
+            outlook.nested.push(Nested { alias: alias.clone(), key, outlook: Rc::clone(inner) });
         }
         Some(outlook)
     }
 
-    /// Returns `None` if the group's pool does not exist.
+    /// Creates an outlook that takes over the decisions of recent ones. Returns `None` if a pool does not exist.
     pub(crate) fn get(&mut self, group: Group<'_>) -> Option<&Outlook> {
         let mut outlook = self.create(group)?;
-        for Member { outlook: pool, .. } in &mut outlook.members {
+        for member in &mut outlook.members {
+            let pool = &mut member.outlook;
             let mut recent = self.recent.iter_mut().flat_map(|recent| &mut recent.members);
             if let Some(alike) = recent.find(|recent| recent.outlook.chooses_same_regions(pool)) {
-                pool.known = std::mem::take(&mut alike.outlook.known);
+                pool.decisions = std::mem::take(&mut alike.outlook.decisions);
             }
         }
+
         self.recent.truncate(RECENT_MAX - 1);
         self.recent.push_front(outlook);
         self.recent.front()
@@ -293,17 +386,18 @@ mod tests {
             file.endpoint(format!("i{n}"), "iad").address(format!("192.0.2.2{n}"));
         }
         let state = with_override(&state(&file.finish()), "f1", OverrideKind::Drain);
-        let (mut deciders, ranks) = (Outlooks::new(&state), ClientClass::default());
+        let mut outlooks = Outlooks::new(&state);
+        let class = ClientClass::default();
         for (pool, inherited, endpoints) in
             [("p0", 0, "f0 i0"), ("p1", 0, "i1"), ("p2", 1, "f2 i2")]
         {
             let id = pool.parse().unwrap();
-            let decider = deciders
+            let outlook = outlooks
                 .get(Group { pool: &id, policy: None, is_resolved: false, split: None })
                 .unwrap();
-            assert_eq!(decider.members[0].outlook.known.borrow().len(), inherited, "{pool}");
-            let of = decider.answer(&ranks, Kind::V4).endpoints;
-            let ids: Vec<&str> = of.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
+            assert_eq!(outlook.members[0].outlook.decisions.borrow().len(), inherited, "{pool}");
+            let served = outlook.answer(&class, Kind::V4).endpoints;
+            let ids: Vec<&str> = served.iter().map(|(endpoint, _)| endpoint.id.as_str()).collect();
             assert_eq!(ids.join(" "), endpoints);
         }
     }

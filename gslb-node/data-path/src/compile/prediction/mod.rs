@@ -1,7 +1,8 @@
 //! Predicts the answers of a group without compiling it. The reports in `outlook` and aliases to steered names use it.
 //!
 //! `pool` runs the steering code for one pool, and `groups` combines the pools into an `answer` for one client.
-//! `nested` follows the CNAMEs in these answers to other steered names.
+//! `nested` follows the CNAMEs in these answers to other steered names. `sample_clients` invents the clients for
+//! predictions that have no measured ones.
 
 mod answer;
 mod groups;

@@ -3,15 +3,16 @@
 use super::Answer;
 use super::answer::AnswerQuality;
 use crate::compile::decision::sample::{SHARE_SCALE, subsets};
-use crate::compile::pool::rulings::Service;
+use crate::compile::pool::rulings::{Grade, Service};
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
-use crate::steer::{Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
+use crate::steer::{Basis, Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{AllDown, Client, Endpoint, Fallback, Policy, RegionId, Target};
 use gslb_state::State;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
 use std::rc::Rc;
 use std::slice;
 use std::sync::Arc;
@@ -19,44 +20,42 @@ use std::sync::Arc;
 /// The share of each region. The shares add up to 1, unless the answer comes from no region.
 pub type Shares = Arc<[(RegionId, f64)]>;
 
+/// Returns the share of a region, or 0 if the region is not listed.
 pub(crate) fn share_of(shares: &Shares, region: &RegionId) -> f64 {
     shares.iter().find(|(id, _)| id == region).map_or(0.0, |(_, share)| *share)
-}
-
-/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer
-/// count equally, so weights have no effect if all endpoints fit.
-fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> Vec<f64> {
-    let mut shares = vec![0.0; served.len()];
-    for (subset, part) in subsets(weights, answers_max.into()) {
-        let target = |at: &usize| served.get(*at).map(|it| &it.target);
-        let copies = |at| subset.iter().filter(|other| target(other) == target(at)).count() as f64;
-        let distinct: f64 = subset.iter().map(|at| 1.0 / copies(at)).sum();
-        for at in &subset {
-            if let Some(share) = shares.get_mut(*at) {
-                *share += f64::from(part) / f64::from(SHARE_SCALE) / distinct / copies(at);
-            }
-        }
-    }
-    shares
 }
 
 /// The answers for the names of one pool and policy in one state.
 pub(super) struct PoolOutlook {
     pub(super) source: AnswerSource,
     classifier: Classifier,
+    /// The behaviour that applies because no region of the pool is up.
     all_down: Option<AllDownAnswer>,
     /// `None` if no client gets endpoints. It is computed once, because the work grows with the size of the pool.
     steered: Option<SteeredPool>,
+    /// The kinds of records that the pool answers with. Never empty.
     pub(super) kinds: Vec<Kind>,
-    pub(super) known: RefCell<HashMap<Ranks, Rc<Decision>>>,
+    /// The decisions for the classes that were requested so far.
+    pub(super) decisions: RefCell<HashMap<Ranks, Rc<Decision>>>,
 }
 
-/// An owned [`Decider`].
+/// An owned [`Decider`]. While the pool is down, `view` can be its fallback pool or its last good state.
 struct SteeredPool {
     view: PoolView,
     policy: Option<Arc<Policy>>,
     stages: Option<Stages>,
     serving: [Option<Serving>; 2],
+}
+
+impl SteeredPool {
+    fn decider(&self) -> Decider<'_> {
+        Decider {
+            view: &self.view,
+            policy: self.policy.as_deref(),
+            stages: self.stages.clone(),
+            serving: self.serving.clone(),
+        }
+    }
 }
 
 /// The decision for one client class. It refers to regions, not endpoints, so pools with the same regions can share it.
@@ -69,22 +68,36 @@ pub(super) struct Decision {
     fenced: Option<AllDownAnswer>,
 }
 
+impl Decision {
+    /// Returns the region choices for one kind of record. CNAMEs use the choices for A queries.
+    fn parts_for(&self, kind: Kind) -> &[Part] {
+        let parts = if kind == Kind::V6 { self.parts.last() } else { self.parts.first() };
+        parts.map(Vec::as_slice).unwrap_or_default()
+    }
+}
+
 impl PoolOutlook {
     pub(super) fn new(state: &State, source: AnswerSource) -> Self {
         let classifier = Classifier::new(state, source.policy.as_ref(), &source.view.pool);
+
         let (outcome, all_down) = source.outcome();
         let steered = match outcome {
             Outcome::Regions(Decider { view, policy, stages, serving }) => {
-                let policy = policy.and(source.policy.clone());
+                // A fallback pool is steered without the policy.
+                let policy = if policy.is_some() { source.policy.clone() } else { None };
                 Some(SteeredPool { view: view.clone(), policy, stages, serving })
             }
             Outcome::Addresses(_) | Outcome::Nodata | Outcome::Servfail => None,
         };
-        let mut kinds = steered.as_ref().map_or(&*source.view, |pool| &pool.view).kinds();
+
+        let mut kinds = match &steered {
+            Some(pool) => pool.view.kinds(),
+            None => source.view.kinds(),
+        };
         if kinds.is_empty() {
             kinds = vec![Kind::V4, Kind::V6];
         }
-        Self { source, classifier, all_down, steered, kinds, known: RefCell::default() }
+        Self { source, classifier, all_down, steered, kinds, decisions: RefCell::default() }
     }
 
     /// Ranks the regions for a client. Clients with equal ranks form a class.
@@ -95,8 +108,15 @@ impl PoolOutlook {
     /// Returns the regions of the pool that no fence forbids for a class.
     pub(super) fn allowed(&self, ranks: &Ranks) -> Vec<(&RegionId, &RegionStatus)> {
         let view = &self.source.view;
-        let region = |at| Some((&view.regions.get::<usize>(at)?.id, view.status.get(at)?));
-        self.source.allowed(ranks).iter().filter_map(region).collect()
+        let mut allowed = Vec::new();
+        for position in self.source.allowed(ranks).iter() {
+            if let Some(region) = view.regions.get(position)
+                && let Some(status) = view.status.get(position)
+            {
+                allowed.push((&region.id, status));
+            }
+        }
+        allowed
     }
 
     /// Returns the shares of the regions in the answers to a class.
@@ -104,119 +124,217 @@ impl PoolOutlook {
         Arc::clone(&self.decision(ranks).shares)
     }
 
+    /// Returns the answer to a class for one kind of record.
     pub(super) fn answer(&self, ranks: &Ranks, kind: Kind) -> Answer<'_> {
+        let view = self.served_view();
         let decision = self.decision(ranks);
-        let view = self.steered.as_ref().map_or(&*self.source.view, |pool| &pool.view);
-        let parts = if kind == Kind::V6 { decision.parts.last() } else { decision.parts.first() };
-        let whole = parts.into_iter().flatten().map(|part| part.part).sum::<u64>().max(1) as f64;
-        let (mut endpoints, policy) =
-            (Vec::new(), self.steered.as_ref().and_then(|it| it.policy.as_deref()));
-        let answers_max = match self.source.policy.as_deref() {
-            _ if kind == Kind::Alias || policy.is_some_and(Policy::is_sticky) => 1,
-            own => own.map_or(ANSWERS_MAX, |it| it.max_answers),
-        };
-        for part in parts.into_iter().flatten() {
-            let (basis, by_region) = (part.choice.basis, shares(slice::from_ref(part)));
-            // The filter `all` puts the endpoints of all chosen regions into one answer.
-            let sets = match policy.is_some_and(Policy::answers_all) {
-                true => vec![(Vec::from_iter(by_region.into_keys()), 1.0)],
-                false => by_region.into_iter().map(|(at, share)| (vec![at], share)).collect(),
-            };
-            for (regions, share) in sets {
-                let on_trial = regions.iter().flat_map(|at| view.trial_endpoints(*at, basis, kind));
-                let regular = regions.iter().flat_map(|at| view.served_endpoints(*at, basis, kind));
-                let (on_trial, regular) = (Vec::from_iter(on_trial), Vec::from_iter(regular));
-                let trial = if on_trial.is_empty() { 0.0 } else { view.trial_share(&regions) };
-                for (served, fraction) in [(regular, 1.0 - trial), (on_trial, trial)] {
-                    let unit = share * fraction * part.part as f64 / whole;
-                    let within = shares_in_answers(&served, &view.weights_of(&served), answers_max);
-                    endpoints
-                        .extend(served.into_iter().zip(within.into_iter().map(|it| it * unit)));
-                }
-            }
-        }
-        endpoints.retain(|(_, share)| *share > 0.0);
+        let endpoints = self.endpoint_shares(decision.parts_for(kind), kind);
+
         let all_down = decision.fenced.or(self.all_down);
-        let mut addresses = match self.source.policy.as_ref().map(|policy| &policy.all_down) {
-            Some(AllDown::Fallback(Fallback::Addresses(all))) if all_down.is_some() => all.clone(),
-            _ => Vec::new(),
-        };
-        addresses.retain(|address| kind.matches(&Target::Address(*address)));
-        let is_empty = endpoints.is_empty() && addresses.is_empty() && self.kinds.contains(&kind);
-        let is_denied = match all_down {
+        let addresses = if all_down.is_some() { self.fallback_addresses(kind) } else { Vec::new() };
+
+        // A query for a kind that the pool has fails if it gets no records, unless NODATA is configured for this case.
+        let lacks_records =
+            endpoints.is_empty() && addresses.is_empty() && self.kinds.contains(&kind);
+        let is_nodata = match all_down {
             Some(AllDownAnswer::Nodata) => true,
             Some(AllDownAnswer::Servfail) => false,
             _ => kind == Kind::V6 && view.denies_failed_ipv6,
         };
-        let is_servfail = is_empty && !is_denied;
-        let rated = endpoints.iter().filter_map(|&(it, _)| {
-            let grade = view.rulings.grade(it);
-            let quality = match grade.service {
-                Service::Failing | Service::Unreachable { is_confirmed: true } => {
-                    AnswerQuality::Failing
-                }
-                Service::Passing => AnswerQuality::Healthy,
-                _ if !grade.is_reserve => return None,
-                Service::Fallback => AnswerQuality::Fallback,
-                Service::Healthy | Service::Degraded | Service::Unreachable { .. } => {
-                    AnswerQuality::Healthy
-                }
-            };
-            Some(((&it.id, &it.target), quality))
-        });
-        Answer {
-            kind,
-            pools: vec![&view.pool],
-            rated: rated.collect(),
-            endpoints,
-            addresses,
-            all_down,
-            is_servfail,
+        let is_servfail = lacks_records && !is_nodata;
+
+        let mut rated = BTreeMap::new();
+        for &(endpoint, _) in &endpoints {
+            if let Some(quality) = quality_by_grade(view.rulings.grade(endpoint)) {
+                rated.insert((&endpoint.id, &endpoint.target), quality);
+            }
+        }
+
+        Answer { kind, pools: vec![&view.pool], endpoints, addresses, all_down, is_servfail, rated }
+    }
+
+    /// Returns the view whose endpoints the clients get, or the pool's own view if they get no endpoints.
+    fn served_view(&self) -> &PoolView {
+        match &self.steered {
+            Some(pool) => &pool.view,
+            None => &self.source.view,
         }
     }
 
+    /// Returns the policy that chooses the regions, or `None` if they are chosen by weight or not at all.
+    fn steering_policy(&self) -> Option<&Policy> {
+        self.steered.as_ref()?.policy.as_deref()
+    }
+
+    /// Returns the endpoints that follow from some region choices, each with its share of the answers. An endpoint
+    /// appears once for each choice that gives it a share.
+    fn endpoint_shares(&self, parts: &[Part], kind: Kind) -> Vec<(&Endpoint, f64)> {
+        let view = self.served_view();
+        let answers_max = self.answers_max(kind);
+        let whole = parts.iter().map(|part| part.part).sum::<u64>().max(1) as f64;
+
+        let mut endpoints = Vec::new();
+        for part in parts {
+            for (regions, regions_share) in self.region_sets(part) {
+                for (served, fraction) in endpoint_sets(view, &regions, part.choice.basis, kind) {
+                    let set_share = regions_share * fraction * part.part as f64 / whole;
+                    let weights = view.weights_of(&served);
+                    let within_set = shares_in_answers(&served, &weights, answers_max);
+                    for (endpoint, share) in served.into_iter().zip(within_set) {
+                        endpoints.push((endpoint, share * set_share));
+                    }
+                }
+            }
+        }
+        endpoints.retain(|(_, share)| *share > 0.0);
+        endpoints
+    }
+
+    /// Returns the maximum number of records in one answer.
+    fn answers_max(&self, kind: Kind) -> u8 {
+        if kind == Kind::Alias || self.steering_policy().is_some_and(Policy::is_sticky) {
+            return 1;
+        }
+        self.source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers)
+    }
+
+    /// Returns the positions of the regions that answer together, each set with its share of a choice.
+    fn region_sets(&self, part: &Part) -> Vec<(Vec<usize>, f64)> {
+        let by_region = shares(slice::from_ref(part));
+
+        // The filter `all` puts the endpoints of all chosen regions into one answer.
+        if self.steering_policy().is_some_and(Policy::answers_all) {
+            return vec![(by_region.into_keys().collect(), 1.0)];
+        }
+        by_region.into_iter().map(|(position, share)| (vec![position], share)).collect()
+    }
+
+    /// Returns the policy's fallback addresses of one kind.
+    fn fallback_addresses(&self, kind: Kind) -> Vec<IpAddr> {
+        let Some(policy) = &self.source.policy else { return Vec::new() };
+        let AllDown::Fallback(Fallback::Addresses(addresses)) = &policy.all_down else {
+            return Vec::new();
+        };
+        let addresses = addresses.iter().copied();
+        addresses.filter(|address| kind.matches(&Target::Address(*address))).collect()
+    }
+
+    /// Returns the decision for a class, and computes it on first use.
     fn decision(&self, ranks: &Ranks) -> Rc<Decision> {
-        if let Some(decision) = self.known.borrow().get(ranks) {
+        if let Some(decision) = self.decisions.borrow().get(ranks) {
             return Rc::clone(decision);
         }
-        let decision = self.steered.as_ref().map(|pool| self.decide(pool, ranks));
-        let decision = Rc::new(decision.unwrap_or_default());
-        self.known.borrow_mut().insert(ranks.clone(), Rc::clone(&decision));
+        let decision = Rc::new(self.decide(ranks));
+        self.decisions.borrow_mut().insert(ranks.clone(), Rc::clone(&decision));
         decision
     }
 
-    fn decide(&self, pool: &SteeredPool, ranks: &Ranks) -> Decision {
-        let (view, policy) = (&pool.view, pool.policy.as_deref());
-        let decider =
-            Decider { view, policy, stages: pool.stages.clone(), serving: pool.serving.clone() };
+    /// Runs the steering code for a class.
+    fn decide(&self, ranks: &Ranks) -> Decision {
+        let Some(pool) = &self.steered else { return Decision::default() };
+        let decider = pool.decider();
         if let Some((_, answer)) = decider.fenced_off(ranks) {
             return Decision { fenced: Some(answer), ..Decision::default() };
         }
+
         let kinds = if decider.is_family_independent() { &[Kind::V4][..] } else { &self.kinds };
-        let parts = Vec::from_iter(kinds.iter().take(2).map(|kind| decider.parts(ranks, *kind)));
+        let parts: Vec<Vec<Part>> =
+            kinds.iter().take(2).map(|kind| decider.parts(ranks, *kind)).collect();
+
         // The families count equally, because most clients query both.
-        let mut all: BTreeMap<RegionId, f64> = BTreeMap::new();
-        for (at, share) in parts.iter().flat_map(|parts| shares(parts)) {
-            if let Some(region) = view.regions.get(at) {
-                *all.entry(region.id.clone()).or_default() += share / parts.len() as f64;
+        let mut by_region: BTreeMap<RegionId, f64> = BTreeMap::new();
+        for family_parts in &parts {
+            for (position, share) in shares(family_parts) {
+                let Some(region) = pool.view.regions.get(position) else { continue };
+                *by_region.entry(region.id.clone()).or_default() += share / parts.len() as f64;
             }
         }
+
+        // Without a substitute answer, fenced clients get their own regions even while these are down.
         let is_cut_off = self.all_down.is_none()
-            && policy.is_some_and(Policy::has_fence)
+            && decider.policy.is_some_and(Policy::has_fence)
             && !self.allowed(ranks).iter().any(|(_, status)| status.up);
         Decision {
             parts,
-            shares: all.into_iter().collect(),
+            shares: by_region.into_iter().collect(),
             fenced: is_cut_off.then_some(AllDownAnswer::All),
         }
     }
 
     /// Returns whether both outlooks choose the same regions for every class, regardless of their endpoints.
     pub(super) fn chooses_same_regions(&self, other: &Self) -> bool {
-        let (Some(a), Some(b)) = (&self.steered, &other.steered) else { return false };
-        (&a.view.status, &a.view.regions, a.view.is_up())
-            == (&b.view.status, &b.view.regions, b.view.is_up())
-            && (&a.serving, &a.policy, self.all_down) == (&b.serving, &b.policy, other.all_down)
-            && (self.kinds == other.kinds || a.serving.iter().all(Option::is_none))
+        let Some(ours) = &self.steered else { return false };
+        let Some(theirs) = &other.steered else { return false };
+
+        // The kinds of records matter only if the address families are steered separately.
+        let is_family_independent = ours.serving.iter().all(Option::is_none);
+        ours.view.status == theirs.view.status
+            && ours.view.regions == theirs.view.regions
+            && ours.view.is_up() == theirs.view.is_up()
+            && ours.serving == theirs.serving
+            && ours.policy == theirs.policy
+            && self.all_down == other.all_down
+            && (is_family_independent || self.kinds == other.kinds)
+    }
+}
+
+/// Returns the regular endpoints of some regions and then those on trial, each set with its fraction of the answers.
+fn endpoint_sets<'v>(
+    view: &'v PoolView,
+    regions: &[usize],
+    basis: Basis,
+    kind: Kind,
+) -> [(Vec<&'v Endpoint>, f64); 2] {
+    let mut regular = Vec::new();
+    let mut on_trial = Vec::new();
+    for &region in regions {
+        regular.extend(view.served_endpoints(region, basis, kind));
+        on_trial.extend(view.trial_endpoints(region, basis, kind));
+    }
+    let trial_share = if on_trial.is_empty() { 0.0 } else { view.trial_share(regions) };
+    [(regular, 1.0 - trial_share), (on_trial, trial_share)]
+}
+
+/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer
+/// count equally, so weights have no effect if all endpoints fit.
+fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> Vec<f64> {
+    let mut shares = vec![0.0; served.len()];
+    for (subset, part) in subsets(weights, answers_max.into()) {
+        // Endpoints with the same target make one record, and divide its share among themselves.
+        let copies = copies_of_targets(served, &subset);
+        let records: f64 = copies.iter().map(|count| 1.0 / count).sum();
+        let record_share = f64::from(part) / f64::from(SHARE_SCALE) / records;
+
+        for (position, count) in subset.into_iter().zip(copies) {
+            if let Some(share) = shares.get_mut(position) {
+                *share += record_share / count;
+            }
+        }
+    }
+    shares
+}
+
+/// Counts for each endpoint in `subset` how many endpoints there have its target. `subset` has positions in `served`.
+fn copies_of_targets(served: &[&Endpoint], subset: &[usize]) -> Vec<f64> {
+    let targets =
+        subset.iter().map(|&position| served.get(position).map(|endpoint| &endpoint.target));
+    let mut copies = Vec::with_capacity(subset.len());
+    for target in targets.clone() {
+        copies.push(targets.clone().filter(|other| *other == target).count() as f64);
+    }
+    copies
+}
+
+/// Returns the quality that follows from an endpoint's grade, or `None` if the endpoint's own checks decide.
+fn quality_by_grade(grade: Grade) -> Option<AnswerQuality> {
+    match grade.service {
+        Service::Failing | Service::Unreachable { is_confirmed: true } => {
+            Some(AnswerQuality::Failing)
+        }
+        Service::Passing => Some(AnswerQuality::Healthy),
+        Service::Fallback => grade.is_reserve.then_some(AnswerQuality::Fallback),
+        Service::Healthy | Service::Degraded | Service::Unreachable { is_confirmed: false } => {
+            grade.is_reserve.then_some(AnswerQuality::Healthy)
+        }
     }
 }

@@ -1,9 +1,8 @@
 //! Example clients that match the rules of a policy, for predictions that need no measured queries.
 
-use super::ClientClass;
-use super::Outlook;
-use geo::{Place, Prefix, Selector};
-use gslb_model::{Client, EndpointId, Filter, Region, RegionId, Target};
+use super::{ClientClass, Outlook, share_of};
+use geo::{Continent, Place, Prefix, Selector};
+use gslb_model::{Client, EndpointId, Filter, GeoRule, Region, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -13,6 +12,7 @@ const RULES_MAX: usize = 8;
 
 static COUNTRIES: LazyLock<Vec<Place>> = LazyLock::new(geo::country::all);
 
+/// An invented client. The default client has an unknown location and network.
 #[derive(Clone, Debug, Default)]
 pub struct SampleClient<'p> {
     place: Place,
@@ -30,62 +30,111 @@ impl<'c> From<&'c SampleClient<'_>> for Client<'c> {
 impl<'p> SampleClient<'p> {
     /// Returns a client of unknown location, and then one client for each set of regions that a fence allows.
     pub fn by_fence(outlook: &'p Outlook) -> Vec<Self> {
-        let mut all = BTreeMap::new();
-        for (at, filter) in filters(outlook).enumerate() {
+        let mut clients = vec![Self::default()];
+        clients.extend(Self::inside_fences(outlook));
+        clients
+    }
+
+    /// Returns one client for each set of regions that a fence allows. The client matches the first rule with that set.
+    pub(crate) fn inside_fences(outlook: &'p Outlook) -> Vec<Self> {
+        let mut clients = BTreeMap::new();
+        for (position, filter) in filters(outlook).enumerate() {
             let Filter::Fence(fence) = filter else { continue };
             for rule in &fence.rules {
-                let new = || Self::default().inside(&rule.places);
-                all.entry((at, &rule.regions)).or_insert_with(new).fenced.push(&rule.places);
+                let client = clients
+                    .entry((position, &rule.regions))
+                    .or_insert_with(|| Self::default().inside(&rule.places));
+                client.fenced.push(&rule.places);
             }
         }
-        [Self::default()].into_iter().chain(all.into_values()).collect()
+        clients.into_values().collect()
     }
 
     /// Returns clients that may prefer a region, in one list for each filter and fence. The most typical client of a
     /// list is first.
     pub(crate) fn of_region(outlook: &'p Outlook, region: &Region) -> Vec<Vec<Self>> {
-        let (id, mut here) = (&region.id, Self::default());
-        here.place.location = region.location;
-        let (mut located, mut lists) = (Vec::new(), Vec::new());
+        // These clients have no location, and match a rule by their AS number or their network.
+        let mut lists = Vec::new();
         for filter in filters(outlook) {
-            if let Filter::Geo(geo) = filter {
-                located.extend(geo.rules.iter().filter(|rule| rule.regions.contains(id)));
-            } else if let Filter::Asn(asn) = filter {
-                let rules =
-                    asn.rules.iter().filter(|rule| rule.regions.contains(id)).take(RULES_MAX);
-                let places =
-                    rules.map(|it| Place { asn: it.asn.first().copied(), ..Place::default() });
-                lists.push(places.map(|place| Self { place, ..Self::default() }).collect());
+            if let Filter::Asn(asn) = filter {
+                let rules = asn.rules.iter().filter(|rule| rule.regions.contains(&region.id));
+                let numbers = rules.take(RULES_MAX).map(|rule| rule.asn.first().copied());
+                lists.push(numbers.map(Self::with_asn).collect());
             }
-            let networks = sample_networks(filter, id).into_iter().map(Some);
-            lists.push(networks.map(|network| Self { network, ..Self::default() }).collect());
+            let networks = sample_networks(filter, &region.id);
+            lists.push(networks.into_iter().map(Self::in_network).collect());
         }
-        located.sort_by_key(|rule| rule.places.narrowness());
-        let located = located.iter().take(RULES_MAX).map(|rule| here.clone().inside(&rule.places));
-        lists.push(located.chain([here.clone()]).collect());
-        for mut client in Self::by_fence(outlook).into_iter().skip(1) {
+
+        // The other clients have the coordinates of the region, so that it is their nearest one.
+        lists.push(Self::near(outlook, region));
+        for mut client in Self::inside_fences(outlook) {
             client.place.location = region.location;
             lists.push(vec![client]);
         }
         lists
     }
 
-    fn inside(mut self, selector: &Selector) -> Self {
-        let at = &mut self.place;
-        match selector.clone() {
-            Selector::Anywhere => {}
-            Selector::Continent(continent) => at.continent = Some(continent),
-            Selector::Country(country) => at.country = Some(country),
-            Selector::Subdivision(country, part) => {
-                (at.country, at.subdivision) = (Some(country), Some(part))
-            }
-            Selector::City(country, city) => {
-                (at.country, at.city) = (Some(country), Some(city.into()))
+    fn with_asn(asn: Option<u32>) -> Self {
+        Self { place: Place { asn, ..Place::default() }, ..Self::default() }
+    }
+
+    fn in_network(network: Prefix) -> Self {
+        Self { network: Some(network), ..Self::default() }
+    }
+
+    /// Returns clients at the coordinates of a region: one for each `geo` rule that names the region, and then one that
+    /// has only the coordinates.
+    fn near(outlook: &Outlook, region: &Region) -> Vec<Self> {
+        let mut rules: Vec<&GeoRule> = Vec::new();
+        for filter in filters(outlook) {
+            if let Filter::Geo(geo) = filter {
+                rules.extend(geo.rules.iter().filter(|rule| rule.regions.contains(&region.id)));
             }
         }
-        let known = COUNTRIES.iter().find(|known| known.country == at.country);
-        at.continent = at.continent.or(known.and_then(|known| known.continent));
+        rules.sort_by_key(|rule| rule.places.narrowness());
+
+        let mut local = Self::default();
+        local.place.location = region.location;
+
+        let mut clients = Vec::new();
+        for rule in rules.into_iter().take(RULES_MAX) {
+            clients.push(local.clone().inside(&rule.places));
+        }
+        clients.push(local);
+        clients
+    }
+
+    /// Moves the client into the area of a selector, and keeps its coordinates.
+    fn inside(mut self, selector: &Selector) -> Self {
+        let place = &mut self.place;
+        match selector.clone() {
+            Selector::Anywhere => {}
+            Selector::Continent(continent) => place.continent = Some(continent),
+            Selector::Country(country) => place.country = Some(country),
+            Selector::Subdivision(country, subdivision) => {
+                place.country = Some(country);
+                place.subdivision = Some(subdivision);
+            }
+            Selector::City(country, city) => {
+                place.country = Some(country);
+                place.city = Some(city.into());
+            }
+        }
+
+        // A client in a country must also match the rules for its continent.
+        if place.continent.is_none()
+            && let Some(country) = COUNTRIES.iter().find(|known| known.country == place.country)
+        {
+            place.continent = country.continent;
+        }
         self
+    }
+
+    /// Returns whether the client can be on a continent. A listed network or AS number may be anywhere.
+    fn may_be_in(&self, continent: Continent) -> bool {
+        self.network.is_some()
+            || self.place.asn.is_some()
+            || self.place.continent == Some(continent)
     }
 }
 
@@ -95,63 +144,80 @@ type LargestShares<'o> = BTreeMap<(&'o EndpointId, Option<IpAddr>), f64>;
 impl Outlook {
     /// Returns the ranks of clients that together reach every region that any client gets.
     pub(crate) fn sample_ranks(&self) -> BTreeSet<ClientClass> {
-        let mut all = BTreeSet::from([self.ranks(&SampleClient::default())]);
-        let located = Vec::from_iter(filters(self).filter(|it| it.depends_on_location()));
-        let regions =
-            self.sources().filter(|_| !located.is_empty()).flat_map(|it| &it.view.regions);
-        for region in regions {
-            for mut ranks in
-                SampleClient::of_region(self, region).iter().flatten().map(|it| self.ranks(it))
-            {
-                all.insert(ranks.clone());
+        let mut classes = BTreeSet::from([self.ranks(&SampleClient::default())]);
+        let ranking_filters: Vec<&Filter> =
+            filters(self).filter(|filter| filter.depends_on_location()).collect();
+        if ranking_filters.is_empty() {
+            return classes;
+        }
+
+        for region in self.sources().flat_map(|source| &source.view.regions) {
+            for client in SampleClient::of_region(self, region).iter().flatten() {
+                let mut class = self.ranks(client);
+                classes.insert(class.clone());
+
                 // Any region can have the lowest RTT for some network.
-                for (rows, source) in ranks.ranks.split_mut(Vec::is_empty).zip(self.sources()) {
-                    for (row, _) in rows
-                        .iter_mut()
-                        .zip(&located)
-                        .filter(|(_, it)| matches!(it, Filter::Latency(_)))
-                    {
-                        *row = source
-                            .view
-                            .regions
-                            .iter()
-                            .map(|it| u8::from(it.id != region.id))
-                            .collect();
-                    }
-                }
-                all.insert(ranks);
+                self.give_lowest_rtt(&mut class, &ranking_filters, &region.id);
+                classes.insert(class);
             }
         }
-        all
+        classes
+    }
+
+    /// Changes a class so that every `latency` filter ranks `fastest` first, and all other regions second.
+    ///
+    /// For each pool, the class has one row of ranks for each of the `ranking_filters`. Empty rows separate the pools.
+    fn give_lowest_rtt(
+        &self,
+        class: &mut ClientClass,
+        ranking_filters: &[&Filter],
+        fastest: &RegionId,
+    ) {
+        for (rows, source) in class.ranks.split_mut(Vec::is_empty).zip(self.sources()) {
+            for (row, filter) in rows.iter_mut().zip(ranking_filters) {
+                if matches!(filter, Filter::Latency(_)) {
+                    let regions = source.view.regions.iter();
+                    *row = regions.map(|region| u8::from(region.id != *fastest)).collect();
+                }
+            }
+        }
     }
 
     /// Returns the classes of the countries of a continent, and of the listed networks, which may be anywhere.
-    pub(crate) fn classes_in(&self, continent: geo::Continent) -> BTreeSet<ClientClass> {
-        let (continent, is_located) =
-            (Some(continent), filters(self).any(Filter::depends_on_location));
-        let countries = COUNTRIES
-            .iter()
-            .filter(|it| it.continent == continent)
-            .take(if is_located { usize::MAX } else { 1 });
-        let regions = self.sources().flat_map(|it| &it.view.regions);
-        let listed = regions.flat_map(|it| SampleClient::of_region(self, it)).flatten();
-        let listed = listed.filter(|it| {
-            it.network.is_some() || it.place.asn.is_some() || it.place.continent == continent
-        });
-        countries
-            .map(|it| self.ranks(it))
-            .chain(listed.map(|it| ClientClass { continent, ..self.ranks(&it) }))
-            .collect()
+    pub(crate) fn classes_in(&self, continent: Continent) -> BTreeSet<ClientClass> {
+        let mut classes = BTreeSet::new();
+
+        // If no filter depends on the location, one country stands for all.
+        let depends_on_location = filters(self).any(Filter::depends_on_location);
+        for country in COUNTRIES.iter().filter(|country| country.continent == Some(continent)) {
+            classes.insert(self.ranks(country));
+            if !depends_on_location {
+                break;
+            }
+        }
+
+        for region in self.sources().flat_map(|source| &source.view.regions) {
+            for client in SampleClient::of_region(self, region).iter().flatten() {
+                if client.may_be_in(continent) {
+                    classes
+                        .insert(ClientClass { continent: Some(continent), ..self.ranks(client) });
+                }
+            }
+        }
+        classes
     }
 
     /// Returns the endpoints that some client gets, and the fallback addresses that some client gets.
     pub(in crate::compile) fn largest_shares(&self) -> (LargestShares<'_>, BTreeSet<IpAddr>) {
-        let (mut shares, mut fallback) = (LargestShares::new(), BTreeSet::new());
-        for answer in self.sample_ranks().iter().flat_map(|ranks| self.answers(ranks)) {
+        let mut shares = LargestShares::new();
+        let mut fallback = BTreeSet::new();
+        for answer in self.sample_ranks().iter().flat_map(|class| self.answers(class)) {
             fallback.extend(answer.addresses);
             for (endpoint, share) in answer.endpoints {
-                let address =
-                    if let Target::Address(it) = endpoint.target { Some(it) } else { None };
+                let address = match endpoint.target {
+                    Target::Address(address) => Some(address),
+                    Target::Alias(_) => None,
+                };
                 let largest = shares.entry((&endpoint.id, address)).or_default();
                 *largest = share.max(*largest);
             }
@@ -161,11 +227,14 @@ impl Outlook {
 
     /// Returns whether some client is steered to a region.
     pub fn uses(&self, region: &Region) -> bool {
-        let mut clients = SampleClient::of_region(self, region).into_iter().flatten();
-        clients.any(|client| super::share_of(&self.shares(&self.ranks(&client)), &region.id) > 0.0)
+        SampleClient::of_region(self, region).iter().flatten().any(|client| {
+            let shares = self.shares(&self.ranks(client));
+            share_of(&shares, &region.id) > 0.0
+        })
     }
 }
 
+/// Returns the filters of an outlook's policy, in their order.
 fn filters(outlook: &Outlook) -> impl Iterator<Item = &Filter> {
     outlook.source.policy.iter().flat_map(|policy| &policy.filters)
 }
@@ -178,12 +247,16 @@ fn sample_networks(filter: &Filter, region: &RegionId) -> Vec<Prefix> {
             naming.map(|(prefix, _)| *prefix).take(RULES_MAX).collect()
         }
         Filter::SubnetOrder(subnet) => {
-            let naming = subnet.rules().filter_map(|(order, prefixes)| {
-                Some((order.iter().position(|tied| tied.contains(region))?, *prefixes.first()?))
-            });
-            let mut naming: Vec<(usize, Prefix)> = naming.collect();
-            naming.sort_unstable();
-            naming.into_iter().map(|(_, prefix)| prefix).take(RULES_MAX).collect()
+            let mut by_rank: Vec<(usize, Prefix)> = Vec::new();
+            for (order, prefixes) in subnet.rules() {
+                if let Some(rank) = order.iter().position(|tied| tied.contains(region))
+                    && let Some(prefix) = prefixes.first()
+                {
+                    by_rank.push((rank, *prefix));
+                }
+            }
+            by_rank.sort_unstable();
+            by_rank.into_iter().map(|(_, prefix)| prefix).take(RULES_MAX).collect()
         }
         _ => Vec::new(),
     }
