@@ -1,19 +1,25 @@
 //! Finds the effect of broken paths on the clients of each continent.
 
 use super::{ClientClass, Outlook, share_of};
-use crate::compile::{Cause, Reason, Service, names_by_group};
+use crate::compile::{Cause, Group, Reason, Service, names_by_group};
 use geo::Continent;
-use gslb_model::{DnsName, Endpoint, EndpointId, PoolId, RegionId};
+use gslb_model::{DnsName, Endpoint, EndpointId, PoolId, RegionId, SteeredName};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The largest growth of a region's share that counts as a rounding error.
+const ROUNDING_ERROR_MAX: f64 = 1e-6;
 
 /// The effect of a broken path on a name, most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DetourEffect {
     /// Some clients still get an endpoint that they cannot reach.
     Stuck,
+    /// Another region gains clients.
     Moved,
+    /// Some clients lose an endpoint, but no region gains clients.
     MovedWithinRegion,
+    /// No client of the continent loses an endpoint.
     Unused,
 }
 
@@ -30,87 +36,151 @@ pub struct Detour<'s> {
     pub instead: BTreeSet<RegionId>,
 }
 
+/// The detours by their effect, and by the reason and region of their cause. The reason includes the continent.
+type Detours<'s> = BTreeMap<(DetourEffect, Reason, &'s RegionId), Detour<'s>>;
+
 /// Returns the detours of the names that use one of `pools`, or of all names.
 pub fn detours<'s>(state: &'s State, pools: Option<&BTreeSet<PoolId>>) -> Vec<Detour<'s>> {
-    let broken = state.health.agreed.iter().filter(|(_, it)| it.avoided_paths().next().is_some());
-    let mut wanted = BTreeSet::from_iter(
-        broken.filter_map(|(id, _)| Some(state.config.endpoint(id)?.0.id.clone())),
-    );
-    if wanted.is_empty() {
+    let mut affected = pools_with_avoided_paths(state);
+    if affected.is_empty() {
         return Vec::new();
     }
-    state.add_outer_pools(&mut wanted);
-    let mut found = BTreeMap::new();
+    state.add_outer_pools(&mut affected);
+
+    let mut found = Detours::new();
     for (group, names) in names_by_group(&state.config) {
-        let uses = |all: &BTreeSet<PoolId>| group.pools(state).any(|id| all.contains(id));
-        let outlook =
-            (uses(&wanted) && pools.is_none_or(uses)).then(|| Outlook::for_group(state, group));
-        let Some(outlook) = outlook.flatten() else { continue };
-        for &continent in outlook.detours.keys() {
-            let classes = outlook.classes_in(continent);
-            for (home, mut causes) in group.causes_in(state, Some(continent)) {
-                causes.retain(|it| it.reason.is_path());
-                let Some(&cause) = causes.first() else { continue };
-                let (effect, instead) = effect(&outlook, &classes, home);
-                // A nested name that avoids the endpoint by itself has its own entry.
-                if effect == DetourEffect::Unused
-                    && (cause.pool != home.0 || cause.reason != Reason::Unreachable(continent))
-                {
-                    continue;
-                }
-                let new = Detour {
-                    effect,
-                    continent,
-                    cause,
-                    endpoints: [].into(),
-                    names: [].into(),
-                    instead: [].into(),
-                };
-                let detour = found.entry((effect, cause.reason, cause.region)).or_insert(new);
-                detour.endpoints.extend(causes.iter().map(|it| it.endpoint));
-                detour.names.extend(names.iter().map(|it| &it.name));
-                detour.instead.extend(instead);
-            }
+        if uses_any(state, group, &affected)
+            && pools.is_none_or(|requested| uses_any(state, group, requested))
+        {
+            add_detours(state, group, &names, &mut found);
         }
     }
     found.into_values().collect()
 }
 
-/// Returns the effect on the clients of one pool and region, and the regions that gain clients.
-fn effect(
-    outlook: &Outlook,
-    classes: &BTreeSet<ClientClass>,
-    home: (&PoolId, &RegionId),
-) -> (DetourEffect, Vec<RegionId>) {
-    let served = |class: &ClientClass| -> Vec<&Endpoint> {
-        let answers = outlook.answers(class);
-        let all = answers.iter().flat_map(|it| it.endpoints_in_pools());
-        all.filter(|(pool, it, _)| (&pool.id, &it.region) == home).map(|(_, it, _)| it).collect()
-    };
-    let (mut effect, mut instead) = (DetourEffect::Unused, Vec::new());
-    for class in classes {
-        let usual = ClientClass { continent: None, ..class.clone() };
-        let sources = outlook.detour(class).into_iter().flat_map(Outlook::sources);
-        let (before, now) = (served(&usual), served(class));
-        if now.iter().any(|it| {
-            sources.clone().any(|source| {
-                matches!(source.view.rulings.grade(it).service, Service::Unreachable { .. })
-            })
-        }) {
-            return (DetourEffect::Stuck, Vec::new());
-        } else if before.iter().any(|old| now.iter().all(|it| it.target != old.target)) {
-            let (before, now) = (outlook.shares(&usual), outlook.shares(class));
-            instead.extend(
-                now.iter()
-                    .filter(|(id, share)| *share > share_of(&before, id) + 1e-6)
-                    .map(|(id, _)| id.clone()),
-            );
-            effect = if instead.is_empty() {
-                DetourEffect::MovedWithinRegion
-            } else {
-                DetourEffect::Moved
-            };
+/// Returns the pools that have an endpoint with a broken or recovering path.
+fn pools_with_avoided_paths(state: &State) -> BTreeSet<PoolId> {
+    let mut pools = BTreeSet::new();
+    for (id, health) in state.health.agreed.iter() {
+        if health.avoided_paths().next().is_some()
+            && let Some((pool, _)) = state.config.endpoint(id)
+        {
+            pools.insert(pool.id.clone());
         }
     }
+    pools
+}
+
+fn uses_any(state: &State, group: Group<'_>, pools: &BTreeSet<PoolId>) -> bool {
+    group.pools(state).any(|id| pools.contains(id))
+}
+
+/// Adds the detours of a group and its `names` to `found`.
+fn add_detours<'s>(
+    state: &'s State,
+    group: Group<'s>,
+    names: &[&'s SteeredName],
+    found: &mut Detours<'s>,
+) {
+    let Some(outlook) = Outlook::for_group(state, group) else { return };
+
+    for &continent in outlook.detours.keys() {
+        let classes = outlook.classes_in(continent);
+        for ((pool, region), mut causes) in group.causes_in(state, Some(continent)) {
+            causes.retain(|cause| cause.reason.is_path());
+            let Some(&cause) = causes.first() else { continue };
+            let (effect, instead) = effect_on(&outlook, &classes, pool, region);
+
+            // Report an unused path only while it is broken, and only for its own pool. A nested name that avoids the
+            // endpoint by itself has its own entry.
+            let is_own_broken_path =
+                cause.pool == pool && cause.reason == Reason::Unreachable(continent);
+            if effect == DetourEffect::Unused && !is_own_broken_path {
+                continue;
+            }
+
+            let key = (effect, cause.reason, cause.region);
+            let detour = found.entry(key).or_insert_with(|| Detour {
+                effect,
+                continent,
+                cause,
+                endpoints: BTreeSet::new(),
+                names: BTreeSet::new(),
+                instead: BTreeSet::new(),
+            });
+            detour.endpoints.extend(causes.iter().map(|cause| cause.endpoint));
+            detour.names.extend(names.iter().map(|name| &name.name));
+            detour.instead.extend(instead);
+        }
+    }
+}
+
+/// Returns the effect on the clients of one pool and region, and the regions that gain clients.
+fn effect_on(
+    outlook: &Outlook,
+    classes: &BTreeSet<ClientClass>,
+    pool: &PoolId,
+    region: &RegionId,
+) -> (DetourEffect, Vec<RegionId>) {
+    let mut has_moved = false;
+    let mut instead = Vec::new();
+    for class in classes {
+        let served = served_in(outlook, class, pool, region);
+        if let Some(detour) = outlook.detour(class)
+            && served.iter().any(|endpoint| is_unreachable(detour, endpoint))
+        {
+            return (DetourEffect::Stuck, Vec::new());
+        }
+
+        // Without its continent, the class gets the answers that it would get if all paths worked.
+        let usual_class = ClientClass { continent: None, ..class.clone() };
+        let usually_served = served_in(outlook, &usual_class, pool, region);
+        let keeps_all_targets =
+            usually_served.iter().all(|old| served.iter().any(|new| new.target == old.target));
+        if keeps_all_targets {
+            continue;
+        }
+
+        has_moved = true;
+        let usual_shares = outlook.shares(&usual_class);
+        for (id, share) in outlook.shares(class).iter() {
+            if *share > share_of(&usual_shares, id) + ROUNDING_ERROR_MAX {
+                instead.push(id.clone());
+            }
+        }
+    }
+
+    let effect = if !has_moved {
+        DetourEffect::Unused
+    } else if instead.is_empty() {
+        DetourEffect::MovedWithinRegion
+    } else {
+        DetourEffect::Moved
+    };
     (effect, instead)
+}
+
+/// Returns the endpoints of one pool and region that a class gets.
+fn served_in<'o>(
+    outlook: &'o Outlook,
+    class: &ClientClass,
+    pool: &PoolId,
+    region: &RegionId,
+) -> Vec<&'o Endpoint> {
+    let mut served = Vec::new();
+    for answer in outlook.answers(class) {
+        for (own_pool, endpoint, _) in answer.endpoints_in_pools() {
+            if own_pool.id == *pool && endpoint.region == *region {
+                served.push(endpoint);
+            }
+        }
+    }
+    served
+}
+
+/// Returns whether an endpoint is unreachable in `detour`, which is the outlook for one continent.
+fn is_unreachable(detour: &Outlook, endpoint: &Endpoint) -> bool {
+    detour.sources().any(|source| {
+        matches!(source.view.rulings.grade(endpoint).service, Service::Unreachable { .. })
+    })
 }

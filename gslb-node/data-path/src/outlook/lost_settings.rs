@@ -4,11 +4,12 @@
 
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
-use gslb_model::{DnsName, Endpoint, Failover, PoolId, RegionId, SteeredName, Target};
+use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
 use gslb_state::traffic::SiteRole;
 use gslb_state::{Dial, EndpointState, Feature, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+/// The runtime settings that end with a new configuration.
 #[derive(Debug, Default)]
 pub struct LostSettings {
     /// The targets that would return to service, each with one of its names.
@@ -21,131 +22,218 @@ pub struct LostSettings {
     pub unpinned: Vec<DnsName>,
 }
 
+/// Returns the settings of `old` that no longer apply in `new`, which is the same state with a new configuration.
 pub fn lost_settings(old: &State, new: &State) -> LostSettings {
-    let mut found = LostSettings::default();
-    let is_steered = !(old.overrides.is_empty() && old.drills.running.is_empty())
-        || old.weights.iter().next().is_some();
-    let is_relevant = |group: &Group<'_>| is_steered || old.has_manual_failback(group.pool);
-    let groups = names_with_groups(&old.config).filter(|(.., group)| is_relevant(group));
-    let groups: HashMap<_, _> = groups.map(|(name, at, group)| ((&name.name, at), group)).collect();
-    let mut pairs = BTreeMap::new();
-    for (name, at, group) in names_with_groups(&new.config) {
-        pairs.extend(groups.get(&(&name.name, at)).map(|before| ((*before, group), &name.name)));
-    }
-    for ((before, after), name) in pairs {
-        let outlooks = Outlook::for_group(old, before).zip(Outlook::for_group(new, after));
-        let Some((before, after)) = outlooks.filter(|(a, b)| a.sources().ne(b.sources())) else {
-            continue;
-        };
-        let known = by_target(old, &before);
-        for (target, now) in by_target(new, &after) {
-            let Some(was) = known.get(target) else { continue };
-            // A new declared weight ends a runtime weight by design, so only a rename counts.
-            if (now.is_in && !was.is_in) || (now.is_in && now.dial > was.dial && now.ids != was.ids)
-            {
-                found.returning.insert(target.clone(), name.clone());
-            }
-            if now.is_active && !was.is_active && is_manual(&before) && is_manual(&after) {
-                found.switching.insert(name.clone(), now.ids.1.clone());
-            }
-        }
-        found.switching.extend(switch(&before, &after).map(|region| (name.clone(), region)));
-    }
-    found.switching.extend(
-        new.config
-            .names
-            .values()
-            .filter_map(|name| Some((name.name.clone(), new_site(old, new, name)?))),
-    );
-    for (name, inherited) in old.inheritances(&new.config) {
-        let pool = new.config.names.get(&name).and_then(|it| new.config.pools.get(&it.pool));
-        let site = pool.and_then(|it| inherited.sites.get_key_value(new.single_site(it)?));
-        if let Some((region, _)) = site.filter(|(_, it)| it.role == SiteRole::Stale) {
-            found.switching.insert(name.clone(), region.clone());
-            found.stale.insert(name);
-        }
-    }
-    let single = old
-        .config
-        .names
-        .values()
-        .filter(|it| it.single_site)
-        .filter_map(|it| new.config.names.get(&it.name));
-    found.unpinned.extend(single.filter(|it| !it.single_site).map(|it| it.name.clone()));
-    found
+    // If several steps find a switch of the same name, the region from the last step counts.
+    let mut lost = LostSettings::default();
+    lost.add_changed_answers(old, new);
+    lost.add_changed_active_sites(old, new);
+    lost.add_stale_sites(old, new);
+    lost.add_unpinned_names(old, new);
+    lost
 }
 
-/// Returns the new active region of a name. Unlike the answers, it also shows a switch during a drain.
-fn new_site(old: &State, new: &State, name: &SteeredName) -> Option<RegionId> {
-    let [before, after] = [old, new].map(|state| {
-        let name = state.config.names.get(&name.name)?;
-        let (regions, pool) = (state.active_regions_of(name)?, state.config.pools.get(&name.pool)?);
-        Some(Vec::from_iter(pool.endpoints.iter().filter(|it| regions.contains(&&it.region))))
-    });
-    let (before, after) = before.zip(after).filter(|_| old.has(Feature::ActiveSites))?;
-    let stays = |new: &&Endpoint| {
-        before.iter().any(|old| old.region == new.region || old.target == new.target)
-    };
-    after.first().filter(|_| !after.iter().any(stays)).map(|it| it.region.clone())
+impl LostSettings {
+    /// Adds the returning targets and the switches that a comparison of the outlooks shows.
+    fn add_changed_answers(&mut self, old: &State, new: &State) {
+        for ((old_group, new_group), name) in group_pairs(old, new) {
+            let Some(before) = Outlook::for_group(old, old_group) else { continue };
+            let Some(after) = Outlook::for_group(new, new_group) else { continue };
+            if before.sources().eq(after.sources()) {
+                continue;
+            }
+
+            let stays_manual = is_manual(&before) && is_manual(&after);
+            let old_settings = settings_by_target(old, &before);
+            for (target, settings) in settings_by_target(new, &after) {
+                let Some(previous) = old_settings.get(target) else { continue };
+                if settings.returns_from(previous) {
+                    self.returning.insert(target.clone(), name.clone());
+                }
+                if stays_manual && settings.is_active && !previous.is_active {
+                    self.switching.insert(name.clone(), settings.region.clone());
+                }
+            }
+
+            if let Some(region) = switch_in_answers(&before, &after) {
+                self.switching.insert(name.clone(), region);
+            }
+        }
+    }
+
+    /// Adds the names whose active site changes. Unlike the answers, the site also shows a switch during a drain.
+    fn add_changed_active_sites(&mut self, old: &State, new: &State) {
+        if !old.has(Feature::ActiveSites) {
+            return;
+        }
+        for name in new.config.names.values() {
+            if let Some(before) = active_endpoints(old, &name.name)
+                && let Some(after) = active_endpoints(new, &name.name)
+                && let Some(region) = switched_region(&before, &after)
+            {
+                self.switching.insert(name.name.clone(), region.clone());
+            }
+        }
+    }
+
+    /// Adds the names with `single_site` that would answer from a site which they inherit as stale.
+    fn add_stale_sites(&mut self, old: &State, new: &State) {
+        for (name, inherited) in old.inheritances(&new.config) {
+            let Some(steered) = new.config.names.get(&name) else { continue };
+            let Some(pool) = new.config.pools.get(&steered.pool) else { continue };
+            let Some(region) = new.single_site(pool) else { continue };
+            if inherited.sites.get(region).is_some_and(|site| site.role == SiteRole::Stale) {
+                self.switching.insert(name.clone(), region.clone());
+                self.stale.insert(name);
+            }
+        }
+    }
+
+    /// Adds the names that still exist, but no longer have `single_site`.
+    fn add_unpinned_names(&mut self, old: &State, new: &State) {
+        for before in old.config.names.values() {
+            if before.single_site
+                && let Some(after) = new.config.names.get(&before.name)
+                && !after.single_site
+            {
+                self.unpinned.push(after.name.clone());
+            }
+        }
+    }
+}
+
+/// Pairs each old group that may have a runtime setting with the new group at the same position of the same name.
+/// Returns each distinct pair with the last of its names.
+fn group_pairs<'s>(
+    old: &'s State,
+    new: &'s State,
+) -> BTreeMap<(Group<'s>, Group<'s>), &'s DnsName> {
+    let has_settings = !old.overrides.is_empty()
+        || !old.drills.running.is_empty()
+        || old.weights.iter().next().is_some();
+    let mut old_groups = HashMap::new();
+    for (name, position, group) in names_with_groups(&old.config) {
+        if has_settings || old.has_manual_failback(group.pool) {
+            old_groups.insert((&name.name, position), group);
+        }
+    }
+
+    let mut pairs = BTreeMap::new();
+    for (name, position, new_group) in names_with_groups(&new.config) {
+        if let Some(&old_group) = old_groups.get(&(&name.name, position)) {
+            pairs.insert((old_group, new_group), &name.name);
+        }
+    }
+    pairs
 }
 
 /// The runtime settings of an endpoint. A greater value gets more clients.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Settings<'o> {
-    is_in: bool,
+    /// Whether the endpoint is neither drained nor forced down.
+    is_in_service: bool,
     /// Whether the region awaits no failback.
     is_active: bool,
     dial: Dial,
-    ids: (&'o PoolId, &'o RegionId),
+    pool: &'o PoolId,
+    region: &'o RegionId,
 }
 
-fn by_target<'o>(state: &State, outlook: &'o Outlook) -> BTreeMap<&'o Target, Settings<'o>> {
-    let mut all = BTreeMap::new();
-    // The settings in the name's own pool replace those in its fallback pool.
-    for pool in outlook
-        .source
-        .fallback
-        .iter()
-        .chain(outlook.sources().map(|it| &it.view))
-        .map(|view| &view.pool)
-    {
-        let mut own = Vec::from_iter(pool.endpoints.iter().map(|endpoint| {
-            let ids @ (id, region) = (&pool.id, &endpoint.region);
-            let is_in = state.endpoint_state(pool, endpoint).0 <= EndpointState::Sick;
-            let (is_active, dial) = (!state.awaits_failback(id, region), state.dial(id, region));
-            (&endpoint.target, Settings { is_in, is_active, dial, ids })
-        }));
-        own.sort();
-        all.extend(own);
+impl<'o> Settings<'o> {
+    fn new(state: &State, pool: &'o Pool, endpoint: &'o Endpoint) -> Self {
+        let (endpoint_state, _) = state.endpoint_state(pool, endpoint);
+        Self {
+            is_in_service: endpoint_state <= EndpointState::Sick,
+            is_active: !state.awaits_failback(&pool.id, &endpoint.region),
+            dial: state.dial(&pool.id, &endpoint.region),
+            pool: &pool.id,
+            region: &endpoint.region,
+        }
     }
-    all
+
+    /// Returns whether these settings give a target clients that the `previous` settings kept away.
+    fn returns_from(&self, previous: &Self) -> bool {
+        if !self.is_in_service {
+            return false;
+        }
+        // A new declared weight ends a runtime weight by design, so a higher dial counts only after a rename.
+        let is_renamed = self.pool != previous.pool || self.region != previous.region;
+        !previous.is_in_service || (is_renamed && self.dial > previous.dial)
+    }
 }
 
+/// Returns the settings of each target in the pools of an outlook and in its fallback pool.
+fn settings_by_target<'o>(
+    state: &State,
+    outlook: &'o Outlook,
+) -> BTreeMap<&'o Target, Settings<'o>> {
+    // The settings in the name's own pool replace those in its fallback pool.
+    let own_views = outlook.sources().map(|source| &source.view);
+    let views = outlook.source.fallback.iter().chain(own_views);
+
+    let mut by_target = BTreeMap::new();
+    for view in views {
+        let mut in_pool = Vec::new();
+        for endpoint in &view.pool.endpoints {
+            in_pool.push((&endpoint.target, Settings::new(state, &view.pool, endpoint)));
+        }
+        // If endpoints of one pool share a target, the greatest settings come last and replace the others.
+        in_pool.sort();
+        by_target.extend(in_pool);
+    }
+    by_target
+}
+
+/// Returns whether the policy of an outlook has manual failback.
 fn is_manual(outlook: &Outlook) -> bool {
-    outlook.source.policy.as_ref().and_then(|it| it.failover()).is_some_and(Failover::is_manual)
+    outlook.source.policy.as_deref().and_then(Policy::failover).is_some_and(Failover::is_manual)
 }
 
-/// Returns the region to which clients of a name with manual failback would switch. A new ID for their region is no
-/// switch, and neither is a new address in that region.
-fn switch(before: &Outlook, after: &Outlook) -> Option<RegionId> {
-    let regions = before.source.view.regions.iter().filter(|_| is_manual(before));
-    regions.flat_map(|region| SampleClient::of_region(before, region)).flatten().find_map(
-        |client| {
-            let mut working = before
-                .answers(&before.ranks(&client))
-                .into_iter()
-                .filter(|it| it.all_down.is_none());
-            working.find_map(|old| {
-                let new = after.answer(&after.ranks(&client), old.kind).endpoints;
-                let stays = |(new, _): &(&Endpoint, f64)| {
-                    old.endpoints
-                        .iter()
-                        .any(|(old, _)| old.region == new.region || old.target == new.target)
-                };
-                new.first()
-                    .filter(|_| !new.iter().any(stays))
-                    .map(|(first, _)| first.region.clone())
-            })
-        },
-    )
+/// Returns the region to which clients of a name with manual failback would switch, or `None` if all clients stay.
+fn switch_in_answers(before: &Outlook, after: &Outlook) -> Option<RegionId> {
+    if !is_manual(before) {
+        return None;
+    }
+    let regions = before.source.view.regions.iter();
+    let mut clients = regions.flat_map(|region| SampleClient::of_region(before, region)).flatten();
+    clients.find_map(|client| switch_of_client(before, after, &client))
+}
+
+/// Returns the region to which one client would switch. A client that has no working region cannot switch.
+fn switch_of_client(
+    before: &Outlook,
+    after: &Outlook,
+    client: &SampleClient<'_>,
+) -> Option<RegionId> {
+    for old in before.answers(&before.ranks(client)) {
+        if old.all_down.is_some() {
+            continue;
+        }
+        let new = after.answer(&after.ranks(client), old.kind);
+        let old_endpoints: Vec<_> = old.endpoints.iter().map(|(endpoint, _)| *endpoint).collect();
+        let new_endpoints: Vec<_> = new.endpoints.iter().map(|(endpoint, _)| *endpoint).collect();
+        if let Some(region) = switched_region(&old_endpoints, &new_endpoints) {
+            return Some(region.clone());
+        }
+    }
+    None
+}
+
+/// Returns the endpoints in the active regions of a name, or `None` if there is no such name with manual failback.
+fn active_endpoints<'s>(state: &'s State, name: &DnsName) -> Option<Vec<&'s Endpoint>> {
+    let name = state.config.names.get(name)?;
+    let active = state.active_regions_of(name)?;
+    let pool = state.config.pools.get(&name.pool)?;
+    Some(pool.endpoints.iter().filter(|endpoint| active.contains(&&endpoint.region)).collect())
+}
+
+/// Returns the region of the first endpoint in `after`, unless some endpoint keeps a region or a target of `before`.
+/// A new ID for a region is therefore no switch, and neither is a new address in that region.
+fn switched_region<'e>(before: &[&Endpoint], after: &[&'e Endpoint]) -> Option<&'e RegionId> {
+    for new in after {
+        if before.iter().any(|old| old.region == new.region || old.target == new.target) {
+            return None;
+        }
+    }
+    after.first().map(|endpoint| &endpoint.region)
 }

@@ -7,7 +7,8 @@
 //!
 //! The files here derive reports from these answers: clients that have `moved`, are `stuck` or `diverted`, a `shortage`
 //! of regions, the `detours` of continents, and the `lost_settings` of a new configuration. The `receivers` of a
-//! move show whether it can help, and `move_watch` undoes it if they become worse.
+//! move show whether it can help, and `move_watch` undoes it if they become worse. `new_rules` finds the answers that an
+//! upgrade changes. The prediction itself is in `compile::prediction`.
 
 mod detours;
 mod diverted;
@@ -16,7 +17,6 @@ mod move_watch;
 mod moved;
 mod new_rules;
 mod receivers;
-
 pub mod shortage;
 mod stuck;
 

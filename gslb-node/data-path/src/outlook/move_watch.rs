@@ -14,6 +14,7 @@ use std::sync::Arc;
 
 /// The duration of a first undo, and the time without slowness that ends a spell of slowness.
 const SPELL_GAP_MS: u64 = 600_000;
+/// The longest duration of a repeated undo.
 const DAY_MS: u64 = 86_400_000;
 
 /// Compares each state with the previous one. The leader proposes the results, and a node without a quorum applies them
@@ -28,12 +29,19 @@ pub struct MoveWatch {
     started_ms: Option<u64>,
 }
 
-/// A problem of most endpoints of a region in a pool.
+/// A problem of most endpoints of a region in a pool. A newer problem is greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Problem {
     since_ms: u64,
     /// The least time that the problem has needed to show: six probes for slowness.
     detection_ms: u64,
+}
+
+/// A region of a pool whose problem has just begun or grown.
+struct TroubledRegion<'s> {
+    pool: &'s Pool,
+    region: &'s RegionId,
+    problem: Problem,
 }
 
 impl MoveWatch {
@@ -42,140 +50,252 @@ impl MoveWatch {
         if !state.has(Feature::ReceivedMoves) {
             return None;
         }
-        // An endpoint that was slow in the previous state stayed slow until this one.
-        let was_slow =
-            |id| self.previous.as_ref().is_some_and(|it| slow_since_ms(it, id).is_some());
-        self.slow.iter_mut().filter(|(id, _)| was_slow(*id)).for_each(|(_, it)| it.1 = now_ms);
+
+        // Look for the causes of new problems before the slowness in this state is recorded.
+        self.prolong_slowness(now_ms);
         let mut moves = UndoMoves::default();
-        if let Some(previous) = self.previous.as_ref().filter(|it| !Arc::ptr_eq(it, state)) {
-            for (pool, region, problem) in new_problems(previous, state) {
-                self.undo_causes([previous, state], (pool, region), problem, &mut moves);
+        if let Some(previous) = &self.previous
+            && !Arc::ptr_eq(previous, state)
+        {
+            for troubled in newly_troubled_regions(previous, state) {
+                self.undo_causes(previous, state, &troubled, &mut moves);
             }
         }
-        let degraded = state.health.agreed.iter().filter(|(_, it)| it.degraded.is_some());
-        let slow =
-            degraded.filter_map(|(id, _)| Some((id.clone(), (slow_since_ms(state, id)?, now_ms))));
-        self.slow.extend(slow);
-        self.slow.retain(|_, (_, seen_ms)| now_ms < *seen_ms + SPELL_GAP_MS);
+        self.record_slowness(state, now_ms);
+
+        // While an undo is due, keep the previous state, so that the next call finds the same problems.
         if moves.pools.is_empty() {
-            self.previous = (!self.slow.is_empty()).then(|| Arc::clone(state));
+            self.previous = if self.slow.is_empty() { None } else { Some(Arc::clone(state)) };
         }
-        if *self.started_ms.get_or_insert(now_ms) + SPELL_GAP_MS <= now_ms {
-            for (id, undone) in state.undone_moves.iter() {
-                let all = state.with_alternatives([id.clone()].into());
-                let mut all = all.iter().flat_map(|it| &it.endpoints);
-                if !all.any(|it| it.region == undone.from && self.slow.contains_key(&it.id)) {
-                    moves.pools.entry(id.clone()).or_default();
-                }
+
+        // A watch that has only just started has no record of recent slowness, so it must not forget any move yet.
+        let started_ms = *self.started_ms.get_or_insert(now_ms);
+        if started_ms + SPELL_GAP_MS <= now_ms {
+            self.forget_recovered(state, &mut moves);
+        }
+
+        if moves.pools.is_empty() { None } else { Some(moves) }
+    }
+
+    /// Records that the endpoints which were slow in the previous state have stayed slow until `now_ms`.
+    fn prolong_slowness(&mut self, now_ms: u64) {
+        let Some(previous) = &self.previous else { return };
+        for (id, (_, seen_ms)) in &mut self.slow {
+            if slow_since_ms(previous, id).is_some() {
+                *seen_ms = now_ms;
             }
         }
-        (!moves.pools.is_empty()).then_some(moves)
+    }
+
+    /// Records the endpoints that are slow in `state`, and drops those whose spell of slowness has ended.
+    fn record_slowness(&mut self, state: &State, now_ms: u64) {
+        for (id, health) in state.health.agreed.iter() {
+            if health.degraded.is_some()
+                && let Some(since_ms) = slow_since_ms(state, id)
+            {
+                self.slow.insert(id.clone(), (since_ms, now_ms));
+            }
+        }
+        self.slow.retain(|_, (_, seen_ms)| now_ms < *seen_ms + SPELL_GAP_MS);
+    }
+
+    /// Forgets the undone moves whose region of origin has no recently slow endpoint. An undo that is already in
+    /// `moves` takes precedence.
+    fn forget_recovered(&self, state: &State, moves: &mut UndoMoves) {
+        for (id, undone) in state.undone_moves.iter() {
+            let pools = state.with_alternatives(BTreeSet::from([id.clone()]));
+            let is_still_slow = pools.iter().flat_map(|pool| &pool.endpoints).any(|endpoint| {
+                endpoint.region == undone.from && self.slow.contains_key(&endpoint.id)
+            });
+            if !is_still_slow {
+                moves.pools.entry(id.clone()).or_insert(None);
+            }
+        }
     }
 
     /// Undoes the moves whose clients a region had received before its problem.
     fn undo_causes(
         &self,
-        [previous, state]: [&State; 2],
-        (troubled, to): (&Pool, &RegionId),
-        problem: Problem,
+        previous: &State,
+        state: &State,
+        troubled: &TroubledRegion<'_>,
         moves: &mut UndoMoves,
     ) {
-        let pools = state.with_alternatives([troubled.id.clone()].into());
-        let regions = pools.iter().flat_map(|it| servers(state, it)).map(|it| &it.region);
-        // With only one region, clients move between its endpoints.
-        let is_alone = BTreeSet::from_iter(regions).len() == 1;
-        for pool in &pools {
-            let last = state.undone_moves.get(&pool.id);
-            let was_left = |it: &&Endpoint| {
-                self.slow.get(&it.id).is_some_and(|&(since_ms, seen_ms)| {
-                    let left_ms = since_ms.max(last.map_or(0, |it| it.until_ms));
-                    left_ms + problem.detection_ms < problem.since_ms
-                        && problem.since_ms <= seen_ms + longest_ttl_ms(state, pool)
-                })
-            };
-            for from in pool.regions().into_iter().filter(|it| is_alone || *it != to) {
-                let here = servers(state, pool).filter(|it| it.region == *from);
-                let slow = Vec::from_iter(here.filter(was_left).map(|it| &it.id));
+        let pools = state.with_alternatives(BTreeSet::from([troubled.pool.id.clone()]));
+        let all_servers = pools.iter().flat_map(|pool| servers(state, pool));
+        let regions: BTreeSet<&RegionId> = all_servers.map(|server| &server.region).collect();
+
+        for pool in pools {
+            for from in pool.regions() {
+                // With only one region, clients move between its endpoints.
+                if from == troubled.region && regions.len() != 1 {
+                    continue;
+                }
+
+                let slow: Vec<&EndpointId> = servers(state, pool)
+                    .filter(|server| server.region == *from)
+                    .map(|server| &server.id)
+                    .filter(|id| self.was_left_before(state, pool, id, troubled.problem))
+                    .collect();
                 if slow.is_empty() {
                     continue;
                 }
+
                 let receivers = receivers_while_slow(previous, &pool.id, &slow);
-                if !troubled
-                    .endpoints
-                    .iter()
-                    .any(|it| it.region == *to && receivers.contains(&it.id))
-                {
-                    continue;
+                if troubled.has_any_of(&receivers) {
+                    undo_move(state, &pool.id, from, troubled, moves);
                 }
-                let duration_ms = if last.is_some() { DAY_MS } else { SPELL_GAP_MS };
-                let (from, to, until_ms) =
-                    (from.clone(), to.clone(), problem.since_ms + duration_ms);
-                let undone = UndoneMove { from, to, duration_ms, until_ms, is_over: false };
-                let mut affected = BTreeSet::from([pool.id.clone(), troubled.id.clone()]);
-                state.add_outer_pools(&mut affected);
-                affected.retain(|id| state.undone_moves.get(id).is_none_or(|it| it.is_over));
-                moves.pools.extend(affected.into_iter().map(|id| (id, Some(undone.clone()))));
             }
+        }
+    }
+
+    /// Returns whether clients left a slow endpoint of `pool` at a time at which they can have caused `problem`.
+    fn was_left_before(
+        &self,
+        state: &State,
+        pool: &Pool,
+        id: &EndpointId,
+        problem: Problem,
+    ) -> bool {
+        let Some(&(since_ms, seen_ms)) = self.slow.get(id) else { return false };
+
+        // The clients left when the slowness began, or when the last undo ended.
+        let undone_until_ms = state.undone_moves.get(&pool.id).map_or(0, |last| last.until_ms);
+        let left_ms = since_ms.max(undone_until_ms);
+
+        // After the slowness has ended, cached answers keep the clients away for one more TTL.
+        left_ms + problem.detection_ms < problem.since_ms
+            && problem.since_ms <= seen_ms + longest_ttl_ms(state, pool)
+    }
+}
+
+impl TroubledRegion<'_> {
+    /// Returns whether one of `endpoints` is in this pool and region.
+    fn has_any_of(&self, endpoints: &BTreeSet<EndpointId>) -> bool {
+        let mut own = self.pool.endpoints.iter().filter(|own| own.region == *self.region);
+        own.any(|endpoint| endpoints.contains(&endpoint.id))
+    }
+}
+
+/// Undoes the move from a region of `pool` to a troubled region. The undo applies to both pools and to the pools whose
+/// aliases depend on them, except where an earlier undo is still in effect.
+fn undo_move(
+    state: &State,
+    pool: &PoolId,
+    from: &RegionId,
+    troubled: &TroubledRegion<'_>,
+    moves: &mut UndoMoves,
+) {
+    let is_repeated = state.undone_moves.contains_key(pool);
+    let duration_ms = if is_repeated { DAY_MS } else { SPELL_GAP_MS };
+    let undone = UndoneMove {
+        from: from.clone(),
+        to: troubled.region.clone(),
+        duration_ms,
+        until_ms: troubled.problem.since_ms + duration_ms,
+        is_over: false,
+    };
+
+    let mut affected = BTreeSet::from([pool.clone(), troubled.pool.id.clone()]);
+    state.add_outer_pools(&mut affected);
+    for id in affected {
+        if state.undone_moves.get(&id).is_none_or(|last| last.is_over) {
+            moves.pools.insert(id, Some(undone.clone()));
         }
     }
 }
 
 /// Returns the endpoints of a pool except for aliases to steered names, which only repeat the problems behind them.
-fn servers<'s>(state: &'s State, pool: &'s Pool) -> impl Iterator<Item = &'s Endpoint> + Clone {
-    pool.endpoints.iter().filter(|it| state.steered_target(it).is_none())
+fn servers<'s>(state: &'s State, pool: &'s Pool) -> impl Iterator<Item = &'s Endpoint> {
+    pool.endpoints.iter().filter(|endpoint| state.steered_target(endpoint).is_none())
 }
 
+/// Returns the time since which an endpoint is slow, or `None` if it is not slow.
 fn slow_since_ms(state: &State, id: &EndpointId) -> Option<u64> {
     let (pool, endpoint) = state.config.endpoint(id)?;
-    state.degraded(pool, endpoint).filter(|it| it.cause.is_mild()).map(|it| it.since_ms)
+    let degraded = state.degraded(pool, endpoint)?;
+    degraded.cause.is_mild().then_some(degraded.since_ms)
 }
 
+/// Returns the longest TTL of the names that use a pool, or 0 if no name uses it.
 fn longest_ttl_ms(state: &State, pool: &Pool) -> u64 {
-    let names = state.config.names.values().filter(|it| it.pool_ids().any(|id| *id == pool.id));
-    names.map(|it| u64::from(it.ttl) * 1_000).max().unwrap_or(0)
+    let names = state.config.names.values().filter(|name| name.pool_ids().any(|id| *id == pool.id));
+    names.map(|name| u64::from(name.ttl) * 1_000).max().unwrap_or(0)
 }
 
-/// Returns the problems that have begun or grown between two states.
-fn new_problems<'s>(previous: &State, state: &'s State) -> Vec<(&'s Pool, &'s RegionId, Problem)> {
-    let changed = previous.health.agreed.differing(&state.health.agreed);
-    let changed = changed.filter_map(|it| state.config.endpoint(it.key));
-    let shedding = state.error_shares.keys().filter(|key| !previous.error_shares.contains_key(key));
-    let keys: BTreeSet<(&PoolId, &RegionId)> = changed
-        .map(|(pool, it)| (&pool.id, &it.region))
-        .chain(shedding.map(|(pool, region)| (pool, region)))
-        .collect();
-    let new = keys.into_iter().filter_map(|(id, region)| {
-        let pool = &**state.config.pools.get(id)?;
-        let now = problem(state, pool, region)?;
-        (Some(now) > problem(previous, pool, region)).then_some((pool, region, now))
-    });
-    new.collect()
+/// Returns the regions whose problem has begun or grown between two states.
+fn newly_troubled_regions<'s>(previous: &State, state: &'s State) -> Vec<TroubledRegion<'s>> {
+    // Only a change of health or the start of shedding can bring a new problem.
+    let mut changed: BTreeSet<(&PoolId, &RegionId)> = BTreeSet::new();
+    for difference in previous.health.agreed.differing(&state.health.agreed) {
+        if let Some((pool, endpoint)) = state.config.endpoint(difference.key) {
+            changed.insert((&pool.id, &endpoint.region));
+        }
+    }
+    for key in state.error_shares.keys() {
+        if !previous.error_shares.contains_key(key) {
+            let (pool, region) = key;
+            changed.insert((pool, region));
+        }
+    }
+
+    let mut troubled = Vec::new();
+    for (id, region) in changed {
+        let Some(pool) = state.config.pools.get(id) else { continue };
+        let Some(problem) = newest_problem(state, pool, region) else { continue };
+        if newest_problem(previous, pool, region).is_none_or(|earlier| problem > earlier) {
+            troubled.push(TroubledRegion { pool, region, problem });
+        }
+    }
+    troubled
 }
 
-/// Returns the newest problem of a region that load can cause, unless it concerns only a few of its endpoints.
-fn problem(state: &State, pool: &Pool, region: &RegionId) -> Option<Problem> {
-    let (mut newest, mut good, mut bad) = (Problem::default(), 0, 0);
-    let here = servers(state, pool).filter(|it| it.region == *region);
-    for it in here.clone().filter(|it| state.endpoint_state(pool, it).1 == StateSource::Probes) {
-        let Some(health) = state.health.agreed.get(&it.id) else { continue };
-        let degraded = health.degraded.filter(|it| it.cause.may_be_overload());
-        if health.up && degraded.is_none() {
-            good += 1;
+/// Returns the newest problem of a region that load can cause: bad probe results, or shedding for failed requests.
+fn newest_problem(state: &State, pool: &Pool, region: &RegionId) -> Option<Problem> {
+    let shedding = state.error_share(&pool.id, region);
+    let shedding = shedding.map(|share| Problem { since_ms: share.since_ms, detection_ms: 0 });
+    probed_problem(state, pool, region).max(shedding)
+}
+
+/// Returns the newest problem that the probes of a region show, unless it concerns only a few of its endpoints.
+fn probed_problem(state: &State, pool: &Pool, region: &RegionId) -> Option<Problem> {
+    let mut newest = Problem::default();
+    let mut declared = 0;
+    let mut good = 0;
+    let mut bad = 0;
+    for server in servers(state, pool).filter(|server| server.region == *region) {
+        declared += 1;
+        let (_, source) = state.endpoint_state(pool, server);
+        if source != StateSource::Probes {
             continue;
         }
+        let Some(health) = state.health.agreed.get(&server.id) else { continue };
+
+        let overload = health.degraded.filter(|degraded| degraded.cause.may_be_overload());
+        let problem = match overload {
+            Some(degraded) if degraded.cause.is_mild() => Problem {
+                since_ms: degraded.since_ms,
+                detection_ms: slowness_detection_ms(state, pool, server),
+            },
+            Some(degraded) => Problem { since_ms: degraded.since_ms, detection_ms: 0 },
+            None if !health.up => Problem { since_ms: health.since_ms, detection_ms: 0 },
+            None => {
+                good += 1;
+                continue;
+            }
+        };
         bad += 1;
-        let monitor = state.config.monitor_of(pool, it);
-        let monitor = monitor.filter(|_| degraded.is_some_and(|it| it.cause.is_mild()));
-        let leaves = monitor.into_iter().flat_map(|it| state.config.leaves(it));
-        newest = newest.max(Problem {
-            since_ms: degraded.map_or(health.since_ms, |it| it.since_ms),
-            detection_ms: leaves.map(|it| 5 * it.recheck_ms).min().unwrap_or(0),
-        });
+        newest = newest.max(problem);
     }
-    let is_general = bad > good || (bad > 0 && good < pool.required_endpoints(here.count()));
-    let shedding = state.error_share(&pool.id, region);
-    let shedding = shedding.map(|it| Problem { since_ms: it.since_ms, detection_ms: 0 });
-    is_general.then_some(newest).max(shedding)
+
+    let is_general = bad > good || (bad > 0 && good < pool.required_endpoints(declared));
+    is_general.then_some(newest)
+}
+
+/// Returns the least time in which a monitor finds an endpoint slow: the five intervals between six probes.
+fn slowness_detection_ms(state: &State, pool: &Pool, endpoint: &Endpoint) -> u64 {
+    let Some(monitor) = state.config.monitor_of(pool, endpoint) else { return 0 };
+    state.config.leaves(monitor).iter().map(|leaf| 5 * leaf.recheck_ms).min().unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -203,11 +323,12 @@ mod tests {
     fn undone_minutes(steps: &[(u64, &str)]) -> Vec<Option<u64>> {
         let mut state = State { generation: Generation::NEWEST, ..crate::tests::state(FILE) };
         let mut watch = MoveWatch::default();
-        let step = |&(second, slow): &(u64, &str)| {
+        let mut minutes = Vec::new();
+        for &(second, slow) in steps {
             state.time_ms = second * 1_000;
             for region in ["fra", "iad", "sin"] {
                 let id = format!("web-{region}");
-                let known = state.health.agreed.get(id.as_str()).and_then(|it| it.degraded);
+                let known = state.health.agreed.get(id.as_str()).and_then(|health| health.degraded);
                 let new = Degraded { cause: Degradation::SlowProbes, since_ms: state.time_ms };
                 let degraded = slow.contains(region).then_some(known.unwrap_or(new));
                 let health = Health { degraded, ..Health::new(true, 0) };
@@ -218,9 +339,9 @@ mod tests {
                 state = state.dry_run(Command::UndoMoves(moves)).unwrap();
             }
             let undone = state.undone_move(&"web".parse().unwrap(), Degradation::SlowProbes);
-            undone.map(|it| it.duration_ms / 60_000)
-        };
-        steps.iter().map(step).collect()
+            minutes.push(undone.map(|undone| undone.duration_ms / 60_000));
+        }
+        minutes
     }
 
     #[test]

@@ -1,12 +1,10 @@
 //! Finds clients that are steered to a different region than they would be if everything were up.
 
-use super::ClientClass;
-use super::{Outlook, SampleClient, share_of};
+use super::{ClientClass, Outlook, SampleClient, Shares, share_of};
 use crate::compile::pool_view::PoolView;
-use crate::compile::{Cause, names_by_group};
-use crate::steer::RegionStatus;
+use crate::compile::{Cause, Causes, Group, names_by_group};
 use crate::steer::blend::WHOLE;
-use gslb_model::{DnsName, RegionId};
+use gslb_model::{DnsName, PoolId, Region, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,84 +40,149 @@ pub(crate) fn baseline_state(state: &State) -> State {
 /// A region with a runtime weight of 0 counts as out of service. Any other runtime weight leaves the region in service.
 pub fn moved(state: &State) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
-    let mut found = BTreeMap::<_, (Vec<_>, BTreeMap<_, f64>, BTreeSet<_>)>::new();
+    let mut losses: BTreeMap<&RegionId, Loss<'_>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        let pools =
-            group.lineup(state).into_iter().flat_map(|it| it.pools).filter(|it| it.share > 0.0);
-        let short =
-            BTreeSet::from_iter(pools.flat_map(|it| reduced_regions(state, &it.source.view)));
-        if short.is_empty() {
+        let reduced = reduced_regions(state, group);
+        if reduced.is_empty() {
             continue;
         }
-        let outlooks = [&baseline, state].map(|state| Outlook::for_group(state, group));
-        let [Some(baseline), Some(now)] = outlooks else { continue };
+        let Some(normal) = Outlook::for_group(&baseline, group) else { continue };
+        let Some(current) = Outlook::for_group(state, group) else { continue };
         let causes = group.causes(state);
-        for (region, declared) in
-            short.iter().filter_map(|id| state.config.regions.get_key_value(id))
-        {
-            let loss = |client: &SampleClient<'_>| {
-                // `detours` reports the moves of single continents.
-                let ranks = ClientClass { continent: None, ..now.ranks(client) };
-                let (before, after) = (baseline.shares(&ranks), now.shares(&ranks));
-                (share_of(&before, region) - share_of(&after, region) > SHARE_CHANGE_MIN)
-                    .then_some((before, after))
-            };
-            let lists = SampleClient::of_region(&now, declared);
-            let lost = Vec::from_iter(lists.iter().filter_map(|list| list.iter().find_map(loss)));
-            if lost.is_empty() {
+
+        for id in &reduced {
+            let Some((id, region)) = state.config.regions.get_key_value(id) else { continue };
+            let moves = moves_from(region, &normal, &current);
+            if moves.is_empty() {
                 continue;
             }
-            let (affected_names, instead, known_causes) = found.entry(region).or_default();
-            // A failed standby pool has lost no clients.
-            let shares = group.shares(state);
-            let usual = causes.iter().filter(|((pool, _), _)| {
-                shares.iter().any(|(id, share)| id == pool && *share > 0.0)
-            });
-            // A sound region loses its clients if other regions take its tier below `min_healthy`.
-            let is_sound = !usual.clone().any(|((_, id), _)| *id == region);
-            known_causes.extend(
-                usual.filter(|((_, id), _)| is_sound || *id == region).flat_map(|(_, all)| all),
-            );
-            affected_names.extend(names.iter().map(|name| &name.name));
-            for (before, after) in lost {
-                for (other, part) in after.iter() {
-                    let more = part - share_of(&before, other);
-                    if more > SHARE_CHANGE_MIN {
-                        *instead.entry(other.clone()).or_default() += more * names.len() as f64;
-                    }
-                }
+
+            let loss = losses.entry(id).or_default();
+            loss.causes.extend(causes_of_loss(id, &causes, &group.shares(state)));
+            loss.names.extend(names.iter().map(|name| &name.name));
+            for client_move in &moves {
+                loss.add_gains(client_move, names.len());
             }
         }
     }
-    let moved = found.into_iter().map(|(region, (names, instead, causes))| {
-        let mut instead: Vec<(RegionId, f64)> = instead.into_iter().collect();
-        instead.sort_by(|a, b| b.1.total_cmp(&a.1));
-        Moved {
-            region,
-            names,
-            causes,
-            instead: instead.into_iter().map(|(region, _)| region).collect(),
+    losses.into_iter().map(|(region, loss)| loss.into_moved(region)).collect()
+}
+
+/// The shares of the regions in the answers to one client, in the baseline and in the current state.
+struct ClientMove {
+    normal: Shares,
+    current: Shares,
+}
+
+/// The clients that one region has lost, summed over all groups.
+#[derive(Default)]
+struct Loss<'s> {
+    names: Vec<&'s DnsName>,
+    /// The share that each other region gains, summed over the sample clients and the names.
+    gains: BTreeMap<RegionId, f64>,
+    causes: BTreeSet<Cause<'s>>,
+}
+
+impl<'s> Loss<'s> {
+    /// Adds the shares that regions gain from a client who makes the same move in `name_count` names.
+    fn add_gains(&mut self, client_move: &ClientMove, name_count: usize) {
+        for (region, share) in client_move.current.iter() {
+            let gain = share - share_of(&client_move.normal, region);
+            if gain > SHARE_CHANGE_MIN {
+                *self.gains.entry(region.clone()).or_default() += gain * name_count as f64;
+            }
         }
-    });
-    moved.collect()
+    }
+
+    fn into_moved(self, region: &'s RegionId) -> Moved<'s> {
+        let mut gains: Vec<(RegionId, f64)> = self.gains.into_iter().collect();
+        gains.sort_by(|(_, left), (_, right)| right.total_cmp(left));
+        let instead = gains.into_iter().map(|(id, _)| id).collect();
+        Moved { region, names: self.names, instead, causes: self.causes }
+    }
+}
+
+/// Returns the moves away from a region. Of each list of sample clients, only the first client that moves counts.
+fn moves_from(region: &Region, normal: &Outlook, current: &Outlook) -> Vec<ClientMove> {
+    let mut moves = Vec::new();
+    for clients in SampleClient::of_region(current, region) {
+        for client in &clients {
+            // `detours` reports the moves of single continents.
+            let class = ClientClass { continent: None, ..current.ranks(client) };
+            let shares =
+                ClientMove { normal: normal.shares(&class), current: current.shares(&class) };
+            let lost = share_of(&shares.normal, &region.id) - share_of(&shares.current, &region.id);
+            if lost > SHARE_CHANGE_MIN {
+                moves.push(shares);
+                break;
+            }
+        }
+    }
+    moves
+}
+
+/// Returns those `causes` of a group that explain why a region has lost clients. `pool_shares` has the usual share of
+/// each pool in the group.
+fn causes_of_loss<'s>(
+    region: &RegionId,
+    causes: &Causes<'s>,
+    pool_shares: &[(&PoolId, f64)],
+) -> Vec<Cause<'s>> {
+    let mut own = Vec::new();
+    let mut others = Vec::new();
+    for (&(pool, id), in_region) in causes {
+        // A failed standby pool has lost no clients.
+        let has_clients = pool_shares.iter().any(|&(other, share)| other == pool && share > 0.0);
+        if !has_clients {
+            continue;
+        }
+        if id == region {
+            own.push(in_region);
+        } else {
+            others.push(in_region);
+        }
+    }
+
+    // A sound region loses its clients if other regions take its tier below `min_healthy`.
+    let relevant = if own.is_empty() { others } else { own };
+    relevant.into_iter().flatten().copied().collect()
+}
+
+/// Returns the reduced regions in all pools of a group, except in its standby pools.
+fn reduced_regions(state: &State, group: Group<'_>) -> BTreeSet<RegionId> {
+    let mut reduced = BTreeSet::new();
+    let Some(lineup) = group.lineup(state) else { return reduced };
+    for pool in &lineup.pools {
+        if pool.share > 0.0 {
+            reduced.extend(reduced_regions_of_pool(state, &pool.source.view));
+        }
+    }
+    reduced
 }
 
 /// Returns the regions of a pool that are out of service, or may keep only part of their traffic.
-fn reduced_regions(state: &State, view: &PoolView) -> Vec<RegionId> {
-    let declared = |region: &RegionId| {
-        let own = || state.config.regions.get(region).map_or(0, |region| region.weight);
-        view.pool.weights.get(region).copied().unwrap_or_else(own)
-    };
-    let degraded = BTreeSet::from_iter(
-        view.pool.endpoints.iter().filter(|it| view.avoids(it)).map(|it| &it.region),
-    );
-    let is_short = |(region, status): &(&RegionId, &RegionStatus)| {
-        !status.up
+fn reduced_regions_of_pool(state: &State, view: &PoolView) -> Vec<RegionId> {
+    let avoided = view.pool.endpoints.iter().filter(|endpoint| view.avoids(endpoint));
+    let degraded: BTreeSet<&RegionId> = avoided.map(|endpoint| &endpoint.region).collect();
+
+    let mut reduced = Vec::new();
+    for (region, status) in view.regions.iter().zip(&view.status) {
+        let is_reduced = !status.up
             || status.awaits_failback
             || status.kept_per_mille < WHOLE
-            || degraded.contains(region)
-            || (status.weight == 0 && declared(region) > 0)
-    };
-    let regions = view.regions.iter().map(|it| &it.id).zip(&view.status);
-    regions.filter(is_short).map(|(region, _)| region.clone()).collect()
+            || degraded.contains(&region.id)
+            || (status.weight == 0 && declared_weight(state, view, &region.id) > 0);
+        if is_reduced {
+            reduced.push(region.id.clone());
+        }
+    }
+    reduced
+}
+
+/// Returns the weight that a pool declares for a region, or else the region's own weight.
+fn declared_weight(state: &State, view: &PoolView, id: &RegionId) -> u16 {
+    match view.pool.weights.get(id) {
+        Some(weight) => *weight,
+        None => state.config.regions.get(id).map_or(0, |region| region.weight),
+    }
 }

@@ -1,54 +1,74 @@
 //! Finds the names whose answers change with the steering rules of a newer format generation.
 
-use super::{Outlook, SampleClient};
+use super::{ClientClass, Outlook, SampleClient};
 use crate::compile::names_by_group;
 use crate::compile::pool_view::Kind;
-use gslb_model::DnsName;
+use gslb_model::{DnsName, Target};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Smallest change in an address's share of a client's answers that counts as a move.
+const SHARE_CHANGE_MIN: f64 = 0.01;
 
 /// Returns the names for which some client gets IPv6 addresses in `old`, but none in `new`. Both states must have the
 /// same configuration.
 pub fn names_losing_aaaa<'s>(old: &'s State, new: &State) -> BTreeSet<&'s DnsName> {
-    let mut losing = BTreeSet::new();
-    for (group, names) in names_by_group(&old.config) {
-        let [Some(before), Some(after)] = [old, new].map(|it| Outlook::for_group(it, group)) else {
-            continue;
-        };
-        let views = before.sources().map(|source| &source.view);
-        let regions =
-            views.filter(|view| view.serving(Kind::V6).is_some()).flat_map(|it| &it.regions);
-        let mut clients =
-            regions.flat_map(|region| SampleClient::of_region(&before, region)).flatten();
-        let has_aaaa = |outlook: &Outlook, client: &SampleClient<'_>| {
-            outlook.answer(&outlook.ranks(client), Kind::V6).targets().next().is_some()
-        };
-        if clients.any(|client| has_aaaa(&before, &client) && !has_aaaa(&after, &client)) {
-            losing.extend(names.into_iter().map(|name| &name.name));
-        }
-    }
-    losing
+    changed_names(old, new, loses_aaaa)
 }
 
 /// Returns the names for which the share of some address differs by at least a percentage point between two states with
 /// the same configuration.
 pub fn names_moving<'s>(old: &'s State, new: &State) -> BTreeSet<&'s DnsName> {
-    let moving = names_by_group(&old.config).into_iter().filter(|(group, _)| {
-        let [Some(before), Some(after)] = [old, new].map(|it| Outlook::for_group(it, *group))
-        else {
-            return false;
-        };
-        before.sample_ranks().iter().any(|ranks| {
-            let mut changes = BTreeMap::<_, f64>::new();
-            for (outlook, sign) in [(&before, -1.0), (&after, 1.0)] {
-                for (endpoint, share) in
-                    outlook.answers(ranks).into_iter().flat_map(|it| it.endpoints)
-                {
-                    *changes.entry(&endpoint.target).or_default() += sign * share;
-                }
+    changed_names(old, new, |before, after| {
+        before.sample_ranks().iter().any(|class| class_moves(before, after, class))
+    })
+}
+
+/// Returns the names of the groups for whose old and new outlook `has_changed` returns `true`.
+fn changed_names<'s>(
+    old: &'s State,
+    new: &State,
+    has_changed: fn(&Outlook, &Outlook) -> bool,
+) -> BTreeSet<&'s DnsName> {
+    let mut changed = BTreeSet::new();
+    for (group, names) in names_by_group(&old.config) {
+        let Some(before) = Outlook::for_group(old, group) else { continue };
+        let Some(after) = Outlook::for_group(new, group) else { continue };
+        if has_changed(&before, &after) {
+            changed.extend(names.into_iter().map(|name| &name.name));
+        }
+    }
+    changed
+}
+
+/// Returns whether some client gets IPv6 addresses from `before`, but none from `after`.
+fn loses_aaaa(before: &Outlook, after: &Outlook) -> bool {
+    for source in before.sources() {
+        if source.view.serving(Kind::V6).is_none() {
+            continue;
+        }
+        for region in &source.view.regions {
+            let mut clients = SampleClient::of_region(before, region).into_iter().flatten();
+            if clients.any(|client| gets_aaaa(before, &client) && !gets_aaaa(after, &client)) {
+                return true;
             }
-            changes.values().any(|change| change.abs() >= 0.01)
-        })
-    });
-    moving.flat_map(|(_, names)| names).map(|name| &name.name).collect()
+        }
+    }
+    false
+}
+
+fn gets_aaaa(outlook: &Outlook, client: &SampleClient<'_>) -> bool {
+    outlook.answer(&outlook.ranks(client), Kind::V6).targets().next().is_some()
+}
+
+/// Returns whether the share of some target in the answers to a class changes by at least [`SHARE_CHANGE_MIN`].
+fn class_moves(before: &Outlook, after: &Outlook, class: &ClientClass) -> bool {
+    let mut changes: BTreeMap<&Target, f64> = BTreeMap::new();
+    for (endpoint, share) in before.endpoint_shares(class) {
+        *changes.entry(&endpoint.target).or_default() -= share;
+    }
+    for (endpoint, share) in after.endpoint_shares(class) {
+        *changes.entry(&endpoint.target).or_default() += share;
+    }
+    changes.values().any(|change| change.abs() >= SHARE_CHANGE_MIN)
 }

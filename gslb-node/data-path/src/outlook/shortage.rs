@@ -1,4 +1,5 @@
-//! Finds capacity shortages: pools with no region up, fences with no region up, and failover tiers with too few endpoints up.
+//! Finds capacity shortages: pools with no region up, fences with no region up, failover tiers with too few endpoints
+//! up, and pools that other pools replace.
 
 use super::{Answer, Outlook, SampleClient};
 use crate::compile::pool_view::PoolView;
@@ -53,41 +54,65 @@ pub struct ShortTier<'s> {
 /// healthy and still served.
 pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
-    let down = groups.filter_map(|(group @ Group { pool, policy, .. }, names)| {
-        let sources = group.lineup(state)?.pools.into_iter().map(|it| it.source);
-        let down = sources.map(|it| Some((it.outcome().1?, it)));
-        let down: Vec<_> = down.collect::<Option<_>>()?;
-        let (all_down_answer, _) = *down.iter().find(|(_, it)| it.view.pool.id == *pool)?;
-        if all_down_answer == AllDownAnswer::All
-            && down.iter().all(|(_, it)| state.is_served_while_out(&it.view.pool))
-        {
+    groups.filter_map(|(group, names)| all_down_group(state, group, names)).collect()
+}
+
+/// Describes the outage of a group, or returns `None` if the group has no outage to report.
+fn all_down_group<'s>(
+    state: &'s State,
+    group: Group<'s>,
+    names: Vec<&'s SteeredName>,
+) -> Option<AllDownNames<'s>> {
+    // Every pool must be down. The main pool then determines the answer.
+    let lineup = group.lineup(state)?;
+    let mut main_answer = None;
+    for pool in &lineup.pools {
+        let (_, Some(answer)) = pool.source.outcome() else { return None };
+        if main_answer.is_none() && pool.source.view.pool.id == *group.pool {
+            main_answer = Some(answer);
+        }
+    }
+    let all_down_answer = main_answer?;
+
+    let mut effect = all_down_answer.description();
+    if all_down_answer == AllDownAnswer::All {
+        let views = lineup.pools.iter().map(|pool| &pool.source.view);
+        if views.clone().all(|view| state.is_served_while_out(&view.pool)) {
             return None;
         }
-        let policy = policy.and_then(|id| state.config.policies.get(id)).map(AsRef::as_ref);
-        let has_working =
-            down.iter().any(|(_, it)| it.view.status.iter().any(|region| region.passes));
-        let effect = match all_down_answer {
-            AllDownAnswer::All if has_working => "clients get the endpoints that still work",
-            other => other.description(),
-        };
-        Some(AllDownNames { pool, policy, names, all_down_answer, effect })
-    });
-    down.collect()
+        if views.flat_map(|view| &view.status).any(|region| region.passes) {
+            effect = "clients get the endpoints that still work";
+        }
+    }
+
+    let policy = policy_of(state, group);
+    Some(AllDownNames { pool: group.pool, policy, names, all_down_answer, effect })
+}
+
+fn policy_of<'s>(state: &'s State, group: Group<'_>) -> Option<&'s Policy> {
+    state.config.policies.get(group.policy?).map(AsRef::as_ref)
 }
 
 impl Outlook {
     /// Returns the locations whose fence has no region up, each with the regions that the fence allows and with the
     /// answer. Returns nothing if the whole pool is down, because a fence then makes no difference.
     pub(crate) fn cut_off(&self) -> Vec<(&Selector, Vec<RegionId>, Answer<'_>)> {
+        if !self.is_up() {
+            return Vec::new();
+        }
+
         let mut found = Vec::new();
-        for client in SampleClient::by_fence(self).iter().skip(1).filter(|_| self.is_up()) {
-            let ranks = self.ranks(client);
-            let Some(answer) = self.answers(&ranks).pop().filter(|it| it.all_down.is_some()) else {
+        for client in SampleClient::inside_fences(self) {
+            let class = self.ranks(&client);
+            let Some(answer) = self.answers(&class).pop() else { continue };
+            if answer.all_down.is_none() {
                 continue;
-            };
-            let regions =
-                Vec::from_iter(self.allowed(&ranks).into_iter().map(|(id, _)| id.clone()));
-            found.extend(client.fenced.iter().map(|at| (*at, regions.clone(), answer.clone())));
+            }
+            let regions: Vec<RegionId> =
+                self.allowed(&class).into_iter().map(|(id, _)| id.clone()).collect();
+            for places in client.fenced {
+                found.push((places, regions.clone(), answer.clone()));
+            }
         }
         found
     }
@@ -96,26 +121,38 @@ impl Outlook {
 /// Returns the clients whose fence has no region up. Skips rules that name no region of a pool, because these rules
 /// exclude their clients by design.
 pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
-    let (config, mut found) = (&state.config, Vec::<FencedClients<'_>>::new());
-    if !config.policies.values().any(|policy| policy.has_fence()) {
-        return found;
+    if !state.config.policies.values().any(|policy| policy.has_fence()) {
+        return Vec::new();
     }
-    for (group @ Group { policy, .. }, names) in names_by_group(config) {
-        let policy = policy.and_then(|id| config.policies.get(id)).filter(|one| one.has_fence());
-        let Some(policy) = policy else { continue };
+
+    let mut found: Vec<FencedClients<'_>> = Vec::new();
+    for (group, names) in names_by_group(&state.config) {
+        let Some(policy) = policy_of(state, group) else { continue };
+        if !policy.has_fence() {
+            continue;
+        }
         let Some(outlook) = Outlook::eligible(state, group) else { continue };
+
         for (places, regions, answer) in outlook.cut_off() {
-            let Some(answer) = answer.all_down.filter(|_| !regions.is_empty()) else { continue };
-            let pool = group.pool_in(state, &regions);
-            // Report a rule once, even if only some names of the pool resolve its aliases.
-            let mut of_pool = found.iter_mut().rev().take_while(|it| it.pool == pool);
-            if let Some(same) = of_pool.find(|it| it.places == *places && it.policy.id == policy.id)
-            {
-                same.names.extend(&names);
+            let Some(answer) = answer.all_down else { continue };
+            if regions.is_empty() {
                 continue;
             }
-            let (names, places) = (names.clone(), places.clone());
-            found.push(FencedClients { pool, policy, names, places, regions, answer });
+
+            // Report a rule once, even if only some names of the pool resolve its aliases.
+            let pool = group.pool_in(state, &regions);
+            let mut of_pool = found.iter_mut().rev().take_while(|known| known.pool == pool);
+            match of_pool.find(|known| known.places == *places && known.policy.id == policy.id) {
+                Some(same_rule) => same_rule.names.extend(&names),
+                None => found.push(FencedClients {
+                    pool,
+                    policy,
+                    names: names.clone(),
+                    places: places.clone(),
+                    regions,
+                    answer,
+                }),
+            }
         }
     }
     found
@@ -123,36 +160,59 @@ pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
 
 /// Returns the failover tiers that have some endpoints up, but too few.
 pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
-    let config = &state.config;
-    let groups = names_by_group(config).into_keys();
-    let used = groups.flat_map(|group| {
-        group.pools(state).filter_map(move |pool| Some((group.policy?, pool, group.is_resolved)))
-    });
-    let used: BTreeSet<(&PolicyId, &PoolId, bool)> = used.collect();
-    let mut short: Vec<ShortTier<'_>> = Vec::new();
-    for (id, pool, is_resolved) in used {
-        let (Some(policy), Some(declared_pool)) = (config.policies.get(id), config.pools.get(pool))
-        else {
-            continue;
-        };
-        if policy.failover().is_none_or(|failover| failover.is_plain()) {
-            continue;
+    // Several groups can use a pool in the same way, which is examined only once.
+    let mut uses: BTreeSet<(&PolicyId, &PoolId, bool)> = BTreeSet::new();
+    for group in names_by_group(&state.config).into_keys() {
+        let Some(policy) = group.policy else { continue };
+        for pool in group.pools(state) {
+            uses.insert((policy, pool, group.is_resolved));
         }
-        let view = PoolView::with_resolution(state, declared_pool, is_resolved);
-        let Some(stages) = Decider::new(&view, Some(policy)).stages else { continue };
-        for stage in &stages.stages {
-            let (up, kept) = (stages.up(stage, &view.status), stages.kept(stage, &view.status));
-            if kept == WHOLE || up == 0 {
-                continue;
-            }
-            let regions = stage.regions.iter().filter_map(|region| view.regions.get(region));
-            let regions = regions.map(|region| region.id.clone()).collect();
-            let tier = ShortTier { policy: id, pool, regions, up, needs: stage.needs, kept };
+    }
+
+    let mut short: Vec<ShortTier<'_>> = Vec::new();
+    for (policy, pool, is_resolved) in uses {
+        for tier in short_tiers_of_pool(state, policy, pool, is_resolved) {
             // Report a tier once, even if only some names of the pool resolve its aliases.
-            if !short.iter().rev().take_while(|it| it.pool == pool).any(|it| *it == tier) {
+            let mut of_pool = short.iter().rev().take_while(|known| known.pool == pool);
+            if !of_pool.any(|known| *known == tier) {
                 short.push(tier);
             }
         }
+    }
+    short
+}
+
+/// Returns the short tiers of one policy in one pool. With `is_resolved`, aliases are replaced by their addresses.
+fn short_tiers_of_pool<'s>(
+    state: &State,
+    policy_id: &'s PolicyId,
+    pool_id: &'s PoolId,
+    is_resolved: bool,
+) -> Vec<ShortTier<'s>> {
+    let Some(policy) = state.config.policies.get(policy_id) else { return Vec::new() };
+    let Some(pool) = state.config.pools.get(pool_id) else { return Vec::new() };
+    if policy.failover().is_none_or(|failover| failover.is_plain()) {
+        return Vec::new();
+    }
+    let view = PoolView::with_resolution(state, pool, is_resolved);
+    let Some(stages) = Decider::new(&view, Some(policy)).stages else { return Vec::new() };
+
+    let mut short = Vec::new();
+    for stage in &stages.stages {
+        let up = stages.up(stage, &view.status);
+        let kept = stages.kept(stage, &view.status);
+        if kept == WHOLE || up == 0 {
+            continue;
+        }
+        let regions = stage.regions.iter().filter_map(|position| view.regions.get(position));
+        short.push(ShortTier {
+            policy: policy_id,
+            pool: pool_id,
+            regions: regions.map(|region| region.id.clone()).collect(),
+            up,
+            needs: stage.needs,
+            kept,
+        });
     }
     short
 }
@@ -167,48 +227,84 @@ pub struct BypassedPool<'s> {
     pub is_standby: bool,
 }
 
+/// The health of a pool as a whole.
+#[derive(Clone, Copy)]
+struct PoolHealth {
+    /// Whether any region is up.
+    is_up: bool,
+    /// Whether all regions are up, without the help of the mass-failure brake.
+    is_whole: bool,
+}
+
+impl PoolHealth {
+    fn new(state: &State, id: &PoolId) -> Self {
+        let pool = state.config.pools.get(id);
+        let regions = pool.map(|pool| state.regions_in(pool)).unwrap_or_default();
+        Self {
+            is_up: regions.values().any(|region| region.is_up()),
+            is_whole: regions.values().all(|region| region.is_up())
+                && state.brakes.since(id).is_none(),
+        }
+    }
+}
+
 /// Returns the pools that are down while another pool of their group is up, and the idle standbys with a region down.
 pub fn bypassed_pools(state: &State) -> BTreeMap<&PoolId, BypassedPool<'_>> {
-    let mut found: BTreeMap<&PoolId, BypassedPool<'_>> = BTreeMap::new();
     if state.config.names.values().all(|name| name.pools.is_empty()) {
-        return found;
+        return BTreeMap::new();
     }
-    let (mut needed, mut regions_up) = (BTreeSet::new(), BTreeMap::new());
+
+    let mut found: BTreeMap<&PoolId, BypassedPool<'_>> = BTreeMap::new();
+    let mut health_by_pool: BTreeMap<&PoolId, PoolHealth> = BTreeMap::new();
+    // The pools that are more than an idle standby in some group.
+    let mut needed = BTreeSet::new();
     for (group, names) in names_by_group(&state.config) {
-        let pools = group.shares(state);
         if group.split.is_none() {
             needed.insert(group.pool);
             continue;
         }
-        // Whether any region is up, and whether all are.
-        let mut up = |id| -> (bool, bool) {
-            *regions_up.entry(id).or_insert_with(|| {
-                let regions = state.config.pools.get(id).map(|pool| state.regions_in(pool));
-                let up = Vec::from_iter(regions.iter().flatten().map(|(_, region)| region.is_up()));
-                // The mass-failure brake keeps failed regions up.
-                (up.contains(&true), !up.contains(&false) && state.brakes.since(id).is_none())
-            })
-        };
-        let is_served = pools.iter().any(|(id, share)| *share > 0.0 && up(*id).0);
-        let working = Vec::from_iter(pools.iter().map(|(id, _)| *id).filter(|id| up(*id).0));
-        for (id, share) in pools {
-            let (is_idle, (is_up, is_whole)) = (share <= 0.0 && is_served, up(id));
-            needed.extend((!is_idle).then_some(id));
-            if !working.is_empty() && (!is_up || (is_idle && !is_whole)) {
+
+        // The standbys are idle as long as a pool with a share is up.
+        let mut members = Vec::new();
+        let mut working = Vec::new();
+        let mut are_standbys_idle = false;
+        for (id, share) in group.shares(state) {
+            let health = *health_by_pool.entry(id).or_insert_with(|| PoolHealth::new(state, id));
+            members.push((id, share, health));
+            if health.is_up {
+                working.push(id);
+                are_standbys_idle |= share > 0.0;
+            }
+        }
+
+        for (id, share, health) in members {
+            let is_idle = share <= 0.0 && are_standbys_idle;
+            if !is_idle {
+                needed.insert(id);
+            }
+            let is_impaired = !health.is_up || (is_idle && !health.is_whole);
+            if is_impaired && !working.is_empty() {
                 let pool = found.entry(id).or_default();
                 pool.names.extend(names.iter().map(|name| &name.name));
                 pool.instead.extend(working.iter().filter(|other| **other != id));
             }
         }
     }
-    found.iter_mut().for_each(|(id, pool)| pool.is_standby = !needed.contains(id));
-    found.retain(|id, pool| pool.is_standby || regions_up.get(id).is_some_and(|(is_up, _)| !is_up));
+
+    // A pool that is partly up and that some group needs still has its clients, so it is not bypassed.
+    for (id, pool) in &mut found {
+        pool.is_standby = !needed.contains(id);
+    }
+    found.retain(|id, pool| {
+        pool.is_standby || health_by_pool.get(id).is_some_and(|health| !health.is_up)
+    });
     found
 }
 
 /// Returns the pools that have a region down, but that all their names keep only as a standby.
 pub fn stopped_standbys(state: &State) -> BTreeSet<&PoolId> {
-    bypassed_pools(state).into_iter().filter(|(_, it)| it.is_standby).map(|(id, _)| id).collect()
+    let bypassed = bypassed_pools(state).into_iter();
+    bypassed.filter(|(_, pool)| pool.is_standby).map(|(id, _)| id).collect()
 }
 
 #[cfg(test)]

@@ -1,12 +1,10 @@
 //! Finds the names whose clients stay on a region that was taken out, because no other region may serve them.
 
-use super::{Answer, Outlook, SampleClient};
+use super::{Answer, ClientClass, Outlook, SampleClient};
 use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group, names_by_group};
-use crate::outlook::ClientClass;
 use gslb_api::{StayingNames, StillGet};
-use gslb_model::PoolId;
-use gslb_model::{Endpoint, Pool, RegionId, SteeredName};
+use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
 use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,116 +12,184 @@ use std::sync::Arc;
 /// Maximum number of names listed for each pool.
 const LISTED_NAMES_MAX: usize = 100;
 
-pub fn stuck_names(state: &State) -> Vec<StayingNames> {
-    let is_reduced = match state.config.names.index().single_site.is_empty()
-        && !state.config.pools.values().any(|it| it.expects_one())
-    {
-        true => state.weights.iter().any(|(_, set)| set.weight == 0),
-        false => state.weights.iter().next().is_some() || !state.load_shedding.is_empty(),
-    };
-    if state.overrides.is_empty() && state.drills.running.is_empty() && !is_reduced {
-        return Vec::new();
-    }
-    // Judge a drill by its full effect, also during its ramps.
-    let mut state = state.clone();
-    Arc::make_mut(&mut state.drills).running.values_mut().for_each(|drill| drill.keep = 0);
-    let is_elected = |id: &PoolId| state.config.pools.get(id).is_some_and(|it| it.expects_one());
-    let mut found: BTreeMap<_, Vec<&SteeredName>> = BTreeMap::new();
-    for (group, names) in names_by_group(&state.config) {
-        if names.iter().any(|it| it.single_site) || is_elected(group.pool) {
-            if let Some(region) = reduced_single_site(&state, group) {
-                found
-                    .entry((Vec::new(), region.clone(), group.pool.clone(), StillGet::Region, true))
-                    .or_default()
-                    .extend(names);
-            }
-            continue;
-        }
-        let is_touched = |pool: &&Arc<Pool>| {
-            pool.endpoints.iter().any(|it| taken_out(&state, pool, it).is_some())
-        };
-        let touched =
-            group.pools(&state).filter_map(|id| state.config.pools.get(id)).find(is_touched);
-        let Some(outlook) = touched.and_then(|_| Outlook::eligible(&state, group)) else {
-            continue;
-        };
-        let mut fences: BTreeMap<_, Vec<String>> = BTreeMap::new();
-        for client in SampleClient::by_fence(&outlook) {
-            for key in stuck_regions(&state, &outlook, &outlook.ranks(&client)) {
-                // An entry without locations already covers all clients.
-                if !fences.get(&key).is_some_and(Vec::is_empty) {
-                    fences
-                        .entry(key)
-                        .or_default()
-                        .extend(client.fenced.iter().map(ToString::to_string));
-                }
-            }
-        }
-        for ((region, get), fenced) in fences {
-            let pool = group.pool_in(&state, [region]);
-            found
-                .entry((fenced, region.clone(), pool.clone(), get, false))
-                .or_default()
-                .extend(&names);
-        }
-    }
-    let line = |((fenced, region, pool, get, is_single_site), names): (_, Vec<&SteeredName>)| {
-        let is_switchable = is_single_site && !is_elected(&pool);
-        let switchover =
-            names.first().filter(|_| is_switchable).map(|it| switchover_command(&state, it));
-        let more = names.len().saturating_sub(LISTED_NAMES_MAX);
-        let names = names.iter().take(LISTED_NAMES_MAX).map(|it| it.name.to_string()).collect();
-        StayingNames {
-            follows_leader: is_elected(&pool),
-            region,
-            pool,
-            get,
-            names,
-            more,
-            fenced,
-            switchover,
-        }
-    };
-    found.into_iter().map(line).collect()
+/// The situation that the names in one entry of the report share. The order of the fields sorts the report.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Stay {
+    /// The locations whose clients a fence keeps in the region. Empty if all clients stay.
+    fenced: Vec<String>,
+    region: RegionId,
+    pool: PoolId,
+    get: StillGet,
+    /// Whether the names answer from one site by design, because of `single_site` or `expect = "one"`.
+    is_single_site: bool,
 }
 
+/// Returns the names whose clients cannot leave a region that was taken out, grouped by region, pool and answer.
+pub fn stuck_names(state: &State) -> Vec<StayingNames> {
+    if !has_reducing_setting(state) {
+        return Vec::new();
+    }
+
+    // Judge a drill by its full effect, also during its ramps.
+    let mut state = state.clone();
+    for drill in Arc::make_mut(&mut state.drills).running.values_mut() {
+        drill.keep = 0;
+    }
+
+    let mut found: BTreeMap<Stay, Vec<&SteeredName>> = BTreeMap::new();
+    for (group, names) in names_by_group(&state.config) {
+        let is_single_site =
+            names.iter().any(|name| name.single_site) || follows_leader(&state, group.pool);
+        let stays = if is_single_site {
+            Vec::from_iter(stay_at_single_site(&state, group))
+        } else {
+            stays_without_alternative(&state, group)
+        };
+        for stay in stays {
+            found.entry(stay).or_default().extend(&names);
+        }
+    }
+    found.into_iter().map(|(stay, names)| describe(&state, stay, &names)).collect()
+}
+
+/// Returns whether any runtime setting exists that can make a name stuck.
+fn has_reducing_setting(state: &State) -> bool {
+    if !state.overrides.is_empty() || !state.drills.running.is_empty() {
+        return true;
+    }
+
+    // A single site is also reported if it should lose only a part of its clients.
+    let has_single_sites = !state.config.names.index().single_site.is_empty()
+        || state.config.pools.values().any(|pool| pool.expects_one());
+    if has_single_sites {
+        state.weights.iter().next().is_some() || !state.load_shedding.is_empty()
+    } else {
+        state.weights.iter().any(|(_, setting)| setting.weight == 0)
+    }
+}
+
+/// Returns whether a pool answers only with its elected leader.
+fn follows_leader(state: &State, pool: &PoolId) -> bool {
+    state.config.pools.get(pool).is_some_and(|pool| pool.expects_one())
+}
+
+/// Builds one entry of the report.
+fn describe(state: &State, stay: Stay, names: &[&SteeredName]) -> StayingNames {
+    let follows_leader = follows_leader(state, &stay.pool);
+    let switchover = if stay.is_single_site && !follows_leader {
+        names.first().map(|name| switchover_command(state, name))
+    } else {
+        None
+    };
+    StayingNames {
+        region: stay.region,
+        pool: stay.pool,
+        get: stay.get,
+        names: names.iter().take(LISTED_NAMES_MAX).map(|name| name.name.to_string()).collect(),
+        more: names.len().saturating_sub(LISTED_NAMES_MAX),
+        fenced: stay.fenced,
+        switchover,
+        follows_leader,
+    }
+}
+
+/// Returns the command that switches a name with `single_site` to its next site.
 fn switchover_command(state: &State, name: &SteeredName) -> String {
     let next = state.next_site(&name.pool).map_or("REGION", RegionId::as_str);
     let name = name.name.to_string();
-    format!(
-        "gslbctl switchover {} {next} --reason \"...\"",
-        gslb_api::shell::quoted(name.trim_end_matches('.'))
-    )
+    let quoted_name = gslb_api::shell::quoted(name.trim_end_matches('.'));
+    format!("gslbctl switchover {quoted_name} {next} --reason \"...\"")
 }
 
-/// Returns the working single site of a group, if other names would leave it in whole or in part.
-fn reduced_single_site<'s>(state: &'s State, group: Group<'_>) -> Option<&'s RegionId> {
+/// Returns the stay of a group at its single site, if other names would leave that site in whole or in part.
+fn stay_at_single_site(state: &State, group: Group<'_>) -> Option<Stay> {
     let pool = state.config.pools.get(group.pool)?;
-    if pool.expects_one() {
-        let leader = state.leader(pool)?;
-        let is_reduced = state.region_in(pool, &leader.region).dial < Dial::WHOLE
-            || state.load_shedding.contains_key(&leader.region);
-        return taken_out(state, pool, leader).or(is_reduced.then_some(&leader.region));
-    }
-    let site = state.single_site(pool).filter(|it| !state.site(pool, it).has_failed())?;
-    let usual = state.region_in(pool, site);
-    let out = pool
-        .endpoints
-        .iter()
-        .filter(|it| it.region == *site)
-        .find_map(|it| taken_out(state, pool, it));
-    let is_reduced = usual.dial < Dial::WHOLE || state.load_shedding.contains_key(site);
-    out.filter(|_| !state.site(pool, site).is_eligible()).or(is_reduced.then_some(site))
+    let region = if pool.expects_one() {
+        reduced_region_of_leader(state, pool)?
+    } else {
+        reduced_single_site(state, pool)?
+    };
+    Some(Stay {
+        fenced: Vec::new(),
+        region: region.clone(),
+        pool: group.pool.clone(),
+        get: StillGet::Region,
+        is_single_site: true,
+    })
 }
 
+/// Returns the site or region of a pool's leader, if it is taken out or turned down.
+fn reduced_region_of_leader<'s>(state: &State, pool: &'s Pool) -> Option<&'s RegionId> {
+    let leader = state.leader(pool)?;
+    if let Some(region) = taken_out(state, pool, leader) {
+        return Some(region);
+    }
+    is_turned_down(state, pool, &leader.region).then_some(&leader.region)
+}
+
+/// Returns the single site of a pool, if it works but is taken out or turned down.
+fn reduced_single_site<'s>(state: &'s State, pool: &'s Pool) -> Option<&'s RegionId> {
+    let site = state.single_site(pool)?;
+    if state.site(pool, site).has_failed() {
+        return None;
+    }
+
+    // An endpoint that is taken out does not count while the site as a whole stays eligible.
+    let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *site);
+    if let Some(region) = endpoints.find_map(|endpoint| taken_out(state, pool, endpoint))
+        && !state.site(pool, site).is_eligible()
+    {
+        return Some(region);
+    }
+    is_turned_down(state, pool, site).then_some(site)
+}
+
+/// Returns whether a runtime weight or load shedding reduces the traffic of a region.
+fn is_turned_down(state: &State, pool: &Pool, region: &RegionId) -> bool {
+    state.region_in(pool, region).dial < Dial::WHOLE || state.load_shedding.contains_key(region)
+}
+
+/// Returns the stays of a group whose clients would move if another region could serve them.
+fn stays_without_alternative(state: &State, group: Group<'_>) -> Vec<Stay> {
+    let mut pools = group.pools(state).filter_map(|id| state.config.pools.get(id));
+    if !pools.any(|pool| has_endpoint_taken_out(state, pool)) {
+        return Vec::new();
+    }
+    let Some(outlook) = Outlook::eligible(state, group) else { return Vec::new() };
+
+    let mut locations: BTreeMap<(&RegionId, StillGet), Vec<String>> = BTreeMap::new();
+    for client in SampleClient::by_fence(&outlook) {
+        for key in stuck_regions(state, &outlook, &outlook.ranks(&client)) {
+            // An entry without locations already covers all clients.
+            if locations.get(&key).is_some_and(Vec::is_empty) {
+                continue;
+            }
+            locations.entry(key).or_default().extend(client.fenced.iter().map(ToString::to_string));
+        }
+    }
+
+    let mut stays = Vec::new();
+    for ((region, get), fenced) in locations {
+        let pool = group.pool_in(state, [region]).clone();
+        stays.push(Stay { fenced, region: region.clone(), pool, get, is_single_site: false });
+    }
+    stays
+}
+
+fn has_endpoint_taken_out(state: &State, pool: &Pool) -> bool {
+    pool.endpoints.iter().any(|endpoint| taken_out(state, pool, endpoint).is_some())
+}
+
+/// Returns the regions that were taken out but that a class cannot leave, each with the answer that the class gets.
 fn stuck_regions<'o>(
     state: &State,
     outlook: &'o Outlook,
-    ranks: &ClientClass,
+    class: &ClientClass,
 ) -> BTreeMap<&'o RegionId, StillGet> {
-    let (answers, mut found) = (outlook.answers(ranks), BTreeMap::new());
-    for answer @ Answer { kind, pools, all_down, .. } in &answers {
-        let get = match (all_down, kind) {
+    let answers = outlook.answers(class);
+    let mut found = BTreeMap::new();
+    for answer in &answers {
+        let get = match (answer.all_down, answer.kind) {
             (Some(AllDownAnswer::Fallback), _) => continue,
             (Some(AllDownAnswer::Nodata), _) => StillGet::Nodata,
             (Some(AllDownAnswer::Servfail), _) => StillGet::Servfail,
@@ -131,69 +197,123 @@ fn stuck_regions<'o>(
             (_, Kind::V6) if answers.len() > 1 => StillGet::RegionV6,
             _ => StillGet::Region,
         };
-        let mut causes =
-            Vec::from_iter(answer.endpoints_in_pools().map(|(pool, endpoint, _)| (pool, endpoint)));
-        if causes.is_empty() {
-            let allowed = BTreeMap::from_iter(outlook.allowed(ranks));
-            let is_planned = allowed.values().all(|status| !status.servable);
-            let all =
-                pools.iter().flat_map(|pool| pool.endpoints.iter().map(move |it| (*pool, it)));
-            causes.extend(all.filter(|(_, it)| {
-                (is_planned || state.health.is_up(&it.id)) && allowed.contains_key(&it.region)
-            }));
-        }
-        // A flattened answer has one copy of an alias for each address.
-        causes.dedup_by_key(|(_, it)| it.id.clone());
-        for (pool, endpoint) in causes {
+        let is_served = !matches!(get, StillGet::Nodata | StillGet::Servfail);
+
+        for (pool, endpoint) in deciding_endpoints(state, outlook, class, answer) {
             let Some(region) = taken_out(state, pool, endpoint) else { continue };
-            let is_served = !matches!(get, StillGet::Nodata | StillGet::Servfail);
             if is_served && has_left(state, endpoint, region) {
                 continue;
             }
-            if *found.entry(region).or_insert(get) != get {
-                found.insert(region, StillGet::Region);
+
+            // If the clients stay with more than one kind of answer, report the region as a whole.
+            let reported = found.entry(region).or_insert(get);
+            if *reported != get {
+                *reported = StillGet::Region;
             }
         }
     }
     found
 }
 
+/// Returns the endpoints in an answer, or the endpoints whose absence leaves the answer empty.
+fn deciding_endpoints<'o>(
+    state: &State,
+    outlook: &Outlook,
+    class: &ClientClass,
+    answer: &Answer<'o>,
+) -> Vec<(&'o Pool, &'o Endpoint)> {
+    let mut endpoints: Vec<(&Pool, &Endpoint)> =
+        answer.endpoints_in_pools().map(|(pool, endpoint, _)| (pool, endpoint)).collect();
+
+    if endpoints.is_empty() {
+        // A failed endpoint would be missing anyway, so it counts only if all allowed regions are out of service.
+        let allowed = BTreeMap::from_iter(outlook.allowed(class));
+        let is_all_out = allowed.values().all(|status| !status.servable);
+        for &pool in &answer.pools {
+            for endpoint in &pool.endpoints {
+                let counts = is_all_out || state.health.is_up(&endpoint.id);
+                if counts && allowed.contains_key(&endpoint.region) {
+                    endpoints.push((pool, endpoint));
+                }
+            }
+        }
+    }
+
+    // A flattened answer has one copy of an alias for each address.
+    endpoints.dedup_by_key(|(_, endpoint)| endpoint.id.clone());
+    endpoints
+}
+
 /// Returns whether an endpoint is an alias whose nested names have moved all its clients out of a region.
 fn has_left(state: &State, alias: &Endpoint, region: &RegionId) -> bool {
-    let target = |it: &Endpoint| state.steered_target(state.config.endpoint(&it.id)?.1);
-    let is_out = |pool: &Pool, it: &Endpoint| {
-        target(it).is_none() && taken_out(state, pool, it) == Some(region)
-    };
-    let mut open = Vec::from_iter(target(alias));
-    let (mut seen, mut was_there) = (BTreeSet::from_iter(open.clone()), false);
-    while let Some(name) = open.pop().and_then(|name| state.config.names.get(name)) {
-        let group = Group::all_of(name, state.config.resolves_aliases(name)).next();
-        let Some(outlook) = group.and_then(|it| Outlook::eligible(state, it)) else { return false };
+    let Some(first) = nested_name(state, alias) else { return false };
+    let mut pending = vec![first];
+    let mut seen = BTreeSet::from([first]);
+
+    // Clients can only have left if some nested name has a server in the region.
+    let mut was_there = false;
+    while let Some(next) = pending.pop() {
+        let Some(name) = state.config.names.get(next) else { break };
+        let is_resolved = state.config.resolves_aliases(name);
+        let Some(group) = Group::all_of(name, is_resolved).next() else { return false };
+        let Some(outlook) = Outlook::eligible(state, group) else { return false };
+
         let mut pools = name.public_pools().filter_map(|id| state.config.pools.get(id));
-        was_there |= pools.any(|pool| pool.endpoints.iter().any(|it| is_out(pool, it)));
+        was_there |= pools.any(|pool| {
+            pool.endpoints.iter().any(|endpoint| is_server_out(state, pool, endpoint, region))
+        });
+
         for client in SampleClient::by_fence(&outlook) {
             let answers = outlook.answers(&outlook.ranks(&client));
             for (pool, endpoint, _) in answers.iter().flat_map(Answer::endpoints_in_pools) {
-                if is_out(pool, endpoint) {
+                if is_server_out(state, pool, endpoint, region) {
                     return false;
                 }
-                open.extend(target(endpoint).filter(|inner| seen.insert(inner)));
+                if let Some(inner) = nested_name(state, endpoint)
+                    && seen.insert(inner)
+                {
+                    pending.push(inner);
+                }
             }
         }
     }
     was_there
 }
 
+/// Returns the steered name behind an endpoint, or `None` if the endpoint is no alias to a steered name.
+fn nested_name<'s>(state: &'s State, endpoint: &Endpoint) -> Option<&'s DnsName> {
+    // In a flattened answer, the endpoint is a copy with an address. Only the declared endpoint has the alias.
+    let (_, declared) = state.config.endpoint(&endpoint.id)?;
+    state.steered_target(declared)
+}
+
+/// Returns whether an endpoint was taken out with `region`, and is no alias to a steered name.
+fn is_server_out(state: &State, pool: &Pool, endpoint: &Endpoint, region: &RegionId) -> bool {
+    nested_name(state, endpoint).is_none() && taken_out(state, pool, endpoint) == Some(region)
+}
+
 /// Returns the site or region that an operator or a drill has taken out together with this endpoint.
 fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&'e RegionId> {
     let (effective, source) = state.endpoint_state(pool, endpoint);
-    let is_out = |region: &&RegionId| {
-        state.drills.running.values().any(|drill| drill.applies_to(&pool.id, region))
+
+    for region in endpoint.regions() {
+        let is_drilled =
+            state.drills.running.values().any(|drill| drill.applies_to(&pool.id, region));
+        if is_drilled
             || (effective == EndpointState::Up && state.has_runtime_weight_0(&pool.id, region))
-    };
-    let is_by_region = matches!(source, StateSource::RegionOverride | StateSource::PoolOverride);
-    let overridden = if is_by_region { &endpoint.region } else { endpoint.physical_region() };
-    endpoint.regions().find(is_out).or((effective > EndpointState::Sick).then_some(overridden))
+        {
+            return Some(region);
+        }
+    }
+
+    // Only an override remains, which drains the endpoint or forces it down.
+    if effective <= EndpointState::Sick {
+        return None;
+    }
+    match source {
+        StateSource::RegionOverride | StateSource::PoolOverride => Some(&endpoint.region),
+        _ => Some(endpoint.physical_region()),
+    }
 }
 
 #[cfg(test)]
@@ -237,8 +357,10 @@ mod tests {
 
     #[test]
     fn names_are_stuck_without_another_region() {
-        let (before, fra) = (pools(), "fra".parse::<RegionId>().unwrap());
-        let (mut weighted, mut drilled) = (before.clone(), before.clone());
+        let before = pools();
+        let fra: RegionId = "fra".parse().unwrap();
+        let mut weighted = before.clone();
+        let mut drilled = before.clone();
         Arc::make_mut(&mut weighted.weights)
             .put((None, fra.clone()), Some(RuntimeWeight::default()));
         Arc::make_mut(&mut drilled.drills)
@@ -258,8 +380,9 @@ mod tests {
             (drilled, still_up),
         ] {
             let stuck = stuck_names(&state);
-            assert!(stuck.iter().all(|it| it.region == fra));
-            let lines = Vec::from_iter(stuck.iter().map(|it| format!("{} {:?}", it.pool, it.get)));
+            assert!(stuck.iter().all(|entry| entry.region == fra));
+            let lines =
+                Vec::from_iter(stuck.iter().map(|entry| format!("{} {:?}", entry.pool, entry.get)));
             assert_eq!(lines.join(", "), expected);
         }
     }
@@ -285,7 +408,8 @@ mod tests {
         let put = Command::PutConfig(PutConfig::new(state(&file.finish()).config));
         let before = State { generation: Generation::NEWEST, ..State::default() };
         let drained = with_override(&before.dry_run(put).unwrap(), "fra", OverrideKind::Drain);
-        let pools = Vec::from_iter(stuck_names(&drained).into_iter().map(|it| it.pool.to_string()));
+        let pools =
+            Vec::from_iter(stuck_names(&drained).into_iter().map(|entry| entry.pool.to_string()));
         // The file declares that `to-away` is in fra, and nothing behind that alias moves.
         assert_eq!(pools, ["flat-lone", "lone", "to-away", "to-lone"]);
     }
