@@ -13,7 +13,9 @@ use tokio::time::sleep;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// Smallest change that is committed, in percentage points. Single servers come and go all the time.
 const CHANGE_MIN_PERCENT: u8 = 10;
+const ALL_UP_PERCENT: u8 = 100;
 
+/// Commits the percentages that have changed, for as long as this node is the leader.
 pub(crate) async fn reconcile(capacity: &Capacity) {
     loop {
         sleep(POLL_INTERVAL).await;
@@ -21,12 +23,11 @@ pub(crate) async fn reconcile(capacity: &Capacity) {
         if state.server_shares.is_empty() && !uses_server_shares(&state) {
             continue;
         }
+
         let shares = changed_shares(&state.server_shares, &capacity.cluster_probes().await);
         if !shares.is_empty() {
-            capacity
-                .context
-                .propose_automatic(Command::PutServerShares(PutServerShares { shares }))
-                .await;
+            let command = Command::PutServerShares(PutServerShares { shares });
+            capacity.context.propose_automatic(command).await;
         }
     }
 }
@@ -34,9 +35,11 @@ pub(crate) async fn reconcile(capacity: &Capacity) {
 /// Returns whether a pool with `partial_weight` has a monitor that can report the percentage of servers that are up.
 fn uses_server_shares(state: &State) -> bool {
     let config = &state.config;
-    let monitors = config.pools.values().filter(|pool| pool.partial_weight);
-    let monitors = monitors.flat_map(|pool| config.monitors_in(pool));
-    monitors
+    config
+        .pools
+        .values()
+        .filter(|pool| pool.partial_weight)
+        .flat_map(|pool| config.monitors_in(pool))
         .flat_map(|monitor| config.leaves(monitor))
         .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))
 }
@@ -53,17 +56,23 @@ fn changed_shares(
             measured.entry(probe.endpoint.clone()).or_default().push(share);
         }
     }
-    let mut changed: BTreeMap<EndpointId, Option<u8>> = committed
-        .keys()
-        .filter(|endpoint| !measured.contains_key(*endpoint))
-        .map(|endpoint| (endpoint.clone(), None))
-        .collect();
+
+    // An endpoint that no node measures gets its full weight back.
+    let mut changed = BTreeMap::new();
+    for endpoint in committed.keys() {
+        if !measured.contains_key(endpoint) {
+            changed.insert(endpoint.clone(), None);
+        }
+    }
+
+    // A full recovery counts even if it is a small change.
     for (endpoint, mut shares) in measured {
         shares.sort_unstable();
-        let share = shares.get(shares.len() / 2).copied().unwrap_or(100);
-        let before = committed.get(&endpoint).copied().unwrap_or(100);
-        if before.abs_diff(share) >= CHANGE_MIN_PERCENT || (share == 100 && before < 100) {
-            changed.insert(endpoint, (share < 100).then_some(share));
+        let median = shares.get(shares.len() / 2).copied().unwrap_or(ALL_UP_PERCENT);
+        let before = committed.get(&endpoint).copied().unwrap_or(ALL_UP_PERCENT);
+        let has_recovered = median == ALL_UP_PERCENT && before < ALL_UP_PERCENT;
+        if before.abs_diff(median) >= CHANGE_MIN_PERCENT || has_recovered {
+            changed.insert(endpoint, (median < ALL_UP_PERCENT).then_some(median));
         }
     }
     changed
