@@ -8,7 +8,7 @@
 //! follow its shares in small steps.
 
 use super::errors::regions::ErrorLimits;
-use super::load_shedding::{Shares, cap_shares, committed};
+use super::shares::{Shares, cap_shares, committed};
 use crate::capacity::Capacity;
 use crate::capacity::balancers::{ProbeResult, RegionLoads, by_region, highest_load_ratio};
 use gslb_api::BalancerLoad;

@@ -3,13 +3,16 @@
 //! load balancer.
 //!
 //! ```text
+//! demand above a capacity, caused by a drill -> drill_aborts -> AbortDrill
 //! demand above a capacity --------------------------+-> load_shedding -> SetLoadShedding
 //! load balancers above a limit -> load_limits ------'
 //! failed requests -> errors -> load_limits for `limits.errors`, or ShedErrors for `degrade = "auto"`
 //! servers that load balancers report as up -> server_shares -> PutServerShares
 //! ```
 
+mod drill_aborts;
 pub(crate) mod errors;
 mod load_limits;
 pub(crate) mod load_shedding;
 pub(crate) mod server_shares;
+mod shares;
