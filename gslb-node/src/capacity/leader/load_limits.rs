@@ -9,11 +9,12 @@
 
 use super::errors::regions::ErrorLimits;
 use super::shares::{Shares, cap_shares, committed};
+use super::ttls::region_ttls;
 use crate::capacity::Capacity;
 use crate::capacity::balancers::{ProbeResult, RegionLoads, by_region, highest_load_ratio};
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
-use gslb_model::{LoadLimits, PoolId, RegionId};
+use gslb_model::{LoadLimits, RegionId};
 use gslb_state::{Feature, State};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -209,31 +210,6 @@ impl Steps {
         self.last.extend(stepped.map(|region| (region, now)));
         self.shares = kept;
     }
-}
-
-/// Returns the longest `ttl` and `ttl_min` among the names of each pool.
-pub(super) fn pool_ttls(state: &State) -> BTreeMap<&PoolId, [Duration; 2]> {
-    let mut ttls = BTreeMap::<&PoolId, [Duration; 2]>::new();
-    for name in state.config.names.values() {
-        let [ttl, ttl_min] = [name.ttl, name.ttl_min()].map(|it| Duration::from_secs(it.into()));
-        for pool in name.pool_ids() {
-            let longest = ttls.entry(pool).or_default();
-            *longest = [ttl.max(longest[0]), ttl_min.max(longest[1])];
-        }
-    }
-    ttls
-}
-
-/// Returns the longest TTL among the names of each region.
-pub(super) fn region_ttls(state: &State) -> BTreeMap<&RegionId, Duration> {
-    let mut ttls = BTreeMap::<&RegionId, Duration>::new();
-    for (id, [own, _]) in pool_ttls(state) {
-        for region in state.config.pools.get(id).into_iter().flat_map(|it| it.regions()) {
-            let ttl = ttls.entry(region).or_default();
-            *ttl = own.max(*ttl);
-        }
-    }
-    ttls
 }
 
 /// Returns the regions that can shed load. A region can do so if another region in one of its pools has headroom.

@@ -16,3 +16,4 @@ mod load_limits;
 pub(crate) mod load_shedding;
 pub(crate) mod server_shares;
 mod shares;
+mod ttls;

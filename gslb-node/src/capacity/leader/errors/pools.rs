@@ -1,9 +1,10 @@
 //! Sheds a pool's traffic in a region, for load balancer monitors with `degrade = "auto"`.
 
-use super::sites::{Facts, Routes, Sites};
+use super::site::{Facts, Share};
+use super::sites::{Routes, Sites};
 use crate::capacity::Capacity;
 use crate::capacity::balancers::ProbeResult;
-use crate::capacity::leader::load_limits::pool_ttls;
+use crate::capacity::leader::ttls::pool_ttls;
 use gslb_data_path::outlook::receivers;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::monitor::DegradeLimits;
@@ -19,33 +20,42 @@ use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-const LIMIT: u16 = DegradeLimits::AUTO_ERRORS_PER_MILLE;
+/// The highest acceptable error rate without `relearn`, per mille.
+const DEFAULT_LIMIT: u16 = DegradeLimits::AUTO_ERRORS_PER_MILLE;
 /// The highest limit that `relearn` can set, per mille.
-const ACCEPTED_MAX: u16 = 500;
+const RELEARNED_LIMIT_MAX: u16 = 500;
 
+/// Identifies a site, which is a region in one pool.
 type Key = (PoolId, RegionId);
 
 /// Returns the highest acceptable error rate, given the rate that `relearn` has accepted. Both are per mille.
 pub(crate) fn automatic_limit(accepted: u16) -> u16 {
-    ACCEPTED_MAX.min(LIMIT + accepted * 3 / 2)
+    RELEARNED_LIMIT_MAX.min(DEFAULT_LIMIT + accepted * 3 / 2)
 }
 
+/// Commits the steps away from failed requests and back, for as long as this node is the leader.
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut shedder = Shedder::default();
     loop {
         sleep(POLL_INTERVAL).await;
         let state = capacity.context.cluster.state();
         shedder.follow(&state);
+
         // All nodes read the same counters, so the results of the others are needed only once there are errors.
-        let own =
-            shedder.balancers.values().flatten().map(|(id, monitor)| (id.into(), monitor.clone()));
-        if shedder.is_idle(&state, capacity.probes.measures.highest_error_rate(own)) {
+        let highest_rate = shedder.highest_own_error_rate(capacity);
+        if shedder.is_idle(&state, highest_rate) {
             continue;
         }
+
+        // After a panic, a new shedder continues from the committed shares.
         let probes = capacity.cluster_probes().await;
-        let work = move || (shedder.adjust(&state, &probes, Instant::now()), shedder);
-        let steps;
-        (steps, shedder) = spawn_blocking(work).await.unwrap_or_default();
+        let adjusting = spawn_blocking(move || {
+            let steps = shedder.adjust(&state, &probes, Instant::now());
+            (steps, shedder)
+        });
+        let (steps, adjusted) = adjusting.await.unwrap_or_default();
+        shedder = adjusted;
+
         if let Some(first) = steps.first() {
             tracing::warn!(count = steps.len(), ?first, "traffic shares follow failed requests");
             capacity.context.propose_automatic(Command::ShedErrors(ShedErrors { steps })).await;
@@ -53,9 +63,10 @@ pub(crate) async fn watch(capacity: &Capacity) {
     }
 }
 
+/// Decides the shares of all regions in the pools that have such monitors.
 #[derive(Default)]
 pub(crate) struct Shedder {
-    /// The log index of the state that `balancers` comes from.
+    /// The log index of the state that `balancers` and `relearned` come from.
     index: Option<u64>,
     /// The load balancers whose errors count. A region in which they are all down has an empty list.
     balancers: BTreeMap<Key, Vec<(EndpointId, MonitorId)>>,
@@ -64,121 +75,193 @@ pub(crate) struct Shedder {
 }
 
 impl Shedder {
-    /// Finds the load balancers whose errors count.
+    /// Finds the load balancers whose errors count, and forgets the sites that `relearn` has accepted since the last
+    /// call.
     pub(crate) fn follow(&mut self, state: &State) {
-        let config = &state.config;
-        if self.index.replace(state.index) == Some(state.index) {
+        if self.index == Some(state.index) {
             return;
         }
-        let known = std::mem::replace(&mut self.relearned, Arc::clone(&state.relearned));
-        for (key, _) in state.relearned.iter().filter(|(key, it)| known.get(key) != Some(it)) {
-            self.sites.forget(key);
-        }
-        self.balancers.clear();
-        if !config.monitors.values().any(|it| it.sheds_errors()) {
-            return;
-        }
-        let manual = state.manual_sites();
-        for pool in config.pools.values() {
-            let avoided = state.avoided(pool);
-            for it in &pool.endpoints {
-                let (own, source) = state.endpoint_state(pool, it);
-                if source != StateSource::Probes
-                    || avoided.get(&it.id) == Some(&Degradation::RequestErrors)
-                    || manual.contains_key(&it.id)
-                    || state.steered_target(it).is_some()
-                {
-                    continue;
-                }
-                let monitors =
-                    config.monitor_of(pool, it).into_iter().flat_map(|it| config.leaves(it));
-                for monitor in monitors.filter(|it| it.sheds_errors()) {
-                    let here =
-                        self.balancers.entry((pool.id.clone(), it.region.clone())).or_default();
-                    here.extend(
-                        (own == EndpointState::Up).then(|| (it.id.clone(), monitor.id.clone())),
-                    );
-                }
+        self.index = Some(state.index);
+
+        for (key, relearned) in state.relearned.iter() {
+            if self.relearned.get(key) != Some(relearned) {
+                self.sites.forget(key);
             }
         }
+        self.relearned = Arc::clone(&state.relearned);
+        self.balancers = judged_balancers(state);
     }
 
-    /// Returns whether there is nothing to decide, given the highest error rate that this node has read.
+    /// Returns the highest error rate that this node has read, per mille, or `None` if it cannot read all balancers.
+    fn highest_own_error_rate(&self, capacity: &Capacity) -> Option<u16> {
+        let balancers = self.balancers.values().flatten();
+        let tasks = balancers.map(|(endpoint, monitor)| (endpoint.into(), monitor.clone()));
+        capacity.probes.measures.highest_error_rate(tasks)
+    }
+
+    /// Returns whether there is nothing to decide, given the highest error rate that this node has read. If so, drops
+    /// the measurements, which would have a gap.
     pub(crate) fn is_idle(&mut self, state: &State, highest: Option<u16>) -> bool {
         let is_idle = state.error_shares.is_empty()
             && self.sites.is_idle()
-            && highest.is_some_and(|it| it <= LIMIT);
+            && highest.is_some_and(|rate| rate <= DEFAULT_LIMIT);
         if is_idle {
             self.sites = Sites::default();
         }
         is_idle
     }
 
-    /// Returns the shares that must change.
+    /// Takes the steps that are due, and returns the shares that must change.
     pub(crate) fn adjust(
         &mut self,
         state: &State,
         probes: &[ProbeResult],
         now: Instant,
     ) -> Vec<ErrorStep> {
-        let (ttls, mut results) = (pool_ttls(state), BTreeMap::<_, Vec<_>>::new());
-        probes
-            .iter()
-            .for_each(|it| results.entry((&it.endpoint, &it.monitor)).or_default().push(it));
-        let facts = self.balancers.iter().map(|(key @ (pool, region), balancers)| {
-            let own_limit =
-                state.config.regions.get(region).and_then(|it| it.limits?.errors_per_mille);
-            let facts = Facts {
-                limit: own_limit.is_none().then(|| automatic_limit(state.accepted_errors(key))),
-                ttls: ttls.get(pool).copied().unwrap_or_default(),
-                balancers: balancers
-                    .iter()
-                    .filter_map(|(id, monitor)| results.get(&(id, monitor)).cloned())
-                    .collect(),
-                committed: state.error_shares.get(key).map(|it| (it.kept, it.errors_per_mille)),
-            };
-            (key.clone(), facts)
-        });
-        self.sites.adjust(&facts.collect(), state, now);
-        let mut wanted: BTreeMap<_, _> =
-            state.error_shares.keys().map(|key| (key, (WHOLE, 0))).collect();
-        wanted.extend(self.sites.shares().map(|(key, kept, rate)| (key, (kept, rate))));
-        wanted
-            .retain(|key, (kept, _)| state.error_shares.get(key).is_none_or(|it| it.kept != *kept));
-        let step = |(key, (kept, errors_per_mille)): (&Key, _)| ErrorStep {
-            key: key.clone(),
-            kept,
-            errors_per_mille,
-        };
-        wanted.into_iter().map(step).collect()
+        let facts = self.facts(state, probes);
+        self.sites.adjust(&facts, state, now);
+        self.uncommitted_steps(state)
     }
+
+    /// Collects the facts about each site.
+    fn facts<'p>(&self, state: &State, probes: &'p [ProbeResult]) -> BTreeMap<Key, Facts<'p>> {
+        let ttls = pool_ttls(state);
+        let mut results = BTreeMap::<_, Vec<&ProbeResult>>::new();
+        for probe in probes {
+            results.entry((&probe.endpoint, &probe.monitor)).or_default().push(probe);
+        }
+
+        let mut all_facts = BTreeMap::new();
+        for (key, balancers) in &self.balancers {
+            let (pool, _) = key;
+            let balancers = balancers
+                .iter()
+                .filter_map(|(endpoint, monitor)| results.get(&(endpoint, monitor)).cloned())
+                .collect();
+            let committed = state
+                .error_shares
+                .get(key)
+                .map(|share| Share { kept: share.kept, errors_per_mille: share.errors_per_mille });
+            let facts = Facts {
+                limit: limit_of(state, key),
+                ttls: ttls.get(pool).copied().unwrap_or_default(),
+                balancers,
+                committed,
+            };
+            all_facts.insert(key.clone(), facts);
+        }
+        all_facts
+    }
+
+    /// Returns a step for each site whose share differs from the committed one.
+    fn uncommitted_steps(&self, state: &State) -> Vec<ErrorStep> {
+        // A site with a committed share gets all traffic back, unless it still sheds.
+        let mut wanted = BTreeMap::new();
+        for key in state.error_shares.keys() {
+            wanted.insert(key, Share { kept: WHOLE, errors_per_mille: 0 });
+        }
+        wanted.extend(self.sites.shares());
+
+        let mut steps = Vec::new();
+        for (key, Share { kept, errors_per_mille }) in wanted {
+            if state.error_shares.get(key).is_none_or(|committed| committed.kept != kept) {
+                steps.push(ErrorStep { key: key.clone(), kept, errors_per_mille });
+            }
+        }
+        steps
+    }
+}
+
+/// Returns the load balancers whose errors count, by site. A site in which they are all down has an empty list.
+fn judged_balancers(state: &State) -> BTreeMap<Key, Vec<(EndpointId, MonitorId)>> {
+    let config = &state.config;
+    let mut balancers = BTreeMap::<Key, Vec<_>>::new();
+    if !config.monitors.values().any(|monitor| monitor.sheds_errors()) {
+        return balancers;
+    }
+
+    let under_manual_failback = state.manual_sites();
+    for pool in config.pools.values() {
+        let avoided = state.avoided(pool);
+        for endpoint in &pool.endpoints {
+            // Overrides, degradation, manual failback and nested names have their own rules.
+            let (endpoint_state, source) = state.endpoint_state(pool, endpoint);
+            if source != StateSource::Probes
+                || avoided.get(&endpoint.id) == Some(&Degradation::RequestErrors)
+                || under_manual_failback.contains_key(&endpoint.id)
+                || state.steered_target(endpoint).is_some()
+            {
+                continue;
+            }
+
+            let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
+            for leaf in config.leaves(monitor) {
+                if !leaf.sheds_errors() {
+                    continue;
+                }
+                let key = (pool.id.clone(), endpoint.region.clone());
+                let of_site = balancers.entry(key).or_default();
+                if endpoint_state == EndpointState::Up {
+                    of_site.push((endpoint.id.clone(), leaf.id.clone()));
+                }
+            }
+        }
+    }
+    balancers
+}
+
+/// Returns the highest acceptable error rate of a site, per mille. Returns `None` if its region has `limits.errors`,
+/// which turns off the shedding of `"auto"`.
+fn limit_of(state: &State, key: &Key) -> Option<u16> {
+    let (_, region) = key;
+    let limits = state.config.regions.get(region).and_then(|region| region.limits);
+    if limits.is_some_and(|limits| limits.errors_per_mille.is_some()) {
+        return None;
+    }
+    Some(automatic_limit(state.accepted_errors(key)))
 }
 
 impl Routes<Key> for State {
     /// Returns the working regions in all pools of the site's names.
     fn alternatives(&self, site: &Key) -> Vec<Key> {
-        let works = |pool: &Pool, it: &Endpoint| {
-            pool.is_monitored(it)
-                && self.steered_target(it).is_none()
-                && self.endpoint_state(pool, it).0 == EndpointState::Up
-                && self.degraded(pool, it).is_none_or(|it| it.cause.is_mild())
-        };
+        let (own_pool, _) = site;
         let mut found = Vec::new();
-        for other in self.with_alternatives([site.0.clone()].into()) {
-            let regions = self.regions_if(other, |it| works(other, it)).into_iter();
-            let usable = regions.filter(|(_, here)| here.is_up() && here.dial != Dial::ZERO);
-            found.extend(
-                usable.map(|(id, _)| (other.id.clone(), id.clone())).filter(|it| it != site),
-            );
+        for pool in self.with_alternatives([own_pool.clone()].into()) {
+            let regions = self.regions_if(pool, |endpoint| is_working(self, pool, endpoint));
+            for (region, status) in regions {
+                if !status.is_up() || status.dial == Dial::ZERO {
+                    continue;
+                }
+                let key = (pool.id.clone(), region.clone());
+                if key != *site {
+                    found.push(key);
+                }
+            }
         }
         found
     }
 
-    fn receives(&self, site: &Key, (pool, region): &Key) -> bool {
-        let mut stayed = self.clone();
-        Arc::make_mut(&mut stayed.error_shares).remove(site);
-        let found = receivers(&stayed, self, &site.0);
-        let mut endpoints = self.config.pools.get(pool).into_iter().flat_map(|it| &it.endpoints);
-        endpoints.any(|it| it.region == *region && found.contains(&it.id))
+    /// Returns whether an endpoint of `other` has more clients than it would have without the site's committed share.
+    fn receives(&self, site: &Key, other: &Key) -> bool {
+        let (own_pool, _) = site;
+        let mut without_move = self.clone();
+        Arc::make_mut(&mut without_move.error_shares).remove(site);
+        let gaining = receivers(&without_move, self, own_pool);
+
+        let (pool, region) = other;
+        let Some(pool) = self.config.pools.get(pool) else { return false };
+        pool.endpoints
+            .iter()
+            .any(|endpoint| endpoint.region == *region && gaining.contains(&endpoint.id))
     }
+}
+
+/// Returns whether an endpoint is monitored and up, at most mildly degraded, and no alias of a steered name.
+fn is_working(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
+    if !pool.is_monitored(endpoint) || state.steered_target(endpoint).is_some() {
+        return false;
+    }
+    let (endpoint_state, _) = state.endpoint_state(pool, endpoint);
+    endpoint_state == EndpointState::Up
+        && state.degraded(pool, endpoint).is_none_or(|degraded| degraded.cause.is_mild())
 }

@@ -2,8 +2,20 @@
 //!
 //! Resolvers cache answers and clients keep their connections, so a step acts late and only in part. Each judgement
 //! therefore compares the requests that the site has really had.
+//!
+//! | evidence | step | function |
+//! |---|---|---|
+//! | The errors continue. | More traffic leaves, down to the trial share. | `step_away` |
+//! | The errors have ended. | Traffic returns. | `step_back` |
+//! | The errors come back, or grow in a trial. | The last step is undone. | `advance` |
+//! | The failures stay when the clients leave. | After a second such step, all traffic returns. | `confirm_background` |
+//! | The receivers fail the moved requests. | At least half of the moved traffic returns. | `retreat` |
+//!
+//! Shares and error rates are fractions of 1.
 
-use super::meter::{CLEAR_ERRORS, Flow, Meter};
+use super::flow::{CLEAR_ERRORS, Flow};
+use super::meter::Meter;
+use crate::capacity::leader::ttls::Ttls;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -15,9 +27,14 @@ const MARGIN: f64 = 0.1;
 pub(super) const FIRST_STEP_MIN: f64 = 0.2;
 /// A smaller change is not worth a log entry.
 const STEP_MIN: f64 = 0.05;
-/// A site keeps enough traffic for this many errors per second, within `TRIAL_SHARES`, so that their end shows soon.
+/// The trial share is enough traffic for this many errors per second, so that their end shows soon.
 const TRIAL_ERRORS: f64 = 0.08;
-const TRIAL_SHARES: (f64, f64) = (0.05, 0.25);
+const TRIAL_SHARE_MIN: f64 = 0.05;
+const TRIAL_SHARE_MAX: f64 = 0.25;
+/// The number of periods at the trial share after which a site briefly gets more traffic.
+const PERIODS_BETWEEN_TRIALS: u32 = 16;
+/// The shortest span of requests that counts as evidence, in seconds.
+const EVIDENCE_MIN_S: f64 = 5.0;
 /// The time without any error that shows the end of the errors in a quiet site, in seconds.
 const QUIET_S: f64 = 60.0;
 /// The natural logarithm of the odds that count as evidence: about 250 to 1.
@@ -32,18 +49,23 @@ pub(super) const DOUBLINGS_MAX: u32 = 3;
 pub(super) struct Terms {
     /// The highest acceptable error rate.
     pub(super) limit: f64,
-    /// The TTL of the answers before a move, and while it lasts.
-    pub(super) ttls: [Duration; 2],
+    pub(super) ttls: Ttls,
     pub(super) now: Instant,
 }
 
 impl Terms {
     /// Returns the time that a step needs to show its effect.
     pub(super) fn period(self) -> Duration {
-        PERIOD_MAX.min(self.ttls[1] + REPORT_TIME)
+        PERIOD_MAX.min(self.ttls.during_move + REPORT_TIME)
+    }
+
+    /// Returns the error rate that a move assumes for a measured `rate`. It is always clearly above the limit.
+    fn assumed_rate(self, rate: f64) -> f64 {
+        rate.max(self.limit * 1.5)
     }
 }
 
+/// The kind of a step.
 #[derive(Clone, Copy, Debug)]
 enum Direction {
     Away,
@@ -61,10 +83,13 @@ pub(super) enum End {
     Background(Flow),
 }
 
+/// The progress of one move.
 pub(super) struct Shedding {
-    /// The share of its traffic that the site keeps, and the share before the last step.
+    /// The share of its traffic that the site keeps.
     pub(super) kept: f64,
+    /// The share before the last step.
     previous: f64,
+    /// The kind of the last step.
     direction: Direction,
     /// Whether the last step took back part of a harmful move.
     has_retreated: bool,
@@ -73,29 +98,34 @@ pub(super) struct Shedding {
     started_at: Instant,
     stepped_at: Instant,
     /// The site's requests per second with all of its traffic.
-    pub(super) full: Flow,
-    /// The error rate at the last step away, and the highest such rate.
+    pub(super) full_traffic: Flow,
+    /// The error rate at the last step away.
     rate: f64,
+    /// The highest value of `rate`.
     pub(super) peak_rate: f64,
-    /// The meter's totals at the last step, and once the caches have followed it.
-    stepped: Flow,
-    settled: Option<Flow>,
-    /// The start of the move, with which the later failures are compared.
+    /// The meter's totals at the last step.
+    total_at_step: Flow,
+    /// The meter's totals once the last step has *settled*, which means that the caches have followed it.
+    total_at_settling: Option<Flow>,
+    /// The requests earlier in the move, with which the later failures are compared.
     reference: Flow,
     /// Whether the failures have stayed behind once. Errors that rise while the clients leave look the same.
-    has_stayed: bool,
+    has_stayed_behind: bool,
 }
 
 impl Shedding {
+    /// Starts a move. The first step sheds the failing share plus a margin.
     pub(super) fn start(meter: &mut Meter, terms: Terms) -> Self {
-        let mut new = Self::continuing(1.0, meter.present.error_rate(), meter, terms);
-        let step = (new.rate + MARGIN).max(FIRST_STEP_MIN);
-        new.step_to((1.0 - step).max(new.trial_share()), Direction::Away, meter, terms);
-        new
+        let mut shedding = Self::continuing(1.0, meter.present.error_rate(), meter, terms);
+        let step = (shedding.rate + MARGIN).max(FIRST_STEP_MIN);
+        let kept = (1.0 - step).max(shedding.trial_share());
+        shedding.step_to(kept, Direction::Away, meter, terms);
+        shedding
     }
 
     /// Continues a move that another leader has started.
     pub(super) fn continuing(kept: f64, rate: f64, meter: &Meter, terms: Terms) -> Self {
+        let rate = terms.assumed_rate(rate);
         Self {
             kept,
             previous: kept,
@@ -104,23 +134,20 @@ impl Shedding {
             next_step: FIRST_STEP_MIN,
             started_at: terms.now,
             stepped_at: terms.now,
-            full: Flow { seconds: 1.0, ..meter.present.over(1.0 / kept) },
-            rate: rate.max(terms.limit * 1.5),
-            peak_rate: rate.max(terms.limit * 1.5),
-            stepped: meter.total,
-            settled: None,
+            full_traffic: estimate_full_traffic(meter, kept),
+            rate,
+            peak_rate: rate,
+            total_at_step: meter.total,
+            total_at_settling: None,
             reference: meter.failing,
-            has_stayed: false,
+            has_stayed_behind: false,
         }
     }
 
+    /// Returns the smallest share that the site keeps. It is larger in a site that would otherwise see few errors.
     fn trial_share(&self) -> f64 {
-        (TRIAL_ERRORS / (self.rate * self.full.requests)).clamp(TRIAL_SHARES.0, TRIAL_SHARES.1)
-    }
-
-    /// Returns whether the site can shed more traffic, or its last step away has yet to show its effect.
-    pub(super) fn can_pass_on(&self, terms: Terms) -> bool {
-        !self.is_at_trial_share() || terms.now - self.stepped_at < self.period(terms)
+        let errors_per_second = self.rate * self.full_traffic.requests;
+        (TRIAL_ERRORS / errors_per_second).clamp(TRIAL_SHARE_MIN, TRIAL_SHARE_MAX)
     }
 
     pub(super) fn is_at_trial_share(&self) -> bool {
@@ -131,147 +158,263 @@ impl Shedding {
         self.previous >= 1.0
     }
 
-    /// Returns whether caches still send clients to the receivers, although the last step took these clients back.
-    pub(super) fn is_retreating(&self, terms: Terms) -> bool {
-        self.has_retreated && terms.now - self.stepped_at < terms.period().mul_f64(0.7)
+    fn is_in_trial(&self) -> bool {
+        matches!(self.direction, Direction::Trial(_))
     }
 
-    /// Like [`Terms::period`], but also waits for the answers that were cached before the move.
-    fn period(&self, terms: Terms) -> Duration {
-        let cached = terms.ttls[0].saturating_sub(self.stepped_at - self.started_at);
+    /// Returns whether the site can shed more traffic, or its last step away has yet to show its effect.
+    pub(super) fn can_pass_on(&self, terms: Terms) -> bool {
+        !self.is_at_trial_share() || self.step_age(terms) < self.step_period(terms)
+    }
+
+    /// Returns whether caches still send clients to the receivers, although the last step took these clients back.
+    pub(super) fn is_retreating(&self, terms: Terms) -> bool {
+        self.has_retreated && self.step_age(terms) < terms.period().mul_f64(0.7)
+    }
+
+    /// Returns the time since the last step.
+    fn step_age(&self, terms: Terms) -> Duration {
+        terms.now - self.stepped_at
+    }
+
+    /// Returns the time that the last step needs to show its effect. Unlike [`Terms::period`], it also waits for the
+    /// answers that were cached before the move.
+    fn step_period(&self, terms: Terms) -> Duration {
+        let cached = terms.ttls.before_move.saturating_sub(self.stepped_at - self.started_at);
         terms.period().max(cached + REPORT_TIME).min(PERIOD_MAX)
     }
 
+    /// Takes a step, and starts to collect the evidence for the next one.
     fn step_to(&mut self, kept: f64, direction: Direction, meter: &mut Meter, terms: Terms) {
-        (self.previous, self.kept, self.direction) = (self.kept, kept, direction);
+        self.previous = self.kept;
+        self.kept = kept;
+        self.direction = direction;
+        self.has_retreated = false;
         self.next_step = ((self.previous - kept) * 2.0).max(STEP_MIN);
-        (self.stepped_at, self.stepped, self.settled) = (terms.now, meter.total, None);
-        (self.has_retreated, meter.calm, meter.failing) = Default::default();
+
+        self.stepped_at = terms.now;
+        self.total_at_step = meter.total;
+        self.total_at_settling = None;
+        meter.calm = Flow::default();
+        meter.failing = Flow::default();
     }
 
-    /// Takes back part of a move that harms the receivers. `useful` is the part of the move that they can serve.
-    pub(super) fn retreat(&mut self, useful: f64, meter: &mut Meter, terms: Terms) {
+    /// Takes back part of a move that harms the receivers. `served_part` is the part of the move that they can serve.
+    pub(super) fn retreat(&mut self, served_part: f64, meter: &mut Meter, terms: Terms) {
         // If half of the move does harm too, all of it ends.
-        let away = if self.has_retreated {
+        let still_away = if self.has_retreated {
             0.0
         } else {
-            (1.0 - self.kept) * (useful - MARGIN).clamp(0.0, 0.5)
+            (1.0 - self.kept) * (served_part - MARGIN).clamp(0.0, 0.5)
         };
-        self.step_to(if away < STEP_MIN { 1.0 } else { 1.0 - away }, Direction::Away, meter, terms);
+        let kept = if still_away < STEP_MIN { 1.0 } else { 1.0 - still_away };
+        self.step_to(kept, Direction::Away, meter, terms);
+
         // A later step stops well before the share that did the harm.
         self.next_step = ((self.kept - self.previous) / 4.0).max(STEP_MIN);
-        (self.previous, self.has_retreated) = (self.kept, true);
+        self.previous = self.kept;
+        self.has_retreated = true;
     }
 
-    /// Takes the next step if one is due. `may_leave` is false while no other site can take more traffic.
+    /// Takes the next step if one is due, and returns the end of the move if all traffic returns. `may_shed_more` is
+    /// false while no other site can take more traffic. A step back that is undone is counted in `relapses`.
     pub(super) fn advance(
         &mut self,
         meter: &mut Meter,
         terms: Terms,
         relapses: &mut u32,
-        may_leave: bool,
+        may_shed_more: bool,
     ) -> Option<End> {
-        let (age, period) = (terms.now - self.stepped_at, self.period(terms));
-        if self.settled.is_none() && age >= period - REPORT_TIME {
-            self.settled = Some(meter.total);
-            if self.is_first_step() {
-                // The errors before the move add evidence in a quiet site, but their start is not known exactly.
-                let first = meter.total - self.stepped;
-                let is_enough = first.errors >= 100.0 || first.fails_more_than(self.reference);
-                self.reference = if is_enough { first } else { self.reference + first };
-            }
+        self.record_settling(meter, terms);
+        // A move that was continued without reports has no estimate yet.
+        if self.full_traffic.requests == 0.0 {
+            self.full_traffic = estimate_full_traffic(meter, self.kept);
         }
-        if self.full.requests == 0.0 {
-            self.full = Flow { seconds: 1.0, ..meter.present.over(1.0 / self.kept) };
-        }
+
         if self.has_recovered(meter.calm, terms) {
             return self.step_back(meter, terms, *relapses);
         }
-        let settled = self.settled.map(|mark| meter.total - mark).filter(|it| it.seconds >= 5.0);
-        let settled = settled.filter(|_| age >= period);
-        let old =
-            if let Direction::Trial(before) = self.direction { before } else { self.reference };
-        // A small share has too few requests to prove it again, so it is enough that the errors do not grow.
-        let has_waited =
-            self.has_stayed && matches!(self.direction, Direction::Trial(_)) && age >= period * 2;
-        let stays = |it: &Flow| {
-            self.stays_behind(old, *it, terms) || (has_waited && !it.fails_more_than(old))
-        };
-        if let Some(now) = settled.filter(stays) {
-            return self.confirm_background(now, meter, terms, may_leave);
+
+        // A move does not help if the failures stay when the clients leave.
+        let settled = self.settled_requests(meter, terms);
+        if let Some(settled) = settled {
+            if self.looks_like_background(settled, terms) {
+                return self.confirm_background(settled, meter, terms, may_shed_more);
+            }
+            if self.earlier_requests().fails_more_than(settled) {
+                self.has_stayed_behind = false;
+            }
         }
-        self.has_stayed &= settled.is_none_or(|it| !old.fails_more_than(it));
-        let is_failing = meter.calm.seconds == 0.0 && meter.failing.excess(terms.limit) >= 2.0;
+
+        let excess = meter.failing.excess(terms.limit);
         match self.direction {
-            Direction::Back(_) if meter.failing.excess(terms.limit) >= CLEAR_ERRORS => {
+            Direction::Back(_) if excess >= CLEAR_ERRORS => {
                 *relapses = DOUBLINGS_MAX.min(*relapses + 1);
                 self.step_to(self.previous, Direction::Away, meter, terms);
                 self.next_step = self.kept * FIRST_STEP_MIN;
             }
-            Direction::Trial(_)
-                if settled.is_some_and(|it| it.fails_more_than(old) || age >= period * 3) =>
-            {
+            Direction::Trial(before) if self.is_trial_over(before, settled, terms) => {
                 self.step_to(self.previous, Direction::Away, meter, terms);
             }
-            Direction::Away if is_failing => self.step_away(settled, meter, terms, may_leave),
+            Direction::Away if meter.calm.seconds == 0.0 && excess >= 2.0 => {
+                self.step_away(settled, meter, terms, may_shed_more);
+            }
             _ => {}
         }
         self.peak_rate = self.peak_rate.max(self.rate);
         None
     }
 
-    /// Ends the move once two steps have left the failures behind. A step back is evidence enough by itself.
+    /// Records the meter's totals once the caches have followed the last step. The requests during the first step
+    /// become the reference.
+    fn record_settling(&mut self, meter: &Meter, terms: Terms) {
+        let settling_time = self.step_period(terms) - REPORT_TIME;
+        if self.total_at_settling.is_some() || self.step_age(terms) < settling_time {
+            return;
+        }
+        self.total_at_settling = Some(meter.total);
+
+        if self.is_first_step() {
+            // The errors before the move add evidence in a quiet site, but their start is not known exactly.
+            let first = meter.total - self.total_at_step;
+            let is_enough = first.errors >= 100.0 || first.fails_more_than(self.reference);
+            self.reference = if is_enough { first } else { self.reference + first };
+        }
+    }
+
+    /// Returns the requests since the last step has settled, or `None` if it is too early to judge the step.
+    fn settled_requests(&self, meter: &Meter, terms: Terms) -> Option<Flow> {
+        let settled = meter.total - self.total_at_settling?;
+        let is_enough =
+            settled.seconds >= EVIDENCE_MIN_S && self.step_age(terms) >= self.step_period(terms);
+        is_enough.then_some(settled)
+    }
+
+    /// Returns the requests with which the effect of the last step is compared.
+    fn earlier_requests(&self) -> Flow {
+        match self.direction {
+            Direction::Trial(before) => before,
+            Direction::Away | Direction::Back(_) => self.reference,
+        }
+    }
+
+    /// Returns whether a trial has raised the failures, or has shown nothing for three periods.
+    fn is_trial_over(&self, before: Flow, settled: Option<Flow>, terms: Terms) -> bool {
+        let Some(settled) = settled else { return false };
+        settled.fails_more_than(before) || self.step_age(terms) >= self.step_period(terms) * 3
+    }
+
+    /// Returns whether the `settled` requests suggest that the failures do not depend on the clients that DNS moves.
+    fn looks_like_background(&self, settled: Flow, terms: Terms) -> bool {
+        let earlier = self.earlier_requests();
+        if self.failures_stay_behind(earlier, settled, terms) {
+            return true;
+        }
+
+        // A small share has too few requests to prove it again, so it is enough that the errors do not grow.
+        self.has_stayed_behind
+            && self.is_in_trial()
+            && self.step_age(terms) >= self.step_period(terms) * 2
+            && !settled.fails_more_than(earlier)
+    }
+
+    /// Returns whether the successful requests have halved or doubled, while the failures neither fell nor rose.
+    fn failures_stay_behind(&self, earlier: Flow, settled: Flow, terms: Terms) -> bool {
+        let expected = earlier.over(settled.seconds);
+        let has_too_few_successes =
+            earlier.successes() < 5.0 || settled.successes().max(expected.successes()) < 10.0;
+        if has_too_few_successes {
+            return false;
+        }
+
+        // Clients that keep their connections can prevent a larger change.
+        let is_last_step = self.has_stayed_behind || self.is_at_trial_share() || self.is_in_trial();
+        let factor_min: f64 = if is_last_step { 1.4 } else { 2.0 };
+        let factor = settled.successes() / expected.successes();
+        let has_traffic_changed = factor.ln().abs() >= factor_min.ln();
+
+        has_traffic_changed
+            && settled.log_odds_of_steady_errors(earlier) >= LOG_ODDS_BACKGROUND
+            && settled.excess(terms.limit) > 0.0
+            && !settled.fails_more_than(earlier)
+            && !earlier.fails_more_than(settled)
+    }
+
+    /// Ends the move once two steps have left the failures behind, and otherwise takes the second step. A trial is
+    /// evidence enough by itself.
     fn confirm_background(
         &mut self,
-        now: Flow,
+        settled: Flow,
         meter: &mut Meter,
         terms: Terms,
-        may_leave: bool,
+        may_shed_more: bool,
     ) -> Option<End> {
-        if self.has_stayed || matches!(self.direction, Direction::Trial(_)) {
-            return Some(End::Background(now));
+        if self.has_stayed_behind || self.is_in_trial() {
+            return Some(End::Background(settled));
         }
-        (self.has_stayed, self.reference) = (true, now);
-        if may_leave && self.kept >= self.trial_share() * 2.0 {
+        self.has_stayed_behind = true;
+        self.reference = settled;
+
+        // The share halves once more. If it cannot, it doubles as a trial.
+        if may_shed_more && self.kept >= self.trial_share() * 2.0 {
             self.step_to(self.kept / 2.0, Direction::Away, meter, terms);
         } else {
             let kept = (self.kept * 2.0).clamp(FIRST_STEP_MIN, 1.0 - STEP_MIN);
-            self.step_to(kept, Direction::Trial(now), meter, terms);
+            self.step_to(kept, Direction::Trial(settled), meter, terms);
         }
         None
     }
 
     /// Returns whether the requests in `calm` would have shown the errors, if these had continued.
     fn has_recovered(&self, calm: Flow, terms: Terms) -> bool {
-        let missing = -calm.excess(terms.limit) / terms.limit * self.rate;
-        (calm.seconds >= 5.0 && missing >= LOG_ODDS)
-            || (calm.errors == 0.0 && calm.seconds >= QUIET_S)
+        let missing_errors = -calm.excess(terms.limit) / terms.limit * self.rate;
+        let has_evidence = calm.seconds >= EVIDENCE_MIN_S && missing_errors >= LOG_ODDS;
+        let is_quiet = calm.errors == 0.0 && calm.seconds >= QUIET_S;
+        has_evidence || is_quiet
     }
 
-    /// Returns traffic in growing steps. After a relapse, the steps are smaller and the waits longer.
+    /// Gives traffic back in growing steps, and returns the end of the move instead of the last one. After a relapse,
+    /// the steps are smaller and the waits longer.
     fn step_back(&mut self, meter: &mut Meter, terms: Terms, relapses: u32) -> Option<End> {
-        let (age, served) = (terms.now - self.stepped_at, meter.calm.over(1.0).requests);
-        let steps = if let Direction::Back(steps) = self.direction { steps } else { 0 };
-        if self.is_first_step() && age < self.period(terms) {
-            // The errors have ended during the first step. An overload ends when the requests fit the capacity.
-            let capacity = self.full.requests * (1.0 - self.rate);
-            if served >= capacity.midpoint(self.full.requests) && relapses < 2 {
-                return Some(End::Recovered);
-            }
-        }
-        let doublings = relapses.saturating_sub(steps).max(relapses.min(1));
-        if age < terms.period() * (1 << doublings) {
-            return None;
-        }
-        let step = match steps {
-            0 => (1.0 - self.kept).max(0.4) / f64::from(4 << relapses),
-            _ => (self.kept - self.previous) * if relapses == 0 { 2.0 } else { 1.5 },
-        };
-        if self.kept + step > 1.0 - STEP_MIN {
+        if relapses < 2 && self.was_short_burst(meter.calm, terms) {
             return Some(End::Recovered);
         }
-        self.step_to(self.kept + step, Direction::Back(steps + 1), meter, terms);
+
+        // Each step back takes one doubling off the wait, but one doubling remains after any relapse.
+        let steps_back = match self.direction {
+            Direction::Back(steps) => steps,
+            Direction::Away | Direction::Trial(_) => 0,
+        };
+        let doublings = relapses.saturating_sub(steps_back).max(relapses.min(1));
+        if self.step_age(terms) < terms.period() * (1 << doublings) {
+            return None;
+        }
+
+        // Without a relapse, a quarter, a half and the rest of the moved traffic return.
+        let step = if steps_back == 0 {
+            (1.0 - self.kept).max(0.4) / f64::from(4 << relapses)
+        } else {
+            let growth = if relapses == 0 { 2.0 } else { 1.5 };
+            (self.kept - self.previous) * growth
+        };
+        let kept = self.kept + step;
+        if kept > 1.0 - STEP_MIN {
+            return Some(End::Recovered);
+        }
+        self.step_to(kept, Direction::Back(steps_back + 1), meter, terms);
         None
+    }
+
+    /// Returns whether the errors have ended during the first step, while the site still had most of its traffic.
+    fn was_short_burst(&self, calm: Flow, terms: Terms) -> bool {
+        if !self.is_first_step() || self.step_age(terms) >= self.step_period(terms) {
+            return false;
+        }
+
+        // An overload also ends during the first step, but only when the requests fit the capacity.
+        let full = self.full_traffic.requests;
+        let capacity = full * (1.0 - self.rate);
+        calm.per_second().requests >= capacity.midpoint(full)
     }
 
     /// Sheds more traffic while the errors continue. `settled` has the requests since the last step took effect.
@@ -280,75 +423,74 @@ impl Shedding {
         settled: Option<Flow>,
         meter: &mut Meter,
         terms: Terms,
-        may_leave: bool,
+        may_shed_more: bool,
     ) {
-        let (floor, rate) = (self.trial_share(), meter.present.error_rate());
-        // The first error rate after a failure includes earlier requests, so a step grows with the rate.
-        let by_rate = (self.previous * (1.0 - rate - MARGIN)).max(floor);
-        let is_clear = meter.present.excess(terms.limit) >= CLEAR_ERRORS;
-        let is_news =
-            (settled.is_none() && self.is_first_step()) || rate >= self.rate * 2.0 + MARGIN;
-        if is_clear
-            && is_news
-            && by_rate <= (self.kept - STEP_MIN).max(floor)
-            && by_rate < self.kept
-        {
-            if may_leave {
-                (self.kept, self.rate) = (by_rate, rate.max(self.rate));
-                self.next_step = (self.previous - by_rate) * 2.0;
+        // A correction enlarges the last step, and does not restart its period.
+        if let Some(kept) = self.corrected_share(meter.present, settled.is_some(), terms) {
+            if may_shed_more {
+                self.kept = kept;
+                self.rate = meter.present.error_rate().max(self.rate);
+                self.next_step = (self.previous - kept) * 2.0;
             }
             return;
         }
-        let Some(settled) = settled.filter(|it| it.excess(terms.limit) > 0.0) else { return };
-        let whole = meter.total - self.stepped;
-        if !self.is_at_trial_share() {
-            if may_leave {
-                // Rising errors must not look like errors that stay behind, so the highest period counts.
-                if whole.fails_more_than(self.reference) {
-                    self.reference = whole;
-                } else if self.is_first_step() {
-                    self.reference = self.reference + settled;
-                }
-                // An error rate that falls with the traffic comes from load, so the failing share is enough.
-                let expected = settled.requests * self.rate;
-                if settled.errors < expected * 0.7 - 2.0 * expected.sqrt() {
-                    self.next_step =
-                        self.next_step.min(self.kept * (settled.error_rate() + MARGIN));
-                }
-                self.rate = whole.error_rate().max(terms.limit * 1.5);
-                self.step_to(
-                    (self.kept - self.next_step).max(floor),
-                    Direction::Away,
-                    meter,
-                    terms,
-                );
-            }
-        } else if terms.now - self.stepped_at >= terms.period() * 16 {
+
+        let Some(settled) = settled else { return };
+        let is_above_limit = settled.excess(terms.limit) > 0.0;
+        if !is_above_limit {
+            return;
+        }
+
+        if self.is_at_trial_share() {
             // A few stray requests can exceed the limit at a small share, long after the first cause has ended.
-            self.step_to(self.kept + FIRST_STEP_MIN, Direction::Trial(settled), meter, terms);
+            if self.step_age(terms) >= terms.period() * PERIODS_BETWEEN_TRIALS {
+                self.step_to(self.kept + FIRST_STEP_MIN, Direction::Trial(settled), meter, terms);
+            }
+        } else if may_shed_more {
+            self.take_next_step_away(settled, meter, terms);
         }
     }
 
-    /// Returns whether the successful requests have halved or doubled, while the failures neither fell nor rose.
-    fn stays_behind(&self, old: Flow, now: Flow, terms: Terms) -> bool {
-        let expected = old.over(now.seconds);
-        if old.successes() < 5.0 || now.successes().max(expected.successes()) < 10.0 {
-            return false;
-        }
-        // Clients that keep their connections can prevent a larger change.
-        let is_last_step = self.has_stayed
-            || self.is_at_trial_share()
-            || matches!(self.direction, Direction::Trial(_));
-        let least_change: f64 = if is_last_step { 1.4 } else { 2.0 };
-        // Compares two explanations of the errors: they follow the time, or they follow the successful requests.
-        let by_time = now.seconds / (now.seconds + old.seconds);
-        let by_requests = (now.successes() + 0.5) / (now.successes() + old.successes() + 1.0);
-        let log_odds = now.errors * (by_time / by_requests).ln()
-            + old.errors * ((1.0 - by_time) / (1.0 - by_requests)).ln();
-        (now.successes() / expected.successes()).ln().abs() >= least_change.ln()
-            && log_odds >= LOG_ODDS_BACKGROUND
-            && now.excess(terms.limit) > 0.0
-            && !now.fails_more_than(old)
-            && !old.fails_more_than(now)
+    /// Returns the share to which the last step should have led at the `present` error rate, or `None` if the step was
+    /// large enough. The first error rate after a failure includes earlier requests, so it can be too low.
+    fn corrected_share(&self, present: Flow, has_settled: bool, terms: Terms) -> Option<f64> {
+        let rate = present.error_rate();
+        let is_clear = present.excess(terms.limit) >= CLEAR_ERRORS;
+        let is_early = !has_settled && self.is_first_step();
+        let has_doubled = rate >= self.rate * 2.0 + MARGIN;
+
+        let trial_share = self.trial_share();
+        let corrected = (self.previous * (1.0 - rate - MARGIN)).max(trial_share);
+        let is_worth_a_change =
+            corrected <= (self.kept - STEP_MIN).max(trial_share) && corrected < self.kept;
+
+        (is_clear && (is_early || has_doubled) && is_worth_a_change).then_some(corrected)
     }
+
+    /// Takes another step away, because the `settled` requests of the last step still exceed the limit.
+    fn take_next_step_away(&mut self, settled: Flow, meter: &mut Meter, terms: Terms) {
+        // Rising errors must not look like errors that stay behind, so the highest period counts.
+        let since_step = meter.total - self.total_at_step;
+        if since_step.fails_more_than(self.reference) {
+            self.reference = since_step;
+        } else if self.is_first_step() {
+            self.reference = self.reference + settled;
+        }
+
+        // An error rate that falls with the traffic comes from load, so the failing share is enough.
+        let expected_errors = settled.requests * self.rate;
+        if settled.errors < expected_errors * 0.7 - 2.0 * expected_errors.sqrt() {
+            self.next_step = self.next_step.min(self.kept * (settled.error_rate() + MARGIN));
+        }
+
+        // The trial share depends on the error rate. This step still uses the rate of the last one.
+        let kept = (self.kept - self.next_step).max(self.trial_share());
+        self.rate = terms.assumed_rate(since_step.error_rate());
+        self.step_to(kept, Direction::Away, meter, terms);
+    }
+}
+
+/// Estimates the requests per second of a site with all of its traffic, from those that it has with the share `kept`.
+fn estimate_full_traffic(meter: &Meter, kept: f64) -> Flow {
+    Flow { seconds: 1.0, ..meter.present.over(1.0 / kept) }
 }

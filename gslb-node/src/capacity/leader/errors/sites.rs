@@ -1,277 +1,196 @@
-//! Decides when a site starts to shed traffic, and how long it waits after a move that did not help.
+//! Makes the decisions that depend on other sites: whether traffic can leave a site, and whether its move does harm.
 
-use super::meter::{Flow, Meter};
-use super::receivers::Receivers;
-use super::shedding::{DOUBLINGS_MAX, End, FIRST_STEP_MIN, Shedding, Terms};
-use crate::capacity::balancers::ProbeResult;
-use crate::probe::error_rate::{Count, clearly_exceeds_limit};
-use gslb_data_path::steer::blend::WHOLE;
+use super::meter::Meter;
+use super::receivers::{Harm, Receivers};
+use super::shedding::{End, Shedding, Terms};
+use super::site::{Facts, Share, Site};
 use std::collections::BTreeMap;
-use std::time::Duration;
 use tokio::time::Instant;
-
-/// The time for which errors must last. A reload can cause a shorter burst.
-const CONFIRM_TIME: Duration = Duration::from_secs(3);
-/// The number of periods without a move after which a site's relapses and harmful moves are forgotten.
-const QUIET_PERIODS: u32 = 32;
-/// The time within the limit after which a site's background failures are forgotten, in seconds.
-const BACKGROUND_S: f64 = 120.0;
-
-/// The current facts about a site.
-pub(super) struct Facts<'p> {
-    /// The highest acceptable error rate, per mille. A site without one only receives traffic.
-    pub(super) limit: Option<u16>,
-    /// The TTL of the answers before a move, and while it lasts.
-    pub(super) ttls: [Duration; 2],
-    /// The results of all nodes for each of its load balancers.
-    pub(super) balancers: Vec<Vec<&'p ProbeResult>>,
-    /// The committed share, and the error rate that led to it. Both are per mille.
-    pub(super) committed: Option<(u16, u16)>,
-}
 
 /// The ways that traffic can take between sites.
 pub(super) trait Routes<K> {
     /// Returns the working sites that could take traffic from `site`.
     fn alternatives(&self, site: &K) -> Vec<K>;
+
     /// Returns whether a site is within its other limits, so that it may get more traffic.
     fn has_room(&self, _site: &K) -> bool {
         true
     }
+
     /// Returns whether `other` really gets the traffic that `site` sheds.
     fn receives(&self, site: &K, other: &K) -> bool;
 }
 
-struct Site<K> {
-    meter: Meter,
-    shedding: Option<Shedding>,
-    receivers: Receivers<K>,
-    failing_since: Option<Instant>,
-    memory: Memory,
+/// All sites whose errors are measured.
+pub(super) struct Sites<K> {
+    by_key: BTreeMap<K, Site<K>>,
 }
-
-/// The lessons of a site's earlier moves.
-#[derive(Clone, Copy, Default)]
-struct Memory {
-    /// The end of the last move.
-    ended_at: Option<Instant>,
-    relapses: u32,
-    harmful_moves: u32,
-    /// The time until which no more traffic leaves, unless the error rate exceeds the given one.
-    wait: Option<(Instant, f64)>,
-    /// The failures that stayed behind when the clients left.
-    background: Option<Flow>,
-}
-
-pub(super) struct Sites<K>(BTreeMap<K, Site<K>>);
 
 impl<K> Default for Sites<K> {
     fn default() -> Self {
-        Self(BTreeMap::new())
-    }
-}
-
-impl<K> Site<K> {
-    fn new() -> Self {
-        let (meter, shedding, receivers, failing_since, memory) = Default::default();
-        Self { meter, shedding, receivers, failing_since, memory }
-    }
-
-    fn is_waiting(&self, now: Instant) -> bool {
-        self.memory
-            .wait
-            .is_some_and(|(until, rate)| now < until && self.meter.present.error_rate() <= rate)
-    }
-
-    /// Returns whether the site has more errors than its limit and its background allow.
-    fn is_failing(&self, limit: u16) -> bool {
-        let Meter { latest, present, calm, .. } = &self.meter;
-        clearly_exceeds_limit(latest, limit)
-            && self.memory.background.is_none_or(|known| present.fails_more_than(known))
-            // The error rate of a quiet site can still include the errors before its last move.
-            && (self.memory.ended_at.is_none() || calm.seconds == 0.0)
-    }
-
-    /// Returns whether the site would fail the requests of `source` at most half as often. Its present failures are
-    /// spread over its own requests and the moved ones, because a scanner can be the only client of a standby.
-    fn is_refuge_for(&self, source: &Meter, terms: Terms) -> bool {
-        let (Meter { latest, present, failing, .. }, rate) =
-            (&self.meter, source.present.error_rate());
-        // A failure that all sites share starts at different times in their reports.
-        let is_current =
-            latest.is_idle || source.latest.changed_ms_ago.is_none_or(|ago| latest.age_ms <= ago);
-        let moved = source.present.over(1.0).requests * FIRST_STEP_MIN;
-        let estimate = |own: Flow| own.over(1.0).errors / (own.over(1.0).requests + moved);
-        let is_sure = estimate(*present) < terms.limit * 0.9
-            || present.error_rate() > rate
-            || Count::of(&source.latest).clearly_exceeds(Count::of(latest));
-        self.shedding.is_none()
-            && is_current
-            && latest.changed_ms_ago.is_none()
-            && is_sure
-            && estimate(*present) <= rate / 2.0
-            && (failing.errors < 3.0 || estimate(*failing) <= rate / 2.0)
+        Self { by_key: BTreeMap::new() }
     }
 }
 
 impl<K: Ord + Clone> Sites<K> {
     /// Returns whether no site sheds traffic or remembers a move.
     pub(super) fn is_idle(&self) -> bool {
-        self.0.values().all(|it| it.shedding.is_none() && it.memory.ended_at.is_none())
+        self.by_key.values().all(Site::is_idle)
     }
 
+    /// Drops the measurements, the move and the memory of a site.
     pub(super) fn forget(&mut self, site: &K) {
-        self.0.remove(site);
+        self.by_key.remove(site);
     }
 
-    /// Returns the share that each shedding site keeps, and its error rate. Both are per mille.
-    pub(super) fn shares(&self) -> impl Iterator<Item = (&K, u16, u16)> {
-        let per_mille = |share: f64| (share * f64::from(WHOLE)).round() as u16;
-        self.0.iter().filter_map(move |(key, site)| {
-            let shedding = site.shedding.as_ref()?;
-            Some((key, per_mille(shedding.kept).min(WHOLE - 1), per_mille(shedding.peak_rate)))
-        })
+    /// Returns the share of each site that sheds traffic.
+    pub(super) fn shares(&self) -> impl Iterator<Item = (&K, Share)> {
+        self.by_key.iter().filter_map(|(key, site)| Some((key, site.share()?)))
     }
 
     /// Takes the steps that are due. Sites without facts are forgotten.
     pub(super) fn adjust(
         &mut self,
-        facts: &BTreeMap<K, Facts<'_>>,
+        all_facts: &BTreeMap<K, Facts<'_>>,
         routes: &impl Routes<K>,
         now: Instant,
     ) {
-        let terms = |it: &Facts<'_>| Terms {
-            limit: f64::from(it.limit.unwrap_or(WHOLE).max(1)) / 1e3,
-            ttls: it.ttls,
-            now,
-        };
-        self.0.retain(|key, _| facts.contains_key(key));
-        for (key, it) in facts {
-            let is_new = !self.0.contains_key(key);
-            let site = self.0.entry(key.clone()).or_insert_with(Site::new);
-            site.meter.read(&it.balancers, terms(it).limit);
-            if let Some((kept, rate)) = it.committed.filter(|_| is_new) {
-                let [kept, rate] = [kept, rate].map(|it| f64::from(it) / 1e3);
-                let shedding = Shedding::continuing(kept, rate, &site.meter, terms(it));
-                // A move that has stopped above its trial share probably relieves an overload.
-                site.memory.relapses = u32::from(!shedding.is_at_trial_share());
-                site.shedding = Some(shedding);
-            }
-            site.shedding.take_if(|_| it.limit.is_none());
-            let is_failing = it.limit.is_some_and(|limit| site.is_failing(limit));
-            site.failing_since = is_failing.then(|| site.failing_since.unwrap_or(now));
+        // All sites are read first, because each decision compares several of them.
+        self.by_key.retain(|key, _| all_facts.contains_key(key));
+        for (key, facts) in all_facts {
+            let is_new = !self.by_key.contains_key(key);
+            let site = self.by_key.entry(key.clone()).or_insert_with(Site::new);
+            site.read(facts, is_new, now);
         }
-        for (key, it) in facts {
-            let is_involved = |site: &Site<K>| {
-                site.shedding.is_some()
-                    || site.failing_since.is_some()
-                    || site.memory.ended_at.is_some()
-            };
-            if self.0.get(key).is_some_and(is_involved)
-                && let Some(mut site) = self.0.remove(key)
-            {
-                self.advance(key, &mut site, routes, terms(it));
-                self.0.insert(key.clone(), site);
+
+        for (key, facts) in all_facts {
+            // The site leaves the map meanwhile, so that it can change while the others are read.
+            let Some(mut site) = self.take_if_involved(key) else { continue };
+            let terms = facts.terms(now);
+            if site.shedding.is_some() {
+                self.steer_move(key, &mut site, routes, terms);
+            } else {
+                self.start_move_if_due(key, &mut site, routes, terms);
             }
+            self.by_key.insert(key.clone(), site);
         }
     }
 
-    fn has_refuge(
+    /// Removes and returns a site if it fails, sheds traffic or remembers a move.
+    fn take_if_involved(&mut self, key: &K) -> Option<Site<K>> {
+        let site = self.by_key.get(key)?;
+        if site.is_idle() && !site.is_failing() {
+            return None;
+        }
+        self.by_key.remove(key)
+    }
+
+    /// Starts a move if a site keeps failing, and another site would serve its clients better.
+    fn start_move_if_due(
+        &self,
+        key: &K,
+        site: &mut Site<K>,
+        routes: &impl Routes<K>,
+        terms: Terms,
+    ) {
+        site.forget_old_lessons(terms);
+        if site.is_waiting(terms.now) || !site.is_failure_confirmed(terms.now) {
+            return;
+        }
+
+        let alternatives = routes.alternatives(key);
+        if self.any_can_take_traffic(&alternatives, routes, &site.meter, terms) {
+            let receivers = Receivers::new(&site.meter, self.meters(&alternatives));
+            site.start_move(receivers, terms);
+        }
+    }
+
+    /// Ends, takes back or advances the current move of a site.
+    fn steer_move(&self, key: &K, site: &mut Site<K>, routes: &impl Routes<K>, terms: Terms) {
+        let alternatives = routes.alternatives(key);
+        if alternatives.is_empty() {
+            site.end_move(End::Recovered, terms.now);
+            return;
+        }
+
+        if let Some(harm) = self.find_harm(key, site, &alternatives, routes, terms) {
+            site.retreat(harm, terms);
+            return;
+        }
+
+        let may_shed_more = !site.is_waiting(terms.now)
+            && self.any_can_take_traffic(&alternatives, routes, &site.meter, terms);
+        site.advance_move(terms, may_shed_more);
+    }
+
+    /// Returns whether one of the `alternatives` has room, and would fail clearly fewer requests than `source`. A site
+    /// that is not measured counts as free of errors.
+    fn any_can_take_traffic(
         &self,
         alternatives: &[K],
         routes: &impl Routes<K>,
         source: &Meter,
         terms: Terms,
     ) -> bool {
-        let is_refuge = |key: &K| self.0.get(key).is_none_or(|it| it.is_refuge_for(source, terms));
-        alternatives.iter().any(|key| routes.has_room(key) && is_refuge(key))
+        alternatives.iter().any(|key| {
+            routes.has_room(key)
+                && self.by_key.get(key).is_none_or(|site| site.can_take_traffic_from(source, terms))
+        })
     }
 
-    fn advance(&self, key: &K, site: &mut Site<K>, routes: &impl Routes<K>, terms: Terms) {
-        if site.shedding.is_none() {
-            return self.start(key, site, routes, terms);
-        }
-        let alternatives = routes.alternatives(key);
-        let may_leave = !site.is_waiting(terms.now)
-            && self.has_refuge(&alternatives, routes, &site.meter, terms);
-        let useful = self.harm(key, site, &alternatives, routes, terms);
-        let Site { meter, shedding: Some(shedding), memory, .. } = site else { return };
-        let end = match useful {
-            _ if alternatives.is_empty() => Some(End::Recovered),
-            Some(useful) => {
-                let wait = terms.period() * (8 << memory.harmful_moves.min(DOUBLINGS_MAX));
-                memory.wait = Some((terms.now + wait, shedding.peak_rate * 2.0 + 0.05));
-                memory.harmful_moves += 1;
-                shedding.retreat(useful, meter, terms);
-                (shedding.kept >= 1.0).then_some(End::Recovered)
-            }
-            None => shedding.advance(meter, terms, &mut memory.relapses, may_leave),
-        };
-        if let Some(end) = end {
-            memory.background = if let End::Background(flow) = end { Some(flow) } else { None };
-            (memory.ended_at, site.shedding, site.failing_since) = (Some(terms.now), None, None);
-            site.receivers = Receivers::default();
-        }
-    }
-
-    fn start(&self, key: &K, site: &mut Site<K>, routes: &impl Routes<K>, terms: Terms) {
-        let is_waiting = site.is_waiting(terms.now);
-        let Site { meter, memory, failing_since, .. } = site;
-        memory.background.take_if(|_| meter.calm.seconds >= BACKGROUND_S);
-        let last = memory.ended_at.max(memory.wait.map(|(until, _)| until));
-        if memory.background.is_none()
-            && last.is_some_and(|at| terms.now >= at + terms.period() * QUIET_PERIODS)
-        {
-            *memory = Memory::default();
-        }
-        if is_waiting || failing_since.is_none_or(|at| terms.now - at < CONFIRM_TIME) {
-            return;
-        }
-        let alternatives = routes.alternatives(key);
-        if !self.has_refuge(&alternatives, routes, meter, terms) {
-            return;
-        }
-        let is_relapse =
-            memory.ended_at.is_some() && memory.background.is_none() && memory.harmful_moves == 0;
-        memory.relapses = DOUBLINGS_MAX.min(memory.relapses + u32::from(is_relapse));
-        site.receivers = Receivers::new(meter, self.meters(&alternatives));
-        site.shedding = Some(Shedding::start(meter, terms));
-    }
-
-    fn meters<'a>(&'a self, keys: &'a [K]) -> impl Iterator<Item = (K, &'a Meter)> {
-        keys.iter().filter_map(|key| Some((key.clone(), &self.0.get(key)?.meter)))
-    }
-
-    /// Returns the useful part of a site's move, if the move harms its receivers.
-    fn harm(
+    /// Returns the harm that a site's move does to its receivers, if any.
+    fn find_harm(
         &self,
         key: &K,
         site: &mut Site<K>,
         alternatives: &[K],
         routes: &impl Routes<K>,
         terms: Terms,
-    ) -> Option<f64> {
+    ) -> Option<Harm> {
         let shedding = site.shedding.as_ref()?;
         if shedding.is_retreating(terms) {
-            site.receivers.restart(|key| Some(&self.0.get(key)?.meter));
+            site.receivers.restart(|receiver| self.meter(receiver));
         }
+
+        let meters = self.meters(alternatives);
+        site.receivers.find_harm(shedding, &site.meter, meters, terms, |receiver| {
+            !self.may_pass_on(receiver, key, shedding, routes, terms)
+                && routes.receives(key, receiver)
+        })
+    }
+
+    /// Returns whether a failing `receiver` may first pass the traffic of `source` on to a third site. `shedding` and
+    /// `terms` are the source's.
+    fn may_pass_on(
+        &self,
+        receiver: &K,
+        source: &K,
+        shedding: &Shedding,
+        routes: &impl Routes<K>,
+        terms: Terms,
+    ) -> bool {
+        let Some(site) = self.by_key.get(receiver) else { return true };
+
         // An overload can end in a third site, but far worse errors must not spread.
-        let passes_on = |id: &K, other: &Site<K>| match &other.shedding {
-            _ if other.is_waiting(terms.now)
-                || other.meter.present.error_rate() > shedding.peak_rate * 2.0 =>
-            {
-                false
-            }
-            Some(own) => own.can_pass_on(terms),
-            None => {
-                let further =
-                    Vec::from_iter(routes.alternatives(id).into_iter().filter(|it| it != key));
-                other.failing_since.is_some()
-                    && self.has_refuge(&further, routes, &other.meter, terms)
-            }
-        };
-        let counts = |id: &K| {
-            self.0.get(id).is_some_and(|it| !passes_on(id, it)) && routes.receives(key, id)
-        };
-        site.receivers.harm((shedding, &site.meter), self.meters(alternatives), terms, counts)
+        let is_far_worse = site.meter.present.error_rate() > shedding.peak_rate * 2.0;
+        if site.is_waiting(terms.now) || is_far_worse {
+            return false;
+        }
+        if let Some(own_move) = &site.shedding {
+            return own_move.can_pass_on(terms);
+        }
+
+        let mut third_sites = routes.alternatives(receiver);
+        third_sites.retain(|key| key != source);
+        site.is_failing() && self.any_can_take_traffic(&third_sites, routes, &site.meter, terms)
+    }
+
+    fn meter(&self, key: &K) -> Option<&Meter> {
+        self.by_key.get(key).map(|site| &site.meter)
+    }
+
+    /// Returns the meters of those of the given sites that are measured.
+    fn meters<'a>(&'a self, keys: &'a [K]) -> impl Iterator<Item = (K, &'a Meter)> {
+        keys.iter().filter_map(|key| Some((key.clone(), self.meter(key)?)))
     }
 }
