@@ -9,9 +9,12 @@
 //! failed requests -> errors -> load_limits for `limits.errors`, or ShedErrors for `degrade = "auto"`
 //! servers that load balancers report as up -> server_shares -> PutServerShares
 //! ```
+//!
+//! `limit_steps` paces the steps of `load_limits`. `shares` and `ttls` have the calculations that these modules share.
 
 mod drill_aborts;
 pub(crate) mod errors;
+mod limit_steps;
 mod load_limits;
 pub(crate) mod load_shedding;
 pub(crate) mod server_shares;

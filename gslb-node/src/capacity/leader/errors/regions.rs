@@ -3,7 +3,7 @@
 use super::site::{Facts, Share};
 use super::sites::{Routes, Sites};
 use crate::capacity::balancers::{ProbeResult, RegionLoads, by_balancer, highest_load_ratio};
-use crate::capacity::leader::load_limits::HEADROOM_THRESHOLD;
+use crate::capacity::leader::limit_steps::HEADROOM_THRESHOLD;
 use crate::capacity::leader::ttls::{Ttls, region_ttls};
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
