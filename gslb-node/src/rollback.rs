@@ -80,14 +80,17 @@ pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
 pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let pending = state.pending_rollbacks().map(|(_, pending)| pending);
     let overdue = pending.filter(|pending| now_ms.saturating_sub(pending.deadline_ms) > OVERDUE_MS);
-    let warnings = overdue.map(|pending| {
-        let (revision, deadline) = (pending.revision, utc(pending.deadline_ms));
-        Finding::with_change(format!(
+    let mut warnings = Vec::new();
+    for pending in overdue {
+        let revision = pending.revision;
+        let deadline = utc(pending.deadline_ms);
+        let text = format!(
             "the rollback of {revision} was due at {deadline} and is not committed yet. It needs a quorum, and the \
              leader logs any other cause. To retry it:"
-        ), format!("undo {revision}"))
-    });
-    warnings.collect()
+        );
+        warnings.push(Finding::with_change(text, format!("undo {revision}")));
+    }
+    warnings
 }
 
 pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Result {

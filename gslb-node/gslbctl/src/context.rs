@@ -142,9 +142,9 @@ impl Context {
     /// Reads a context file.
     pub fn load(path: &Path) -> Result<Self> {
         let shown = path.display();
+        let hint =
+            "`gslbctl cluster init` creates one; select it with --context FILE or GSLBCTL_CONTEXT";
         let text = fs::read(path).map(|bytes| decode_text(&bytes)).map_err(|error| {
-            let hint =
-                "`gslbctl cluster init` creates one; select it with --context FILE or GSLBCTL_CONTEXT";
             CtlError::Context(format!("cannot read the context file {shown}: {error}. {hint}"))
         })?;
         let fields: Fields = toml::from_str(&text).map_err(|error| {

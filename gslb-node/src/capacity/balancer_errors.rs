@@ -8,6 +8,7 @@ use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
 use gslb_model::percent::format_per_mille;
+use gslb_model::{EndpointId, RegionId};
 use gslb_state::{EndpointState, State};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -46,36 +47,52 @@ pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<Finding> {
             *highest = (permille.max(highest.0), is_shedding);
         }
     }
-    let warnings = regions.into_iter().filter_map(|(region, rates)| {
-        let mut worst = Vec::from_iter(rates);
-        worst.sort_by_key(|(_, (permille, _))| Reverse(*permille));
-        let &(first, (permille, is_shedding)) = worst.first()?;
-        // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
-        let advice = match permille > MOST && !is_shedding {
-            true => Finding::with_change(format!("To move the clients of {first}:"), format!("drain {first} --for 1h --reason \"...\"")),
-            false => "Clients move only while that helps them".to_owned().into(),
-        };
-        let text = format!(
-            "region {region}: {}{} % of the requests to load balancer {} end with server errors, although its \
-             health checks pass.",
-            if worst.len() > 1 { "up to " } else { "" },
-            permille / 10,
-            first_and_more(worst.iter().map(|(id, _)| id))
-        );
-let (pool, endpoint) = state.config.endpoint(first)?;
-Some(Finding::about(&pool.id, Some(endpoint.physical_region()), advice.after(text)))
-    });
-    warnings.collect()
+    regions.into_iter().filter_map(|(region, rates)| region_warning(state, region, rates)).collect()
+}
+
+/// Returns the warning for one region. `rates` has the error rate of each load balancer in per mille, and whether its
+/// pool already sheds traffic there.
+fn region_warning(
+    state: &State,
+    region: &RegionId,
+    rates: BTreeMap<&EndpointId, (u16, bool)>,
+) -> Option<Finding> {
+    let mut worst = Vec::from_iter(rates);
+    worst.sort_by_key(|(_, (permille, _))| Reverse(*permille));
+    let &(first, (permille, is_shedding)) = worst.first()?;
+
+    // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
+    let advice = if permille > MOST && !is_shedding {
+        Finding::with_change(
+            format!("To move the clients of {first}:"),
+            format!("drain {first} --for 1h --reason \"...\""),
+        )
+    } else {
+        "Clients move only while that helps them".to_owned().into()
+    };
+    let text = format!(
+        "region {region}: {}{} % of the requests to load balancer {} end with server errors, although its \
+         health checks pass.",
+        if worst.len() > 1 { "up to " } else { "" },
+        permille / 10,
+        first_and_more(worst.iter().map(|(id, _)| id))
+    );
+    let (pool, endpoint) = state.config.endpoint(first)?;
+    Some(Finding::about(&pool.id, Some(endpoint.physical_region()), advice.after(text)))
 }
 
 /// Returns a note for each region whose limit `relearn` has raised in a pool.
 pub(crate) fn accepted_notes(state: &State) -> Vec<String> {
     let accepted = state.relearned.keys().map(|key| (key, state.accepted_errors(key)));
-    let notes = accepted.filter(|(_, rate)| *rate > 0).map(|((pool, region), rate)| {
+    let mut notes = Vec::new();
+    for ((pool, region), rate) in accepted.filter(|(_, rate)| *rate > 0) {
         let limit = format_per_mille(automatic_limit(rate));
-        format!("for a day after `relearn`, up to {limit} of the requests of pool {pool} may fail in {region}")
-    });
-    notes.collect()
+        let note = format!(
+            "for a day after `relearn`, up to {limit} of the requests of pool {pool} may fail in {region}"
+        );
+        notes.push(note);
+    }
+    notes
 }
 
 #[cfg(test)]

@@ -92,9 +92,18 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_cancelled_rollback(unconfirmed, o);
         print_active_sites(&active_sites, o);
         print_next_steps(&others, done.new_cluster, o);
-        o.line("If the nodes have new addresses, then change the address records of the name servers with");
-        o.line("gslbctl apply, and the glue in the parent zones. gslbctl zone check-delegation ZONE compares them.");
+        print_address_hint(o);
     })
+}
+
+fn print_address_hint(o: Output) {
+    let lines = [
+        "If the nodes have new addresses, then change the address records of the name servers with",
+        "gslbctl apply, and the glue in the parent zones. gslbctl zone check-delegation ZONE compares them.",
+    ];
+    for line in lines {
+        o.line(line);
+    }
 }
 
 /// Restores the data directory. A cluster that has already run needs a confirmation first.
@@ -264,10 +273,11 @@ fn print_next_steps(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
             o.line("next: start the node, then add others with gslbctl node add.");
         }
         (true, false) => {
-            o.line(&format!(
+            let line = format!(
                 "next: start the node, then the others ({names}): they join by themselves if their data \
                  directories are empty."
-            ));
+            );
+            o.line(&line);
         }
         (false, _) => {
             let names = if names.is_empty() { "none known" } else { &names };
@@ -284,7 +294,10 @@ fn print_next_steps(others: &BTreeSet<String>, new_cluster: bool, o: Output) {
 fn print_lost_keys(zones: &[String], keys: &[String], o: Output) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
-        o.line(&format!("these keys for DNS updates or other services are lost: {keys}. Add them again (gslbctl key add, notify add, sso add), or restore"));
+        let line = format!(
+            "these keys for DNS updates or other services are lost: {keys}. Add them again (gslbctl key add, notify add, sso add), or restore"
+        );
+        o.line(&line);
         o.line("again with --cluster-key, if you have the cluster.key that the cluster had then.");
     }
     if !zones.is_empty() {
@@ -293,10 +306,10 @@ fn print_lost_keys(zones: &[String], keys: &[String], o: Output) {
         o.line(&format!(
             "the keys of these signed zones are lost, and they get SERVFAIL: {zones}."
         ));
-        o.line("If you have the cluster.key that the cluster had then, restore again with --cluster-key.");
-        o.line(
-            "Else: gslbctl dnssec disable ZONE --force --reason \"...\", then have the DS record removed.",
-        );
+        let with_key = "If you have the cluster.key that the cluster had then, restore again with --cluster-key.";
+        let without_key = "Else: gslbctl dnssec disable ZONE --force --reason \"...\", then have the DS record removed.";
+        o.line(with_key);
+        o.line(without_key);
     }
 }
 

@@ -126,14 +126,17 @@ impl Context {
         let panic_message = format!("{task} failed, and nothing was changed: see the node's log");
         let Measured { result, cost } =
             run_low_priority(&panic_message, move || run(Limits::NONE, work)).await?;
-        result.map_err(|_| {
-            let (mib, node) = (cost.peak_bytes >> 20, &self.identity.name);
-            let message = format!(
-                "{task} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
-                 memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
-                gslb_budget::memory_headroom()
-            );
-            ApiError::refused(RefusalCode::Limit, message)
-        })
+        if let Ok(value) = result {
+            return Ok(value);
+        }
+
+        let mib = cost.peak_bytes >> 20;
+        let node = &self.identity.name;
+        let message = format!(
+            "{task} takes at least {mib} MiB, more than node {node} has left ({}); nothing was changed. Add \
+             memory, or use a node that has more. Under ulimit, restarting the node frees the memory of earlier trials",
+            gslb_budget::memory_headroom()
+        );
+        Err(ApiError::refused(RefusalCode::Limit, message))
     }
 }

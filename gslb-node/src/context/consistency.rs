@@ -7,6 +7,7 @@ use gslb_api::{Consistency, ErrorCode, Miss, ReadLabel};
 use gslb_clock as clock;
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{ServedState, State};
+use std::fmt::Display;
 use std::sync::Arc;
 use tokio::time::Instant;
 
@@ -29,12 +30,7 @@ impl Context {
             }
             Consistency::Linearizable => {
                 let start = Instant::now();
-                let state = cluster.linearizable().await.map_err(|error| {
-                    let message = format!(
-                        "cannot reach the leader ({error}); `consistency=local` returns what this node has"
-                    );
-                    ApiError::unavailable(ErrorCode::NoQuorum, message)
-                })?;
+                let state = cluster.linearizable().await.map_err(leader_unreachable)?;
                 let age_ms = u64::try_from(start.elapsed().as_millis()).ok();
                 Ok((state, ReadLabel { consistency, age_ms }))
             }
@@ -60,6 +56,13 @@ impl Context {
         let (_, label) = self.read(consistency).await?;
         Ok((self.cluster.served_state(), label))
     }
+}
+
+fn leader_unreachable(error: impl Display) -> ApiError {
+    let message = format!(
+        "cannot reach the leader ({error}); `consistency=local` returns what this node has"
+    );
+    ApiError::unavailable(ErrorCode::NoQuorum, message)
 }
 
 /// Time without contact with a quorum after which the quorum counts as lost, in ms. With any Raft timer settings, a

@@ -24,12 +24,13 @@ pub(crate) fn rate_limit_warnings(nodes: &[NodeStatus]) -> Vec<String> {
     if networks.len() > NETWORKS_LISTED_MAX {
         named.push(format!("{} more networks", networks.len() - NETWORKS_LISTED_MAX));
     }
-    let warning = (!named.is_empty()).then(|| {
-        format!(
-            "the rate limit drops or truncates answers to {}. If these are resolvers, raise rate_limit in [dns] of \
-             node.toml; if they sent no queries, their addresses are being spoofed",
-            named.join(", ")
-        )
-    });
-    warning.into_iter().collect()
+    if named.is_empty() {
+        return Vec::new();
+    }
+    let warning = format!(
+        "the rate limit drops or truncates answers to {}. If these are resolvers, raise rate_limit in [dns] of \
+         node.toml; if they sent no queries, their addresses are being spoofed",
+        named.join(", ")
+    );
+    vec![warning]
 }

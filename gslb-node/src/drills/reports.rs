@@ -43,15 +43,7 @@ const ABORT_WARNING_MS: u64 = 3_600_000;
 
 /// Returns warnings for running drills, with their remaining time, and for recently aborted drills.
 pub(crate) fn drill_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let region_drills = state.drills.running.values().map(|drill| {
-        let remaining = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
-        let remaining = format_span(remaining.div_ceil(1_000));
-        let (scope, phase, kept) = (drill.scope(), drill.phase(), f64::from(drill.keep) / 10.0);
-        let Drill { id, owner, reason, .. } = drill;
-        format!(
-            "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {remaining} (by {owner}: {reason})"
-        )
-    });
+    let region_drills = state.drills.running.values().map(|drill| running_warning(drill, now_ms));
     // Warn about an aborted drill only if it is the latest drill of its region.
     let is_last = |drill: &Drill| {
         let ended = state.drills.ended.iter().map(|drill| &**drill);
@@ -74,6 +66,18 @@ pub(crate) fn drill_warnings(state: &State, now_ms: u64) -> Vec<String> {
         format!("drill {id} is running on site {site}, ends in {remaining} (by {owner}: {reason})")
     });
     region_drills.chain(site_drills).chain(ended).collect()
+}
+
+fn running_warning(drill: &Drill, now_ms: u64) -> String {
+    let remaining = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
+    let remaining = format_span(remaining.div_ceil(1_000));
+    let scope = drill.scope();
+    let phase = drill.phase();
+    let kept = f64::from(drill.keep) / 10.0;
+    let Drill { id, owner, reason, .. } = drill;
+    format!(
+        "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {remaining} (by {owner}: {reason})"
+    )
 }
 
 fn report(state: &State, drill: &Drill) -> DrillReport {

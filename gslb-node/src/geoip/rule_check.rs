@@ -62,19 +62,21 @@ pub(crate) fn unknown_location_notes(config: &Config, table: &PlaceTable) -> Vec
             let meant = meant
                 .flatten()
                 .map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"));
-            notes.insert(format!(
+            let note = format!(
                 "policy {policy}: the GeoIP data of this node does not contain {places}, so no client matches the \
                  rule{meant}"
-            ));
+            );
+            notes.insert(note);
         }
     }
-    notes.extend(unmatchable.into_iter().map(|((policy, lacking), rules)| {
+    for ((policy, lacking), rules) in unmatchable {
         let rules = first_and_more(&rules);
-        format!(
+        let note = format!(
             "policy {policy}: the GeoIP data of this node contains no {lacking}, so no client matches the rule for \
              {rules}: install an edition that has them ([place] in node.toml)"
-        )
-    }));
+        );
+        notes.insert(note);
+    }
     notes.into_iter().collect()
 }
 

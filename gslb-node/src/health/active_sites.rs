@@ -8,7 +8,7 @@ use gslb_data_path::outlook::{Diversion, diverted};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{PoolId, SteeredName};
-use gslb_state::{Command, Outage, Resume, State, SwitchCause};
+use gslb_state::{ActiveSite, Command, Outage, Resume, State, SwitchCause};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -49,33 +49,51 @@ pub(crate) fn active_remark(state: &State, pool: &PoolId) -> String {
 
 /// Warns about active sites that have failed, but were not replaced.
 pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
-    let warnings = state.active_sites.iter().filter_map(|(id, site)| {
-        let pool = state.config.pools.get(id)?;
-        let region = site.regions.iter().find(|it| state.site(pool, it).has_failed() && !state.awaits_failback(id, it))?;
-        if let Some(arguments) = switchover_from_unseen_site(state, id) {
-            let text = format!(
-                "the active site {region} of pool {id} has been silent since the nodes started. It may still serve \
-                 clients behind a broken link, so its names stay. If {region} has really failed:"
-            );
-            return Some(Finding::about(id, Some(region), Finding::with_change(text, arguments)).critical_if(true));
+    state
+        .active_sites
+        .iter()
+        .filter_map(|(id, site)| failed_site_warning(state, id, site, now_ms))
+        .collect()
+}
+
+fn failed_site_warning(
+    state: &State,
+    id: &PoolId,
+    site: &ActiveSite,
+    now_ms: u64,
+) -> Option<Finding> {
+    let pool = state.config.pools.get(id)?;
+    let region = site.regions.iter().find(|region| {
+        state.site(pool, region).has_failed() && !state.awaits_failback(id, region)
+    })?;
+    if let Some(arguments) = switchover_from_unseen_site(state, id) {
+        let text = format!(
+            "the active site {region} of pool {id} has been silent since the nodes started. It may still serve \
+             clients behind a broken link, so its names stay. If {region} has really failed:"
+        );
+        let finding = Finding::with_change(text, arguments);
+        return Some(Finding::about(id, Some(region), finding).critical_if(true));
+    }
+
+    let consequence = match site.outage {
+        None | Some(Outage::Total) if state.is_single_site(id) => String::from(
+            "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted",
+        ),
+        Some(Outage::Total) => return None,
+        Some(Outage::Unverified { .. }) => "the switch waits for current probe results".to_owned(),
+        Some(Outage::Contested { .. }) => {
+            "the switch waits for the nodes that reach the standby".to_owned()
         }
-        let consequence = match site.outage {
-            None | Some(Outage::Total) if state.is_single_site(id) => {
-                "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted".to_owned()
-            }
-            Some(Outage::Total) => return None,
-            Some(Outage::Unverified { .. }) => "the switch waits for current probe results".to_owned(),
-            Some(Outage::Contested { .. }) => "the switch waits for the nodes that reach the standby".to_owned(),
-            Some(Outage::Recovering { until_ms }) => format!(
-                "all regions had failed, so it has {} s to recover; to switch now, force an endpoint of the standby up",
-                until_ms.saturating_sub(now_ms).div_ceil(1_000)
-            ),
-            None => "no other region works in every pool of its names, so clients may use different sites".to_owned(),
-        };
-        let text = format!("the active site {region} has failed in pool {id}: {consequence}");
-        Some(Finding::about(id, Some(region), text).critical_if(state.is_single_site(id)))
-    });
-    warnings.collect()
+        Some(Outage::Recovering { until_ms }) => format!(
+            "all regions had failed, so it has {} s to recover; to switch now, force an endpoint of the standby up",
+            until_ms.saturating_sub(now_ms).div_ceil(1_000)
+        ),
+        None => String::from(
+            "no other region works in every pool of its names, so clients may use different sites",
+        ),
+    };
+    let text = format!("the active site {region} has failed in pool {id}: {consequence}");
+    Some(Finding::about(id, Some(region), text).critical_if(state.is_single_site(id)))
 }
 
 /// Returns the arguments of the command that switches a pool away from a site which no node has reached yet.

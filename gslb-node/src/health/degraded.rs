@@ -113,14 +113,20 @@ fn shedding(state: &State) -> impl Iterator<Item = (&Pool, &RegionId, ErrorShare
 pub(crate) fn shedding_warnings(state: &State) -> Vec<Finding> {
     let mut all = Vec::from_iter(shedding(state));
     all.sort_by_key(|(_, region, share)| (*region, share.kept));
-    let warnings = all.chunk_by(|a, b| a.1 == b.1).filter_map(|same| {
-        let (pool, region, share) = same.first()?;
-        let (kept, pools) = (format_per_mille(share.kept), first_and_more(same.iter().map(|it| &it.0.id)));
-        let kept = if same.iter().all(|it| it.2.kept == share.kept) { kept } else { format!("as little as {kept}") };
-        let text = format!("{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once the errors stop");
-        Some(Finding::about(&pool.id, Some(region), text))
-    });
-    warnings.collect()
+
+    let mut warnings = Vec::new();
+    for same in all.chunk_by(|a, b| a.1 == b.1) {
+        let Some((pool, region, share)) = same.first() else { continue };
+        let pools = first_and_more(same.iter().map(|(pool, _, _)| &pool.id));
+        let is_uniform = same.iter().all(|(_, _, other)| other.kept == share.kept);
+        let kept = format_per_mille(share.kept);
+        let kept = if is_uniform { kept } else { format!("as little as {kept}") };
+        let text = format!(
+            "{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once the errors stop"
+        );
+        warnings.push(Finding::about(&pool.id, Some(region), text));
+    }
+    warnings
 }
 
 /// The effect of a degraded endpoint on clients.

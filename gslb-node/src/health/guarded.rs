@@ -16,15 +16,19 @@ pub(crate) fn warnings<'e>(
     for (pool, endpoint) in guarded.filter_map(|id| state.config.endpoint(id)) {
         regions.entry(&endpoint.region).or_default().insert(&pool.id);
     }
-    let warnings = regions.into_iter().filter_map(|(region, pools)| {
-        let (first, listed) = (*pools.first()?, first_and_more(&pools));
+
+    let mut warnings = Vec::new();
+    for (region, pools) in regions {
+        let Some(&first) = pools.first() else { continue };
+        let listed = first_and_more(&pools);
         let text = format!(
             "{region} fails this node's probes in pool {listed}, but a majority of the nodes probably still serves it, \
              so names with manual failback or a declared all_down stay there. If {region} has really failed:"
         );
         let scope = if pools.len() == 1 { format!(" --pool {first}") } else { String::new() };
         let arguments = format!("force {region} down{scope} --for 4h --emergency --reason \"...\"");
-        Some(Finding::about(first, Some(region), Finding::with_command(text, arguments)).critical_if(true))
-    });
-    warnings.collect()
+        let finding = Finding::with_command(text, arguments);
+        warnings.push(Finding::about(first, Some(region), finding).critical_if(true));
+    }
+    warnings
 }

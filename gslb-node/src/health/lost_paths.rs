@@ -40,19 +40,23 @@ pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec
             }
         }
     }
-    let warnings = lost.into_iter().map(|((site, region), ((since_ms, reason), pools))| {
+
+    let mut warnings = Vec::new();
+    for ((site, region), ((since_ms, reason), pools)) in lost {
         let pools = Vec::from_iter(pools.iter().map(|pool| &pool.id));
         let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
-        Finding::with_change(format!(
+        let text = format!(
             "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
              that site still get it from pool {}. To move all \
              clients now:",
             state.describe_site(site),
             format_span(now_ms.saturating_sub(since_ms) / 1_000),
             first_and_more(&pools)
-        ), format!("drain {region}{scope} --for 1h --reason \"...\""))
-    });
-    warnings.collect()
+        );
+        let arguments = format!("drain {region}{scope} --for 1h --reason \"...\"");
+        warnings.push(Finding::with_change(text, arguments));
+    }
+    warnings
 }
 
 /// Returns the time within which every site probes every endpoint of a pool, in ms.

@@ -21,13 +21,15 @@ pub(crate) fn withheld_warnings(state: &State) -> Vec<String> {
 /// Returns notes on the endpoints that lose or gain secret headers if a caller with `grant` applies a configuration.
 pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) -> Vec<String> {
     let next = current.with_config_put_by(put, grant);
-    let lost = withheld(&next, Some(current)).into_iter().map(|(monitor, endpoints)| {
-        format!(
+    let mut notes = Vec::new();
+    for (monitor, endpoints) in withheld(&next, Some(current)) {
+        let note = format!(
             "probes of {} will not send the secret headers of monitor {monitor}, which you may not change: the check \
              may fail until somebody who may change it applies the configuration",
             first_and_more(&endpoints)
-        )
-    });
+        );
+        notes.push(note);
+    }
     let sent = withheld(current, Some(&next)).into_iter().filter_map(|(monitor, mut endpoints)| {
         endpoints.retain(|id| next.config.endpoint(id).is_some());
         let names = (!endpoints.is_empty()).then(|| first_and_more(&endpoints))?;
@@ -35,7 +37,8 @@ pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) ->
             "probes of {names} will send the secret headers of monitor {monitor} from now on"
         ))
     });
-    lost.chain(sent).collect()
+    notes.extend(sent);
+    notes
 }
 
 /// Returns, for each monitor, the endpoints that are probed without the monitor's secret headers in `state`. If `other`

@@ -5,9 +5,9 @@ use crate::context::reports::reachable_reports;
 use crate::context::text::node_name;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::{NodeStatus, Uplink};
-use gslb_model::Config;
 use gslb_model::RegionId;
 use gslb_model::moment::utc;
+use gslb_model::{Config, Monitor, Region};
 use gslb_state::State;
 use gslb_state::sites::Site;
 use gslb_state::sites::Unprobed;
@@ -63,41 +63,72 @@ pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<Findin
 
 /// Returns the notes about settings in `config` that would not work when a site fails.
 pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
+    let mut notes = Vec::new();
     // An observer receives neither monitors nor uplinks.
-    let regions = config.regions.values().filter(|_| state.last_node_id > 0);
-    let unwatched = regions.filter_map(|region| {
-        let site = region.uplink.as_ref()?;
-        let sites = BTreeSet::from_iter(state.sites.values().map(String::as_str));
-        let id = region.id.as_str();
-        if !sites.contains(site.as_str()) {
-            let known = Vec::from_iter(sites).join(", ");
-            return Some(format!("region {id}: `uplink` has no effect, because no node has site = {site:?}. Known sites: [{known}]"));
-        }
-        if site != id && sites.contains(id) {
-            return Some(format!("region {id} fails with the uplink of site {site}, not with that of site {id}: check `uplink`"));
-        }
-        let (here, elsewhere): (Vec<u64>, Vec<u64>) = state.uplinks.keys().partition(|id| state.site_of(**id) == Site::Named(site));
-        (here.is_empty() || elsewhere.is_empty()).then(|| {
-            format!("region {}: `uplink` has no effect until a node with site = {site:?} and a node at another site \
-                 have reached their `references`", region.id)
-        })
-    });
+    if state.last_node_id > 0 {
+        notes.extend(config.regions.values().filter_map(|region| uplink_note(state, region)));
+    }
     let sites =
         BTreeSet::from_iter(state.serving_members().filter_map(|(id, _)| state.sites.get(&id)));
-    let unknown = config.monitors.values().filter_map(|it| {
-        it.sites.first()?;
-        let probers = state.serving_members().filter(|(id, _)| state.sites.get(id).is_some_and(|site| it.probes_from(site)));
-        if (1..it.quorum.min_vantages.into()).contains(&probers.count()) {
-            return Some(format!("monitor {}: min_vantages prevents every failover, because its `sites` have fewer nodes", it.id));
-        }
-        let site = it.sites.iter().find(|site| !sites.iter().any(|it| it.eq_ignore_ascii_case(site)))?;
-        Some(format!(
-            "monitor {}: no probing node has site = {site:?}, and endpoints without a prober lose their clients. Known sites: {:?}",
-            it.id,
-            Vec::from_iter(&sites)
-        ))
-    });
-    unwatched.chain(unknown).chain(state.site_loss_obstacles(config)).collect()
+    let monitors = config.monitors.values();
+    notes.extend(monitors.filter_map(|monitor| prober_note(state, monitor, &sites)));
+    notes.extend(state.site_loss_obstacles(config));
+    notes
+}
+
+/// Returns a note if the `uplink` of a region has no effect, or probably names the wrong site.
+fn uplink_note(state: &State, region: &Region) -> Option<String> {
+    let site = region.uplink.as_ref()?;
+    let sites = BTreeSet::from_iter(state.sites.values().map(String::as_str));
+    let id = region.id.as_str();
+    if !sites.contains(site.as_str()) {
+        let known = Vec::from_iter(sites).join(", ");
+        return Some(format!(
+            "region {id}: `uplink` has no effect, because no node has site = {site:?}. Known sites: [{known}]"
+        ));
+    }
+    if site != id && sites.contains(id) {
+        return Some(format!(
+            "region {id} fails with the uplink of site {site}, not with that of site {id}: check `uplink`"
+        ));
+    }
+
+    let (here, elsewhere): (Vec<u64>, Vec<u64>) =
+        state.uplinks.keys().partition(|id| state.site_of(**id) == Site::Named(site));
+    if !here.is_empty() && !elsewhere.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "region {}: `uplink` has no effect until a node with site = {site:?} and a node at another site \
+         have reached their `references`",
+        region.id
+    ))
+}
+
+/// Returns a note if a monitor lacks probing nodes at its sites. `sites` has the sites of all probing nodes.
+fn prober_note(state: &State, monitor: &Monitor, sites: &BTreeSet<&String>) -> Option<String> {
+    if monitor.sites.is_empty() {
+        return None;
+    }
+    let probers = state
+        .serving_members()
+        .filter(|(id, _)| state.sites.get(id).is_some_and(|site| monitor.probes_from(site)));
+    if (1..monitor.quorum.min_vantages.into()).contains(&probers.count()) {
+        return Some(format!(
+            "monitor {}: min_vantages prevents every failover, because its `sites` have fewer nodes",
+            monitor.id
+        ));
+    }
+
+    let site = monitor
+        .sites
+        .iter()
+        .find(|site| !sites.iter().any(|known| known.eq_ignore_ascii_case(site)))?;
+    Some(format!(
+        "monitor {}: no probing node has site = {site:?}, and endpoints without a prober lose their clients. Known sites: {:?}",
+        monitor.id,
+        Vec::from_iter(sites)
+    ))
 }
 
 /// Returns one warning for each set of probing sites without a live node.
@@ -110,14 +141,15 @@ pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
         .flat_map(|it| state.config.monitors_in(it));
     let lost = used.filter(|it| state.unprobed.get(&it.id) == Some(&Unprobed::Degraded));
     let by_sites = BTreeMap::from_iter(lost.map(|it| (&it.sites, it))).into_values();
-    by_sites
-        .map(|it| {
-            format!(
-                "{}, so no failure or recovery is detected. Check the nodes there, or change `sites`",
-                Unprobed::reason(it)
-            )
-        })
-        .collect()
+    let mut warnings = Vec::new();
+    for monitor in by_sites {
+        let warning = format!(
+            "{}, so no failure or recovery is detected. Check the nodes there, or change `sites`",
+            Unprobed::reason(monitor)
+        );
+        warnings.push(warning);
+    }
+    warnings
 }
 
 /// Warns for an hour about the pools with manual failback whose clients got two sites during a partition.
@@ -134,25 +166,39 @@ pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
                 .push(pool);
         }
     }
-    let warnings = splits.into_iter().filter_map(|((until_ms, since_ms, node, region, is_single), pools)| {
-        let (pool, pools) = (state.config.pools.get(*pools.first()?)?, first_and_more(&pools));
+
+    let mut warnings = Vec::new();
+    for ((until_ms, since_ms, node, region, is_single), pools) in splits {
+        let Some(pool) = pools.first().and_then(|id| state.config.pools.get(*id)) else { continue };
+        let pools = first_and_more(&pools);
         let name = node_name(state, node);
-let (node, age) = (state.describe_site(Site::Node(node)), format_span(now_ms.saturating_sub(until_ms) / 1_000));
+        let node = state.describe_site(Site::Node(node));
         if !is_single {
-            return Some(Finding::of_node(name, format!(
+            let age = format_span(now_ms.saturating_sub(until_ms) / 1_000);
+            let text = format!(
                 "the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while \
                  the majority kept serving region {region}. Check the standby for writes"
-            )));
+            );
+            warnings.push(Finding::of_node(name, text));
+            continue;
         }
-        let other = state.single_site(pool).filter(|it| *it != region).or_else(|| state.next_site(&pool.id));
+
+        let other = state
+            .single_site(pool)
+            .filter(|site| *site != region)
+            .or_else(|| state.next_site(&pool.id));
         let other = other.map_or("its standby", RegionId::as_str);
-        let since = if since_ms > 0 { format!("between {} and", utc(since_ms)) } else { "until".to_owned() };
+        let since = if since_ms > 0 {
+            format!("between {} and", utc(since_ms))
+        } else {
+            "until".to_owned()
+        };
         let text = format!(
             "the answers from pool {pools} were split while {node} was cut off: clients got both {region} and \
              {other} {since} {}. Each site may have writes that the other lacks, so compare them",
             utc(until_ms)
         );
-        Some(Finding::of_node(name, text).critical_if(true))
-    });
-    warnings.collect()
+        warnings.push(Finding::of_node(name, text).critical_if(true));
+    }
+    warnings
 }

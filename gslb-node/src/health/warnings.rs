@@ -48,20 +48,23 @@ pub(crate) fn dispute_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             }
         }
     }
-    let warnings = by_node.into_iter().map(|((node, up), dissent)| {
+
+    let mut warnings = Vec::new();
+    for ((node, up), dissent) in by_node {
         let name = node_name(state, node);
         let (since, reason) = dissent.first.unwrap_or_default();
         let word = if up { "up" } else { "down" };
         let pools = dissent.pools.iter().map(|pool| pool.as_str()).collect::<Vec<_>>().join(", ");
-        Finding::of_node(&name, format!(
+        let text = format!(
             "node {name} has seen {} {word} for {} ({reason}), unlike the other nodes: check the \
              network from {name} to there (gslbctl health). Until this is resolved, answers from pool \
              {pools} have the short TTL (ttl_min)",
             first_and_more(&dissent.endpoints),
             format_span(now_ms.saturating_sub(since) / 1_000)
-        ))
-    });
-    warnings.collect()
+        );
+        warnings.push(Finding::of_node(&name, text));
+    }
+    warnings
 }
 
 /// Returns warnings for nodes that are reachable but whose probe verdicts are ignored.
@@ -77,14 +80,16 @@ pub(crate) fn probing_node_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<
         let can_vote = node.heard && !node.report.as_ref().is_some_and(NodeReport::cannot_write);
         can_vote && probing_node.is_some_and(|probing_node| !probing_node.live)
     };
-    let warnings = nodes.iter().filter(is_ignored).map(|node| {
-        Finding::of_node(&node.node.name, format!(
+    let mut warnings = Vec::new();
+    for node in nodes.iter().filter(is_ignored) {
+        let text = format!(
             "the probe results of node {} are ignored. If this persists, check that it reaches one of \
              its `references`",
             node.node.name
-        ))
-    });
-    warnings.collect()
+        );
+        warnings.push(Finding::of_node(&node.node.name, text));
+    }
+    warnings
 }
 
 /// Returns a note for each node whose probes are over a second late.
@@ -93,11 +98,19 @@ pub(crate) fn late_probe_notes(nodes: &[NodeStatus]) -> Vec<Finding> {
         .iter()
         .filter_map(|it| it.report.as_ref())
         .filter(|it| it.probe_timing.delay_ms > 1_000);
-    let notes = late.map(|report| { let ProbeTiming { delay_ms, detection_ms } = report.probe_timing;
- let [real, planned] = [detection_ms, detection_ms.saturating_sub(delay_ms)].map(|ms| format_span(ms.div_ceil(1_000)));
- Finding::of_node(&report.name, format!("node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
-             Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`", report.name)) });
-    notes.collect()
+    let mut notes = Vec::new();
+    for report in late {
+        let ProbeTiming { delay_ms, detection_ms } = report.probe_timing;
+        let [real, planned] = [detection_ms, detection_ms.saturating_sub(delay_ms)]
+            .map(|ms| format_span(ms.div_ceil(1_000)));
+        let text = format!(
+            "node {} cannot keep the probe interval, and needs {real} instead of {planned} to detect a silent endpoint. \
+             Give it more CPU or open files, raise `interval`, or divide the probes with `vantages`",
+            report.name
+        );
+        notes.push(Finding::of_node(&report.name, text));
+    }
+    notes
 }
 
 /// Returns a warning if every reachable probing node is short of sockets, because failures can then go unnoticed.
@@ -153,21 +166,25 @@ pub(crate) fn frozen_alarms(
     state: &State,
     suspect: impl Fn(&PoolId) -> Option<Finding>,
 ) -> Vec<Finding> {
-    let warnings = frozen(state).into_iter().filter_map(|FrozenPool { pool, mut held, .. }| {
-        let is_confirmed = |id: &&String| state.held.get(id.as_str()).is_some_and(|it| it.is_confirmed);
-        let exception = match held.iter().filter(is_confirmed).count() {
+    let mut warnings = Vec::new();
+    for FrozenPool { pool, mut held, .. } in frozen(state) {
+        let Ok(pool) = pool.parse::<PoolId>() else { continue };
+        let failures = held.iter().filter_map(|id| state.held.get(id.as_str()));
+        let exception = match failures.filter(|failure| failure.is_confirmed).count() {
             0 => String::new(),
             confirmed => format!(
                 " {confirmed} of these failures are confirmed, and have left the names with a working \
                  endpoint or a fallback."
             ),
         };
-        let (pool, count): (PoolId, _) = (pool.parse().ok()?, held.len());
+
+        let count = held.len();
         if count > 5 {
             held.truncate(4);
             held.push(format!("{} others", count - 4));
         }
         let held = held.join(", ");
+
         let advice = match suspect(&pool) {
             Some(change) => change.after("The failures began after"),
             None => Finding::with_change(
@@ -181,22 +198,28 @@ pub(crate) fn frozen_alarms(
              failed in every region at once. {count} failed endpoints stay in the answers ({held}), \
              except in names with another region that passes the same check.{exception}"
         );
-        Some(Finding::about(&pool, None, advice.after(text)))
-    });
-    warnings.chain(kept_pool_alarms(state)).collect()
+        warnings.push(Finding::about(&pool, None, advice.after(text)));
+    }
+    warnings.extend(kept_pool_alarms(state));
+    warnings
 }
 
 /// Returns a warning for each pool that is down, but that a name keeps because its check fails everywhere.
 fn kept_pool_alarms(state: &State) -> impl Iterator<Item = Finding> {
     let has_any = state.config.pools.values().any(|it| state.is_down_unconfirmed(it));
     let groups = has_any.then(|| names_by_group(&state.config).into_keys()).into_iter().flatten();
-    BTreeSet::from_iter(groups.flat_map(|it| it.pools_kept_by_brake(state))).into_iter().map(|pool| {
-let text = Finding::with_change(format!(
-            "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once. If a \
-             monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down:"
-), format!("unfreeze {pool} --reason \"...\""));
-Finding::about(pool, None, text)
-})
+    BTreeSet::from_iter(groups.flat_map(|group| group.pools_kept_by_brake(state)))
+        .into_iter()
+        .map(kept_pool_alarm)
+}
+
+fn kept_pool_alarm(pool: &PoolId) -> Finding {
+    let text = format!(
+        "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once. If a \
+         monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down:"
+    );
+    let arguments = format!("unfreeze {pool} --reason \"...\"");
+    Finding::about(pool, None, Finding::with_change(text, arguments))
 }
 
 #[cfg(test)]

@@ -119,12 +119,13 @@ impl<'s> Findings<'s> {
         for (node, (names, reason)) in &self.by_node {
             let in_use: Vec<_> = names.iter().filter(|name| by_name.contains_key(**name)).collect();
             if !in_use.is_empty() {
-                lines.push(format!(
+                let line = format!(
                     "node {} cannot look up {} ({reason}): the results of the other nodes are used. Check the \
                      node's resolvers",
                     node_name(state, *node),
                     first_and_more(&in_use)
-                ));
+                );
+                lines.push(line);
             }
         }
         lines
@@ -160,9 +161,7 @@ fn problem(lookups: &FamilyLookups<'_>, verdict: &Verdict) -> Option<Problem> {
     match verdict {
         Verdict::Absent if !lookups.committed.is_empty() => Some(Problem::Kept),
         Verdict::Absent => {
-            let losses = lookups.count(|outcome| {
-                matches!(outcome, Outcome::Absent { lost_for: Some(time), .. } if *time < LOSS_REPORTED_FOR)
-            });
+            let losses = lookups.count(is_recent_loss);
             (losses >= lookups.witnesses()).then_some(Problem::Lost)
         }
         Verdict::Witnessed(_) => None,
@@ -172,6 +171,10 @@ fn problem(lookups: &FamilyLookups<'_>, verdict: &Verdict) -> Option<Problem> {
             (answers >= 2 && !lookups.is_pending()).then_some(Problem::PrivateDisagreement)
         }
     }
+}
+
+fn is_recent_loss(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::Absent { lost_for: Some(time), .. } if *time < LOSS_REPORTED_FOR)
 }
 
 impl Problem {

@@ -46,12 +46,15 @@ pub(super) fn own_name_warnings(state: &State) -> Vec<String> {
     }
     let aliases =
         state.config.endpoints().filter_map(|(_, it)| Some((&it.id, state.alias_of(it)?)));
-    let private = aliases.filter(|(_, host)| has_only_sources(state, host)).map(|(id, host)| {
-        format!("every pool of {host} has `sources`, which an alias does not see: endpoint {id} is always down")
-    });
+    let mut lines = Vec::new();
+    for (id, host) in aliases.filter(|(_, host)| has_only_sources(state, host)) {
+        let line = format!(
+            "every pool of {host} has `sources`, which an alias does not see: endpoint {id} is always down"
+        );
+        lines.push(line);
+    }
     let others = flattened(state).filter(|(_, host)| !has_only_sources(state, host));
-    let mut lines =
-        Vec::from_iter(private.chain(others.filter_map(|(id, at)| warning(state, id, at))));
+    lines.extend(others.filter_map(|(id, at)| warning(state, id, at)));
     if let Some(more) = lines.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
         lines.truncate(WARNINGS_MAX);
         lines.push(format!("more warnings about aliases to your own names: {more}"));

@@ -36,30 +36,37 @@ impl Members<'_> {
         alarms
     }
 
-    fn lost_entries(&self) -> impl Iterator<Item = Finding> {
+    fn lost_entries(&self) -> Vec<Finding> {
         let lost: BTreeSet<u64> =
             self.reports().flat_map(|report| report.lost_entries.iter().copied()).collect();
-        lost.into_iter().map(|id| {
+        let mut alarms = Vec::new();
+        for id in lost {
             let node = self.name(id);
-            Finding::of_node(&node, format!(
+            let text = format!(
                 "node {node} lost changes that it had already confirmed. The leader has sent them again, \
                  but the next loss could undo a change for the whole cluster. Either its disk loses writes \
                  when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
                  protection. Or an old copy of its data directory was restored: never do that"
-            ))
-        })
+            );
+            alarms.push(Finding::of_node(&node, text));
+        }
+        alarms
     }
 
-    fn clones(&self) -> impl Iterator<Item = Finding> {
+    fn clones(&self) -> Vec<Finding> {
         let cloned: BTreeSet<u64> =
             self.reports().flat_map(|report| report.clones.iter().copied()).collect();
-        cloned.into_iter().map(|id| {
-            let (node, address) = (self.name(id), self.address(id));
-            Finding::of_node(&node, format!(
+        let mut alarms = Vec::new();
+        for id in cloned {
+            let node = self.name(id);
+            let address = self.address(id);
+            let text = format!(
                 "several processes run as node {node}, probably because its machine or its directories were \
                  copied. They can vote twice and lose changes. Keep the one at {address}; stop the copy and empty its directories"
-            ))
-        })
+            );
+            alarms.push(Finding::of_node(&node, text));
+        }
+        alarms
     }
 
     fn clocks(&self) -> Vec<Finding> {
@@ -78,15 +85,19 @@ impl Members<'_> {
             );
             return vec![Finding { nodes, ..text.into() }];
         }
-        let alarms = skewed.into_iter().map(|(id, offset_s)| {
-            let (node, direction) = (self.name(*id), if *offset_s > 0 { "ahead of" } else { "behind" });
+
+        let mut alarms = Vec::new();
+        for (id, offset_s) in skewed {
+            let node = self.name(*id);
+            let direction = if *offset_s > 0 { "ahead of" } else { "behind" };
             let span = format_span(offset_s.unsigned_abs());
-            Finding::of_node(&node, format!(
+            let text = format!(
                 "the clock of node {node} is {span} {direction} the others. The cluster uses the other \
                  clocks. Correct the clock (chronyc tracking, timedatectl), or the others if this one is right"
-            ))
-        });
-        alarms.collect()
+            );
+            alarms.push(Finding::of_node(&node, text));
+        }
+        alarms
     }
 
     /// Returns an alarm for each node that is drained or is waiting to be replaced.
@@ -95,18 +106,21 @@ impl Members<'_> {
         for status in self.nodes {
             let (node, role) = (&status.node.name, status.node.seat);
             if role.drained {
-                alarms.push(Finding::of_node(node, Finding::with_change(format!(
+                let text = format!(
                     "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
                      this:"
-                ), format!("node drain {node} --clear"))));
+                );
+                let finding = Finding::with_change(text, format!("node drain {node} --clear"));
+                alarms.push(Finding::of_node(node, finding));
             }
             if let Some(successor) = role.replaced_by
                 && status.node.member == MemberKind::Voter
             {
                 let successor = self.name(successor);
-                alarms.push(Finding::of_node(node, format!(
+                let text = format!(
                     "node {node} will be replaced by {successor} as soon as {successor} has caught up"
-                )));
+                );
+                alarms.push(Finding::of_node(node, text));
             }
         }
         alarms

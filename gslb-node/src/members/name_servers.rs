@@ -103,8 +103,9 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Fi
             format_span(ms_ago / 1_000)
         ),
         Cause::Witness => "is a witness and answers no queries. Remove".to_owned(),
-        Cause::Unreachable => "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove"
-            .to_owned(),
+        Cause::Unreachable => String::from(
+            "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove",
+        ),
     };
     Finding::of_node(
         name,

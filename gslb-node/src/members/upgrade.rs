@@ -31,13 +31,15 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<F
         ))];
     }
     let too_old = nodes.iter().filter(|status| reads(status).is_some_and(|reads| reads < current));
-    let too_old = too_old.map(|status| {
-        Finding::of_node(&status.node.name, format!(
+    let mut alarms = Vec::new();
+    for status in too_old {
+        let text = format!(
             "node {} runs a version that is too old for the cluster, which writes generation {current}. Upgrade it",
             status.node.name
-        ))
-    });
-    too_old.collect()
+        );
+        alarms.push(Finding::of_node(&status.node.name, text));
+    }
+    alarms
 }
 
 /// Returns a warning while all members and observers are upgraded, but the leader still waits for the reports of the

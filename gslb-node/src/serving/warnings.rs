@@ -74,18 +74,23 @@ fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding>
         ("latency table", building.latency_ms, state.latency.next.is_some()),
         ("GeoIP data", geoip_ms, state.places.next.is_some()),
     ];
-    let warnings = builds.into_iter().filter_map(|(change, elapsed_ms, is_pending)| {
-        let elapsed = format_span(elapsed_ms.filter(|ms| *ms > LATE_MS)? / 1_000);
-        let effect = match is_pending {
-            true => "which delays its activation",
-            false => "and may answer differently from the other nodes",
+
+    let mut warnings = Vec::new();
+    for (change, elapsed_ms, is_pending) in builds {
+        let Some(elapsed_ms) = elapsed_ms.filter(|ms| *ms > LATE_MS) else { continue };
+        let elapsed = format_span(elapsed_ms / 1_000);
+        let effect = if is_pending {
+            "which delays its activation"
+        } else {
+            "and may answer differently from the other nodes"
         };
-        Some(Finding::of_node(&report.name, format!(
+        let text = format!(
             "node {} is late: it has not built the new {change} after {elapsed}, {effect}. Check its CPU, memory and log",
             report.name
-        )))
-    });
-    warnings.collect()
+        );
+        warnings.push(Finding::of_node(&report.name, text));
+    }
+    warnings
 }
 
 #[cfg(test)]

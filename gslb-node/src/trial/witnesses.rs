@@ -16,19 +16,24 @@ const OBJECT_BYTES: usize = 200;
 
 /// Returns a warning for each witness whose budget is too small for `state` with the configuration `config`.
 pub(crate) fn memory_notes(state: &State, config: &Config) -> Vec<String> {
-    let notes = state.witnesses.iter().filter_map(|id| {
-        let (name, allowed) = (&state.nodes.get(id)?.name, state.budgets.get(id)?.memory_bytes);
+    let mut notes = Vec::new();
+    for id in state.witnesses.iter() {
+        let Some(node) = state.nodes.get(id) else { continue };
+        let Some(budget) = state.budgets.get(id) else { continue };
+        let allowed = budget.memory_bytes;
         let needed = BASE_BYTES + COPIES * stored_bytes(state, config);
-        (needed > allowed).then(|| {
-            format!(
+        if needed > allowed {
+            let name = &node.name;
+            let note = format!(
                 "witness {name} may run out of memory: it needs about {} MiB to store the cluster's state, and its \
                  budget is {} MiB. While it is down, the loss of a site can cost the quorum. Give it more memory",
                 needed.div_ceil(1 << 20),
                 allowed >> 20
-            )
-        })
-    });
-    notes.collect()
+            );
+            notes.push(note);
+        }
+    }
+    notes
 }
 
 fn stored_bytes(state: &State, config: &Config) -> u64 {

@@ -67,10 +67,13 @@ pub(crate) fn held_warnings(state: &State) -> Vec<Finding> {
 /// Returns the headline of `status` for held transfers, or `None` if no transfer is held.
 pub(crate) fn held_summary(state: &State) -> Option<String> {
     let apexes: Vec<&DnsName> = state.held_transfers().map(|(apex, _)| apex).collect();
-    (!apexes.is_empty()).then(|| {
-        let zones = first_and_more(&apexes);
-        format!("A harmful transfer of {zones} is held: clients get the previous version, without any updates.")
-    })
+    if apexes.is_empty() {
+        return None;
+    }
+    let zones = first_and_more(&apexes);
+    Some(format!(
+        "A harmful transfer of {zones} is held: clients get the previous version, without any updates."
+    ))
 }
 
 /// Returns warnings about recent harmful transfers that no safety rule has held.
@@ -94,13 +97,14 @@ pub(crate) fn secondary_warnings(zones: &Zones, state: &State) -> Vec<String> {
         let key = secondary.key.as_ref().filter(|key| !state.tsig_keys.contains_key(*key))?;
         Some(format!("secondary {name} gets no zones: its key {key} was removed"))
     });
-    let failing = zones.failing_secondary_warnings(state);
-    let silent = zones.silent();
-    let silent = silent.iter().map(|(name, address)| {
-        format!(
+    let mut warnings = Vec::from_iter(without_key);
+    warnings.extend(zones.failing_secondary_warnings(state));
+    for (name, address) in zones.silent().iter() {
+        let warning = format!(
             "secondary {name} does not answer NOTIFY at {address}: it may give old answers until its next refresh. \
              gslbctl secondary list shows which serials it has"
-        )
-    });
-    without_key.chain(failing).chain(silent).collect()
+        );
+        warnings.push(warning);
+    }
+    warnings
 }

@@ -39,14 +39,16 @@ pub(super) fn notes(config: &Config) -> Vec<Fault> {
             }
         }
     }
-    let notes = found.into_iter().map(|(monitor, name)| {
+
+    let mut notes = Vec::new();
+    for (monitor, name) in found {
         let message = format!(
             "if these sites fail with their nodes, the endpoints count only as degraded, and {name} has manual \
              failback: an operator must then run gslbctl switchover"
         );
-        Fault::new(format!("monitors[{monitor}].sites"), message)
-    });
-    notes.collect()
+        notes.push(Fault::new(format!("monitors[{monitor}].sites"), message));
+    }
+    notes
 }
 
 #[cfg(test)]

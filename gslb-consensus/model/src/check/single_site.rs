@@ -83,18 +83,20 @@ fn splitting_setting(policy: &Policy, order: &Failover) -> Option<String> {
 
 fn endpoint_problem(config: &Config, pool: &Pool) -> Option<String> {
     let mut sites = BTreeMap::new();
-    pool.endpoints.iter().find_map(|it| {
-        let problem = match &it.target {
+    for endpoint in &pool.endpoints {
+        let site = endpoint.physical_region();
+        let problem = match &endpoint.target {
             Target::Alias(host) if matches!(config.host_name(host), HostName::Steered(_)) => {
                 "is an alias to a steered name, which chooses its own site: list the servers, or use `same_as`"
             }
-            _ if *sites.entry(&it.region).or_insert(it.physical_region()) != it.physical_region() => {
+            _ if *sites.entry(&endpoint.region).or_insert(site) != site => {
                 "needs the same `site` as the other endpoints of its region"
             }
-            _ => return None,
+            _ => continue,
         };
-        Some(format!("endpoint {} {problem}", it.id))
-    })
+        return Some(format!("endpoint {} {problem}", endpoint.id));
+    }
+    None
 }
 
 #[cfg(test)]

@@ -32,14 +32,16 @@ pub(super) fn notes(config: &Config) -> Vec<Fault> {
             }
         }
     }
-    let notes = found.into_iter().map(|(monitor, (pool, region))| {
+
+    let mut notes = Vec::new();
+    for (monitor, (pool, region)) in found {
         let message = format!(
             "the clients of a slow region could overload {region} in pool {pool}, and a fast health check would not show \
              it; give each active region a `capacity`, or add a load balancer's monitor that counts errors, with degrade = \"auto\""
         );
-        Fault::new(format!("monitors[{monitor}].degrade"), message)
-    });
-    notes.collect()
+        notes.push(Fault::new(format!("monitors[{monitor}].degrade"), message));
+    }
+    notes
 }
 
 /// Returns the endpoints that get clients while all is well. With `expands`, aliases count as the names behind them.

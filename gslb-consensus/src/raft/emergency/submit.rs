@@ -84,9 +84,8 @@ impl Cluster {
         let submitted = self.core.runtime.spawn(async move {
             let store = &core.emergency.store;
             let plan = store.add_own(core.estimated_time_ms(), || core.plan_emergency(&request))?;
-            let (id, author) = (plan.change.id, &plan.change.author);
-            tracing::warn!(%id, author, change = plan.change.summary(), "accepted an emergency change");
-            let (is_saved, nodes) = join(store.save(), core.deliver(id)).await;
+            log_accepted(&plan.change);
+            let (is_saved, nodes) = join(store.save(), core.deliver(plan.change.id)).await;
             let is_stored = is_saved || nodes.iter().any(|it| it.is_stored);
             Ok(EmergencyReceipt { plan, nodes, is_stored })
         });
@@ -104,6 +103,11 @@ impl Cluster {
         let core = Arc::clone(&self.core);
         self.core.runtime.spawn(async move { core.deliver(id).await }).await.ok()
     }
+}
+
+fn log_accepted(change: &EmergencyChange) {
+    let EmergencyChange { id, author, .. } = change;
+    tracing::warn!(%id, author, change = change.summary(), "accepted an emergency change");
 }
 
 impl Core {

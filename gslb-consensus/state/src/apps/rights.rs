@@ -104,15 +104,23 @@ impl State {
         proposal: &Proposal,
     ) -> Option<String> {
         match &proposal.command {
-            Command::PutConfig(put) if put.app().is_some() && proposal.details.accepted.contains(&Risk::EndsDrain) => {
-                Some("only an operator without limits can accept ends-drain: keep the IDs and regions of drained endpoints".to_owned())
+            Command::PutConfig(put)
+                if put.app().is_some() && proposal.details.accepted.contains(&Risk::EndsDrain) =>
+            {
+                let refusal = "only an operator without limits can accept ends-drain: keep the IDs and regions of drained endpoints";
+                Some(refusal.to_owned())
             }
             // An automatic rollback may restore names that another caller had added.
-            Command::PutConfig(put) if !proposal.is_rollback() => self.dropped_override(put).or_else(|| self.claim_refusal(actor, grant, put)),
+            Command::PutConfig(put) if !proposal.is_rollback() => {
+                self.dropped_override(put).or_else(|| self.claim_refusal(actor, grant, put))
+            }
             // A weight in one pool replaces the runtime weight of the whole region.
             Command::SetWeight(set) if set.sets_any() && !grant.regions.contains(&set.region) => {
                 let site = self.weights.regions.get(&set.region)?;
-                Some(format!("{} has set the weight of the whole region {}", site.actor, set.region))
+                Some(format!(
+                    "{} has set the weight of the whole region {}",
+                    site.actor, set.region
+                ))
             }
             _ => None,
         }

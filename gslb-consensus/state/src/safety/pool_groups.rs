@@ -85,23 +85,48 @@ impl State {
     pub(super) fn shift_step(&self, before: &Self, max_step: u16) -> Option<String> {
         let changed = gslb_model::differing(&before.shifts, &self.shifts).into_iter();
         let names = changed.filter_map(|name| self.config.names.get(name));
-        names.filter(|it| before.config.names.get(&it.name) == Some(it)).find_map(|name| {
-            name.groups().into_iter().find_map(|group| {
-                let step = |from: &[u32], to: &[u32], when: &str| {
-                    let mut steps = group.pool_ids().zip(from.iter().zip(to));
-                    steps.find_map(|(pool, (from, to))| {
-                        let [from, to] = [from, to].map(|it| u16::try_from((it + 500) / 1_000).unwrap_or(u16::MAX));
-                        (from.abs_diff(to) > max_step.saturating_mul(10)).then(|| {
-                            let ([from, to], name) = ([from, to].map(format_per_mille), &name.name);
-                            format!("the share of pool {pool} in {name} would go from {from} to {to}{when}")
-                        })
-                    })
-                };
+        for name in names.filter(|name| before.config.names.get(&name.name) == Some(name)) {
+            for group in name.groups() {
+                let previous = before.pool_millionths(name, &group);
                 let now = self.pool_millionths(name, &group);
-                let lasting = self.shifts_of(&name.name).iter().filter(|it| it.expires_ms.is_none());
-                step(&before.pool_millionths(name, &group), &now, "")
-                    .or_else(|| step(&now, &shares_under(name, &group, lasting), " when it expires"))
-            })
-        })
+                if let Some(step) = excessive_step(name, &group, &previous, &now, max_step, "") {
+                    return Some(step);
+                }
+
+                let lasting =
+                    self.shifts_of(&name.name).iter().filter(|shift| shift.expires_ms.is_none());
+                let later = shares_under(name, &group, lasting);
+                if let Some(step) =
+                    excessive_step(name, &group, &now, &later, max_step, " when it expires")
+                {
+                    return Some(step);
+                }
+            }
+        }
+        None
     }
+}
+
+/// Describes the first pool of `group` whose share changes by more than `max_step` percentage points. The shares `from`
+/// and `to` are in millionths, and `when` ends the sentence.
+fn excessive_step(
+    name: &SteeredName,
+    group: &PoolGroup<'_>,
+    from: &[u32],
+    to: &[u32],
+    max_step: u16,
+    when: &str,
+) -> Option<String> {
+    let name = &name.name;
+    for (pool, (from, to)) in group.pool_ids().zip(from.iter().zip(to)) {
+        let [from, to] =
+            [from, to].map(|share| u16::try_from((share + 500) / 1_000).unwrap_or(u16::MAX));
+        if from.abs_diff(to) > max_step.saturating_mul(10) {
+            let [from, to] = [from, to].map(format_per_mille);
+            return Some(format!(
+                "the share of pool {pool} in {name} would go from {from} to {to}{when}"
+            ));
+        }
+    }
+    None
 }

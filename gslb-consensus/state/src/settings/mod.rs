@@ -220,10 +220,14 @@ impl State {
             );
         }
         let mut missing = self.settings();
-        missing.retain(|it| {
-            let is_gone = matches!(&it.target, SettingTarget::Endpoints(target) if !target.exists(&other.config));
-            let target = if is_gone { it.whole_target() } else { it.target.clone() };
-            !known.contains(&(target, it.value, it.author, it.expires_ms))
+        missing.retain(|setting| {
+            let target = match &setting.target {
+                SettingTarget::Endpoints(target) if !target.exists(&other.config) => {
+                    setting.whole_target()
+                }
+                target => target.clone(),
+            };
+            !known.contains(&(target, setting.value, setting.author, setting.expires_ms))
         });
         missing
     }

@@ -148,9 +148,15 @@ impl State {
                 }
             }
         }
-        let texts = found.into_iter().map(|((id, obstacle), sites)| {
-            format!("monitor {id}: {obstacle} failover after the loss of {}. Lower or remove this setting", sites.join(" or "))
-        });
-        texts.collect()
+
+        let mut texts = Vec::new();
+        for ((id, obstacle), sites) in found {
+            let text = format!(
+                "monitor {id}: {obstacle} failover after the loss of {}. Lower or remove this setting",
+                sites.join(" or ")
+            );
+            texts.push(text);
+        }
+        texts
     }
 }

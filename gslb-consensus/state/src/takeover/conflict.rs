@@ -67,9 +67,10 @@ impl fmt::Display for ConflictReason {
                 write!(f, "the returning nodes hold {count} {noun} that the survivors lack")
             }
             Self::RivalTakeovers => f.write_str("both sides have taken over"),
-            Self::DivergedLogs => f.write_str(
-                "the sides have committed different changes, probably because nodes were restored from old copies",
-            ),
+            Self::DivergedLogs => {
+                let text = "the sides have committed different changes, probably because nodes were restored from old copies";
+                f.write_str(text)
+            }
             Self::InvalidChoice { actor } => {
                 write!(f, "{actor} chose a side, but is not an admin on both sides")
             }
@@ -96,9 +97,12 @@ impl State {
     /// Returns whether this state would accept `note`.
     pub fn needs(&self, note: &NoteConflict) -> bool {
         // After a choice, a note is outdated unless it rejects that choice.
-        let is_current = self.takeovers.choice_against(&note.other).is_none_or(|choice| {
-            matches!(&note.reason, ConflictReason::InvalidChoice { actor } if *actor == choice.by.actor)
-        });
+        let rejected_actor = match &note.reason {
+            ConflictReason::InvalidChoice { actor } => Some(actor),
+            _ => None,
+        };
+        let choice = self.takeovers.choice_against(&note.other);
+        let is_current = choice.is_none_or(|choice| rejected_actor == Some(&choice.by.actor));
         is_current
             && note.other != self.lineage()
             && self.takeovers.conflict_with(&note.other).is_none()

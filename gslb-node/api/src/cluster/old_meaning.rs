@@ -39,26 +39,30 @@ impl OldMeaning {
 
     /// Returns one note for each setting, which names at most `listed_max` objects and explains how to switch them.
     pub fn describe(&self, listed_max: usize) -> Vec<String> {
-        let pools = Self::list("pool", &self.partial_weight, listed_max).map(|pools| {
-            format!(
+        let mut notes = Vec::new();
+        if let Some(pools) = Self::list("pool", &self.partial_weight, listed_max) {
+            let note = format!(
                 "partial_weight keeps its old meaning in {pools}: it acts only between regions that the policy \
                  ranks equally. After any edit of a pool, it acts under every policy. To switch without another \
                  edit, apply the pool once without partial_weight, then with it."
-            )
-        });
-        let regions = Self::list("region", &self.connection_limits, listed_max).map(|regions| {
-            format!(
+            );
+            notes.push(note);
+        }
+        if let Some(regions) = Self::list("region", &self.connection_limits, listed_max) {
+            let note = format!(
                 "limits.connections keeps its old meaning in {regions}: it counts the connections to HAProxy's \
                  backend. To count client connections, idle ones included, apply a new value for the limit."
-            )
-        });
-        let host_names = Self::list("pool", &self.host_names, listed_max).map(|pools| {
-            format!(
+            );
+            notes.push(note);
+        }
+        if let Some(pools) = Self::list("pool", &self.host_names, listed_max) {
+            let note = format!(
                 "host names keep their old meaning in {pools}: each address counts as an endpoint for min_healthy \
                  and weights. After any edit of a pool, a host name counts once, as it does in this status."
-            )
-        });
-        pools.into_iter().chain(regions).chain(host_names).collect()
+            );
+            notes.push(note);
+        }
+        notes
     }
 
     /// Formats IDs as in `pools a, b and 3 more`. Returns `None` if there are none.

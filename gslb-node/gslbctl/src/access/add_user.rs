@@ -75,14 +75,18 @@ impl Add {
                 None => o.line("the role applies to every certificate with this name"),
             }
             if was_removed {
-                let warning = format!(
-                    "{name} was removed before: the old certificates of that name are valid again. If one was stolen, \
-                     remove {name}, and add the user under another name"
-                );
-                o.paragraph(Tone::Warn, &warning);
+                warn_about_old_certificates(&name, o);
             }
         })
     }
+}
+
+fn warn_about_old_certificates(name: &str, o: Output) {
+    let warning = format!(
+        "{name} was removed before: the old certificates of that name are valid again. If one was stolen, \
+         remove {name}, and add the user under another name"
+    );
+    o.paragraph(Tone::Warn, &warning);
 }
 
 /// Prints instructions for handing the new directory to the user.

@@ -5,6 +5,7 @@ use crate::print::{Output, now_ms};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_identity::{AdminIdentity, Authority, Validity};
+use std::fmt::Display;
 use std::path::{Path, PathBuf};
 
 /// Replace the cluster's CA; the old and the new CA are both trusted during the change.
@@ -57,15 +58,27 @@ fn start_rotation(dir: &Path, output: Output) -> Result<()> {
         let ca = ca.display();
         o.line(&format!("{ca} now contains both CAs; ca.key is the key of the new one"));
         if has_expired {
-            return print_recovery(dir, o);
+            print_recovery(dir, o);
+        } else {
+            print_next_steps(&ca, o);
         }
-        o.line("next, in this order:");
-        o.line(&format!("  1. copy {ca} to the identity directory of every node and to the other operators;"));
-        o.line("     gslbctl status names nodes that do not accept it");
-        o.line("  2. gslbctl node renew NODE --out DIR for every node and observer, and copy the files");
-        o.line("  3. gslbctl cluster issuer, and new certificates for the operators (cluster add-admin)");
-        o.line("  4. gslbctl cluster rotate-ca --retire, once no certificate of the old one is in use");
     })
+}
+
+fn print_next_steps(ca: &impl Display, o: Output) {
+    let lines = [
+        "next, in this order:",
+        &format!(
+            "  1. copy {ca} to the identity directory of every node and to the other operators;"
+        ),
+        "     gslbctl status names nodes that do not accept it",
+        "  2. gslbctl node renew NODE --out DIR for every node and observer, and copy the files",
+        "  3. gslbctl cluster issuer, and new certificates for the operators (cluster add-admin)",
+        "  4. gslbctl cluster rotate-ca --retire, once no certificate of the old one is in use",
+    ];
+    for line in lines {
+        o.line(line);
+    }
 }
 
 /// Prints the steps that follow the rotation of an expired CA. No node is reachable until it has a new certificate.

@@ -156,13 +156,14 @@ impl New {
         let mut note = format!(
             "the health check requests {host}. If clients use another name, change `host` of the monitor"
         );
-        let monitor = monitor.map(|monitor| {
-            if !monitor.is_https() {
-                return monitor;
+        let monitor = match monitor {
+            Some(monitor) if monitor.is_https() => {
+                let advice = ". Once `host` is right, remove `verify = false`, so that a bad certificate fails the check";
+                note.push_str(advice);
+                Some(monitor.with("verify", false))
             }
-            note.push_str(". Once `host` is right, remove `verify = false`, so that a bad certificate fails the check");
-            monitor.with("verify", false)
-        });
+            other => other,
+        };
         draft.guess(&Origin::without_file(name), note);
         Ok(monitor)
     }

@@ -193,10 +193,11 @@ fn check_servers(evidence: &Evidence, findings: &mut Findings) {
     for (server, view) in &evidence.servers {
         let mut check = findings.check("answer");
         match (&view.error, view.serial) {
-            _ if evidence.address_servers.contains(server) => check.warn(
-                format!("{server} answers only address queries, and has no SOA record"),
-                "resolvers cannot cache its empty answers: add SOA and NS records if the device allows that",
-            ),
+            _ if evidence.address_servers.contains(server) => {
+                let found = format!("{server} answers only address queries, and has no SOA record");
+                let advice = "resolvers cannot cache its empty answers: add SOA and NS records if the device allows that";
+                check.warn(found, advice);
+            }
             (Some(error), _) => check.failed_query(
                 Level::Fault,
                 format!("{server}: {error}"),

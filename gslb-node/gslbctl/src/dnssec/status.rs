@@ -60,15 +60,19 @@ impl Status {
                 o.styled_line(Tone::Warn, paused);
             }
             if reply.now_ms.saturating_sub(now_ms()) > 60_000 {
-                let note = format!(
-                    "these times are in cluster time, which is {} now and ahead of this machine's clock: see gslbctl status",
-                    utc(reply.now_ms)
-                );
-                o.styled_line(Tone::Warn, &note);
+                o.styled_line(Tone::Warn, &cluster_time_note(reply.now_ms));
             }
             print_staleness(o, reply.revision, &reply.read);
         })
     }
+}
+
+/// Returns the note for a cluster time that is ahead of the local clock.
+fn cluster_time_note(cluster_ms: u64) -> String {
+    format!(
+        "these times are in cluster time, which is {} now and ahead of this machine's clock: see gslbctl status",
+        utc(cluster_ms)
+    )
 }
 
 /// Lists the tags of all keys of a zone, starting with the KSK that the parent's DS record refers to.

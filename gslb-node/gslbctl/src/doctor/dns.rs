@@ -65,7 +65,8 @@ pub(super) async fn check(
         let hosts = resolve(api).await.unwrap_or_default();
         let addresses = addresses(listens, &hosts, args.port);
         if addresses.is_empty() {
-            let found = format!("{node} ({api}): its DNS address cannot be determined from this machine");
+            let found =
+                format!("{node} ({api}): its DNS address cannot be determined from this machine");
             findings.check("dns").unknown(found, NAME_THE_ADDRESS);
         }
         for at in addresses {
@@ -75,7 +76,7 @@ pub(super) async fn check(
             let reason = if has_failed && at.ip().is_loopback() && !is_local(api) {
                 format!("{api} resolves to this machine, as with a port-forward")
             } else if !has_answered && !must_answer(at, listens, &hosts, &published).await {
-                format!("it does not answer at {at}. Either resolvers use another address, or that port is blocked")
+                describe_silence(at)
             } else {
                 findings.0.extend(own.0);
                 continue;
@@ -86,6 +87,12 @@ pub(super) async fn check(
         findings.0
     });
     each.buffered(CONCURRENT_NODES).concat().await
+}
+
+fn describe_silence(at: SocketAddr) -> String {
+    format!(
+        "it does not answer at {at}. Either resolvers use another address, or that port is blocked"
+    )
 }
 
 /// Returns whether the lack of any answer from `at` is a fault. It is not if the address is only a guess, or may be in
@@ -215,11 +222,11 @@ async fn check_address(
         answer.metadata.recursion_available || queries.is_served && !answer.metadata.authoritative
     };
     if let Some(answer) = udp.iter().chain(&tcp).find(|answer| is_foreign(answer)) {
-        check.fault(
-            format!("{node}: the answer is not authoritative ({})", answer.metadata.response_code),
-            "the node has no data (gslbctl status), another program has the port (ss -lnup on its machine), or \
-             this network redirects DNS to a resolver",
-        );
+        let found =
+            format!("{node}: the answer is not authoritative ({})", answer.metadata.response_code);
+        let advice = "the node has no data (gslbctl status), another program has the port (ss -lnup on its machine), or \
+                      this network redirects DNS to a resolver";
+        check.fault(found, advice);
         return false;
     }
     if udp.is_ok() && tcp.is_ok() {
@@ -235,11 +242,11 @@ async fn check_path_mtu(at: SocketAddr, node: &str, small: &Message, check: &mut
     let padding = EdnsOption::Unknown(EdnsCode::Padding.into(), vec![0; PADDING_BYTES]);
     padded.edns.get_or_insert_default().options_mut().insert(padding);
     if exchange_tcp(at, &padded).await.is_err_and(|error| error.kind() == ErrorKind::TimedOut) {
-        check.warn(
-            format!("{node}: small packets arrive, but full-sized ones vanish (an MTU black hole)"),
-            "probes, zone transfers and DNS over TCP can hang: correct the MTU of the tunnels on the path, let \
-             firewalls pass ICMP, and set net.ipv4.tcp_mtu_probing = 1",
-        );
+        let found =
+            format!("{node}: small packets arrive, but full-sized ones vanish (an MTU black hole)");
+        let advice = "probes, zone transfers and DNS over TCP can hang: correct the MTU of the tunnels on the path, let \
+                      firewalls pass ICMP, and set net.ipv4.tcp_mtu_probing = 1";
+        check.warn(found, advice);
     }
 }
 
@@ -265,19 +272,29 @@ async fn check_large_answer(at: SocketAddr, node: &str, queries: &[Message], mut
     });
     let works = format!("{node} answers on UDP and TCP {}", at.port());
     let Some((bytes, query)) = sizes.into_iter().max_by_key(|(bytes, _)| *bytes) else {
-        return check
-            .ok(format!("{works}; large UDP answers were not tested, because no known answer exceeds {CLASSIC_UDP_SIZE} bytes"));
+        let found = format!(
+            "{works}; large UDP answers were not tested, because no known answer exceeds {CLASSIC_UDP_SIZE} bytes"
+        );
+        return check.ok(found);
     };
     match exchange_udp(at, query).await {
-        Ok(answer) if answer.metadata.truncation => check.warn(
-            format!("{node}: an answer of {bytes} bytes is truncated over UDP"),
-            format!("resolvers retry over TCP, which is slower: let firewalls and proxies pass {UDP_PAYLOAD_SIZE} bytes"),
-        ),
+        Ok(answer) if answer.metadata.truncation => {
+            let found = format!("{node}: an answer of {bytes} bytes is truncated over UDP");
+            let advice = format!(
+                "resolvers retry over TCP, which is slower: let firewalls and proxies pass {UDP_PAYLOAD_SIZE} bytes"
+            );
+            check.warn(found, advice);
+        }
         Ok(_) => check.ok(format!("{works}, and a UDP answer of {bytes} bytes arrives")),
-        Err(_) => check.fault(
-            format!("{node}: an answer of {bytes} bytes gets lost over UDP, while small ones arrive"),
-            format!("let firewalls pass DNS answers of {UDP_PAYLOAD_SIZE} bytes, and check that the MTU is at least 1280"),
-        ),
+        Err(_) => {
+            let found = format!(
+                "{node}: an answer of {bytes} bytes gets lost over UDP, while small ones arrive"
+            );
+            let advice = format!(
+                "let firewalls pass DNS answers of {UDP_PAYLOAD_SIZE} bytes, and check that the MTU is at least 1280"
+            );
+            check.fault(found, advice);
+        }
     }
 }
 

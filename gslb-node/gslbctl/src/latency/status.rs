@@ -29,10 +29,7 @@ impl Status {
             let measured = &reply.measured;
             o.line(&headline(&reply));
             for reports in reply.reports.iter().flatten().filter(|reports| reports.impossible > 0) {
-                let RegionReports { region, measurements, impossible } = reports;
-                o.line(&format!(
-                    "{region}: {impossible} of {measurements} measurements ignored as faster than the speed of light allows"
-                ));
+                o.line(&describe_impossible(reports));
             }
             for region in &measured.doubted {
                 let problem =
@@ -63,6 +60,14 @@ impl Status {
     }
 }
 
+/// Describes how many measurements of a region were ignored as impossible.
+fn describe_impossible(reports: &RegionReports) -> String {
+    let RegionReports { region, measurements, impossible } = reports;
+    format!(
+        "{region}: {impossible} of {measurements} measurements ignored as faster than the speed of light allows"
+    )
+}
+
 /// Describes the active table, and lists the regions that report RTTs.
 fn headline(reply: &LatencyReply) -> String {
     let regions: Vec<&str> = match &reply.reports {
@@ -87,9 +92,10 @@ fn headline(reply: &LatencyReply) -> String {
 /// nearest region is always the fastest.
 pub(crate) fn gain(measured: &MeasuredLatency) -> Option<String> {
     let MeasuredLatency { detour_percent: percent, gain_ms, .. } = measured;
-    (*percent > 0.0).then(|| {
-        format!(
+    if *percent > 0.0 {
+        return Some(format!(
             "for {percent:.1} % of connections another region than the nearest is faster, by {gain_ms:.0} ms on average"
-        )
-    })
+        ));
+    }
+    None
 }

@@ -3,6 +3,7 @@
 use super::new_node::{NewNode, NodeKind, add, add_founder};
 use crate::change::Preview;
 use crate::context::{Context, FILE_NAME};
+use crate::print::Output;
 use crate::values::host_port;
 use crate::{CtlError, Result, Session};
 use clap::Args;
@@ -99,35 +100,43 @@ impl Add {
         let id =
             if is_founder { add_founder(&dir, &new)? } else { add(&dir, context, &new).await? };
         let json = serde_json::json!({ "id": id, "name": new.name, "founder": is_founder, "out": new.out });
-        session.output.show(&json, |o| {
-            let (name, out) = (&new.name, new.out.display());
-            let message = match (is_founder, observer) {
-                (true, _) => "founds the cluster",
-                (_, true) => "will follow the cluster once you start it",
-                _ => "will join once you start it",
-            };
-            o.line(&format!("node {name} (number {id}) {message}"));
-            o.line("next:");
-            o.line(&format!(
-                "  1. copy the directory {out} to its machine; it contains the node's private key"
-            ));
-            let settings = match kind {
-                NodeKind::Member => "site, references, DNS addresses",
-                NodeKind::Witness => "site",
-                NodeKind::Observer => "site, DNS addresses",
-            };
-            o.line(&format!("  2. check {out}/node.toml: {settings}"));
-            o.line(&format!("  3. gslb-node check --config {out}/node.toml"));
-            o.line(&format!("  4. gslb-node --config {out}/node.toml"));
-            if is_founder {
-                o.line(
-                    "Add more nodes once it runs; with three, the cluster survives the loss of one.",
-                );
-            } else if observer {
-                o.line("`gslbctl status` then shows it as an observer.");
-            } else {
-                o.line("`gslbctl status` shows it as a voter when it has caught up.");
-            }
-        })
+        session.output.show(&json, |o| print_added(&new, id, is_founder, o))
     }
+}
+
+/// Prints the new node's number, and the steps that start the node.
+fn print_added(new: &NewNode, id: u64, is_founder: bool, o: Output) {
+    let name = &new.name;
+    let is_observer = new.kind == NodeKind::Observer;
+    let message = if is_founder {
+        "founds the cluster"
+    } else if is_observer {
+        "will follow the cluster once you start it"
+    } else {
+        "will join once you start it"
+    };
+    o.line(&format!("node {name} (number {id}) {message}"));
+
+    let out = new.out.display();
+    o.line("next:");
+    o.line(&format!(
+        "  1. copy the directory {out} to its machine; it contains the node's private key"
+    ));
+    let settings = match new.kind {
+        NodeKind::Member => "site, references, DNS addresses",
+        NodeKind::Witness => "site",
+        NodeKind::Observer => "site, DNS addresses",
+    };
+    o.line(&format!("  2. check {out}/node.toml: {settings}"));
+    o.line(&format!("  3. gslb-node check --config {out}/node.toml"));
+    o.line(&format!("  4. gslb-node --config {out}/node.toml"));
+
+    let outlook = if is_founder {
+        "Add more nodes once it runs; with three, the cluster survives the loss of one."
+    } else if is_observer {
+        "`gslbctl status` then shows it as an observer."
+    } else {
+        "`gslbctl status` shows it as a voter when it has caught up."
+    };
+    o.line(outlook);
 }

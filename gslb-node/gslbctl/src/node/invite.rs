@@ -87,6 +87,7 @@ impl Invite {
             authority: context.ca_pem()?,
         };
         file.save(&out).map_err(|error| CtlError::unwritable(&out, error))?;
+        let last_step = "Then delete the file. `gslbctl status` shows the node as a voter when it has caught up.";
         session.output.show(&invited, |o| {
             let (shown, until) = (out.display(), utc(invited.expires_ms));
             if is_first {
@@ -96,9 +97,7 @@ impl Invite {
             o.line("next: copy that file to the new machine (keep it secret), and run there:");
             let member = invited.members.first().map_or("HOST:PORT", String::as_str);
             o.line(&format!("  gslb-node --join {member} --token-file {shown} --dir {name}"));
-            o.line(
-                "Then delete the file. `gslbctl status` shows the node as a voter when it has caught up.",
-            );
+            o.line(last_step);
         })
     }
 }

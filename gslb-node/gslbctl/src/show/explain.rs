@@ -159,10 +159,11 @@ fn describe_locating_address(reply: &ExplainReply) -> String {
         }
         .to_owned(),
         DecidedBy::Client => {
-            let mut text = "decided by the client's address, as if its resolver sent it (EDNS client \
-                            subnet). Most resolvers do not; then the resolver's address decides: see \
-                            --resolver IP"
-                .to_owned();
+            let mut text = String::from(
+                "decided by the client's address, as if its resolver sent it (EDNS client \
+                 subnet). Most resolvers do not; then the resolver's address decides: see \
+                 --resolver IP",
+            );
             if let Some(own) = &reply.from_own_address {
                 let _ = write!(
                     text,

@@ -84,36 +84,49 @@ fn contents(file: &BackupFile) -> Contents {
 
 pub(super) fn print_contents(file: &BackupFile, output: Output) -> Result<()> {
     let summary = contents(file);
-    output.show(&summary, |o| {
-        let mut table = Table::new(&["ITEM", "IN THE BACKUP"]);
-        let mut row = |item: &str, value: String| table.row(&[&item, &value]);
-        row("cluster", format!("{} ({})", summary.cluster, summary.cluster_uuid));
-        row("revision", summary.revision.clone());
-        row("made", format!("{} by node {}, version {}", utc(summary.made_ms), summary.node, summary.version));
-        row("file", format!("format {}, {} bytes, intact", summary.format, summary.bytes));
-        row("sha256", summary.sha256.clone());
-        row("zones", format!("{} with {} records", summary.zones, summary.records));
-        row("regions", summary.regions.to_string());
-        row("pools", format!("{} with {} endpoints", summary.pools, summary.endpoints));
-        row("policies", summary.policies.to_string());
-        row("names", summary.names.to_string());
-        row("runtime settings", format!("{} weights, {} overrides", summary.weights, summary.overrides));
-        row("nodes", summary.nodes.join(", "));
-        if !summary.geoip_files.is_empty() {
-            row("GeoIP files", summary.geoip_files.join(", "));
-        }
-        if summary.sealed || summary.key_id.is_some() {
-            let id = summary.key_id.as_ref().map(|id| format!(", with the ID {id}")).unwrap_or_default();
-            row("secrets", format!("encrypted: to restore them you need the cluster.key of this cluster{id}"));
-        }
-        o.table(&table);
-        if !summary.missing_geoip_files.is_empty() {
-            let files = summary.missing_geoip_files.join(", ");
-            let warning = format!(
-                "warning: the backup lacks these rolled-out GeoIP files: {files}. Keep a copy to roll out \
-                 after a restore."
-            );
-            o.paragraph(Tone::Warn, &warning);
-        }
-    })
+    output.show(&summary, |o| print_summary(&summary, o))
+}
+
+fn print_summary(summary: &Contents, o: Output) {
+    let mut table = Table::new(&["ITEM", "IN THE BACKUP"]);
+    let mut row = |item: &str, value: String| table.row(&[&item, &value]);
+    row("cluster", format!("{} ({})", summary.cluster, summary.cluster_uuid));
+    row("revision", summary.revision.clone());
+    row(
+        "made",
+        format!("{} by node {}, version {}", utc(summary.made_ms), summary.node, summary.version),
+    );
+    row("file", format!("format {}, {} bytes, intact", summary.format, summary.bytes));
+    row("sha256", summary.sha256.clone());
+    row("zones", format!("{} with {} records", summary.zones, summary.records));
+    row("regions", summary.regions.to_string());
+    row("pools", format!("{} with {} endpoints", summary.pools, summary.endpoints));
+    row("policies", summary.policies.to_string());
+    row("names", summary.names.to_string());
+    row(
+        "runtime settings",
+        format!("{} weights, {} overrides", summary.weights, summary.overrides),
+    );
+    row("nodes", summary.nodes.join(", "));
+    if !summary.geoip_files.is_empty() {
+        row("GeoIP files", summary.geoip_files.join(", "));
+    }
+    if summary.sealed || summary.key_id.is_some() {
+        let id =
+            summary.key_id.as_ref().map(|id| format!(", with the ID {id}")).unwrap_or_default();
+        row(
+            "secrets",
+            format!("encrypted: to restore them you need the cluster.key of this cluster{id}"),
+        );
+    }
+    o.table(&table);
+
+    if !summary.missing_geoip_files.is_empty() {
+        let files = summary.missing_geoip_files.join(", ");
+        let warning = format!(
+            "warning: the backup lacks these rolled-out GeoIP files: {files}. Keep a copy to roll out \
+             after a restore."
+        );
+        o.paragraph(Tone::Warn, &warning);
+    }
 }

@@ -190,10 +190,9 @@ impl Reader<'_> {
         let is_taken =
             |clients| self.map.orders.get(clients).is_some_and(|existing| *existing != order);
         let reason = match clients {
-            _ if order == Order::Listed(Vec::new()) => {
-                "an empty list of data centres: these clients get the answer of the enclosing location"
-                    .to_owned()
-            }
+            _ if order == Order::Listed(Vec::new()) => String::from(
+                "an empty list of data centres: these clients get the answer of the enclosing location",
+            ),
             Ok(ref clients) if *clients != Clients::ALL && is_taken(clients) => {
                 "an earlier rule for the same clients takes precedence".to_owned()
             }

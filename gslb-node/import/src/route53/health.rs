@@ -72,10 +72,20 @@ impl HealthCheck {
             "TCP" => Monitor::new("tcp").with_ms("timeout", 10_000),
             "CALCULATED" => {
                 let children = config.texts("ChildHealthChecks", "HealthCheckId");
-                return Ok(Self::Calculated { children, need: config.parsed("HealthThreshold")?, is_inverted });
+                return Ok(Self::Calculated {
+                    children,
+                    need: config.parsed("HealthThreshold")?,
+                    is_inverted,
+                });
             }
-            "CLOUDWATCH_METRIC" => return Err("it follows a CloudWatch alarm: have the alarm run gslbctl force, or use a push monitor".to_owned()),
-            "RECOVERY_CONTROL" => return Err("it is an ARC routing control: use gslbctl drain, and gslbctl rule for its safety rules".to_owned()),
+            "CLOUDWATCH_METRIC" => {
+                let reason = "it follows a CloudWatch alarm: have the alarm run gslbctl force, or use a push monitor";
+                return Err(reason.to_owned());
+            }
+            "RECOVERY_CONTROL" => {
+                let reason = "it is an ARC routing control: use gslbctl drain, and gslbctl rule for its safety rules";
+                return Err(reason.to_owned());
+            }
             other => return Err(format!("unknown type {other:?}")),
         };
         let (address, name) = (config.text("IPAddress"), config.text("FullyQualifiedDomainName"));

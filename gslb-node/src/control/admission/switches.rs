@@ -4,7 +4,7 @@ use super::Case;
 use crate::context::ApiError;
 use crate::context::text::without_dot;
 use gslb_model::text::abbreviated_list;
-use gslb_model::{Pool, RegionId};
+use gslb_model::{Pool, RegionId, SteeredName};
 use gslb_state::command::Switchover;
 use gslb_state::safety::Risk;
 use gslb_state::traffic::{Inheritance, SiteRole};
@@ -29,9 +29,10 @@ pub(super) fn check(case: &mut Case) {
     if pools.is_empty() {
         return;
     } else if matches!(&case.command, Command::Resume(it) if it.as_standby) {
-        return case.report.notes.push(format!(
+        let note = format!(
             "{region} takes over automatically only once it is in service and passes its probes, even if it is forced up"
-        ));
+        );
+        return case.report.notes.push(note);
     }
     let problem = format!(
         "region {region} fails its probes in {} {}, so its clients may get failed endpoints. Unless the probes pass \
@@ -89,34 +90,46 @@ fn forced_switches(case: &Case) -> Option<String> {
         Some(format!("{} from {from} to {to}", name.name.to_string().trim_end_matches('.')))
     });
     let switches = Vec::from_iter(switches);
-    (!switches.is_empty()).then(|| {
-        format!(
-            "this switches a working single site, and clear does not switch it back: {}. A drain leaves such names \
-             in place",
-            abbreviated_list(switches.iter(), LISTED_POOLS_MAX)
-        )
-    })
+    if switches.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "this switches a working single site, and clear does not switch it back: {}. A drain leaves such names \
+         in place",
+        abbreviated_list(switches.iter(), LISTED_POOLS_MAX)
+    ))
 }
 
 /// Refuses an apply that links a further pool to a name with `single_site`, unless the caller may switch that name. A
 /// failure in that pool would switch the name.
 pub(super) fn forbidden_link(case: &Case) -> Option<Reply> {
-    let (before, after) = (&case.before, case.after.as_ref().filter(|_| case.put().is_some())?);
-    let (actor, grant) = (&case.operator.principal.name, &case.operator.principal.grant);
-    before.config.names.values().filter(|it| it.single_site).find_map(|name| {
-        let known = before.linked_pools(&name.pool).pools;
-        let pool = &after.config.names.get(&name.name).filter(|it| it.single_site)?.pool;
-        let new = after.linked_pools(pool).pools.into_iter().find(|it| it.id != *pool && known.iter().all(|old| old.id != it.id))?;
-        let region = before.single_site(known.first()?)?.clone();
-        let switch = Command::Switchover(Switchover { name: name.name.clone(), region, reason: String::new() });
-        before.authorize(actor, grant, &switch.into()).err()?;
-        let message = format!(
-            "this links pool {} to {}, which has single_site. A failure in that pool would switch the name, so \
-             {actor} needs the rights for its switchover",
-            new.id, name.name
-        );
-        Some(Reply::Refused { code: RefusalCode::Forbidden, message, faults: Default::default() })
-    })
+    case.put()?;
+    let after = case.after.as_ref()?;
+    let mut names = case.before.config.names.values().filter(|name| name.single_site);
+    names.find_map(|name| forbidden_link_to(case, after, name))
+}
+
+/// Returns the refusal if `after` links a further pool to `name`, and the caller may not switch that name.
+fn forbidden_link_to(case: &Case, after: &State, name: &SteeredName) -> Option<Reply> {
+    let before = &case.before;
+    let known = before.linked_pools(&name.pool).pools;
+    let pool = &after.config.names.get(&name.name).filter(|next| next.single_site)?.pool;
+    let mut linked = after.linked_pools(pool).pools.into_iter();
+    let new =
+        linked.find(|other| other.id != *pool && known.iter().all(|old| old.id != other.id))?;
+
+    let actor = &case.operator.principal.name;
+    let region = before.single_site(known.first()?)?.clone();
+    let switch =
+        Command::Switchover(Switchover { name: name.name.clone(), region, reason: String::new() });
+    before.authorize(actor, &case.operator.principal.grant, &switch.into()).err()?;
+
+    let message = format!(
+        "this links pool {} to {}, which has single_site. A failure in that pool would switch the name, so \
+         {actor} needs the rights for its switchover",
+        new.id, name.name
+    );
+    Some(Reply::Refused { code: RefusalCode::Forbidden, message, faults: Default::default() })
 }
 
 /// Returns whether only the formats of 0.7 refuse a switch.

@@ -1,6 +1,7 @@
 //! Describes the effects of a `force` command that do not end by themselves.
 
 use crate::context::text::first_and_more;
+use gslb_model::SteeredName;
 use gslb_state::{OverrideKind, State};
 use std::sync::Arc;
 
@@ -29,22 +30,30 @@ pub(crate) fn switched_notes(before: &State, after: &State) -> Vec<String> {
     if Arc::ptr_eq(&before.overrides, &after.overrides) || after.awaiting_failback.is_empty() {
         return Vec::new();
     }
-    let notes = after.config.names.values().filter(|it| it.single_site).filter_map(|name| {
-        let (pool, linked) = (after.config.pools.get(&name.pool)?, after.linked_pools(&name.pool).pools);
-        let was_forced = |region| {
-            let mut behind = linked.iter().flat_map(|it| after.endpoints_behind(it, region));
-            behind.any(|(pool, it)| {
-                before.is_forced(pool, it, OverrideKind::ForceDown) && !after.is_forced(pool, it, OverrideKind::ForceDown)
-            })
-        };
-        let left = pool.regions().into_iter().find(|it| after.awaits_failback(&pool.id, it) && was_forced(*it))?;
-        let (active, name) = (after.single_site(pool).filter(|it| *it != left)?, name.name.to_string());
-        let name = name.trim_end_matches('.');
-        Some(format!(
-            "{name} stays switched to {active}, because it has single_site. Once {left} has the current data: \
-             gslbctl failback {left} --pool {} --reason \"...\"",
-            pool.id
-        ))
-    });
-    notes.take(NAMES_MAX).collect()
+    let names = after.config.names.values().filter(|name| name.single_site);
+    names.filter_map(|name| switched_note(before, after, name)).take(NAMES_MAX).collect()
+}
+
+fn switched_note(before: &State, after: &State, name: &SteeredName) -> Option<String> {
+    let pool = after.config.pools.get(&name.pool)?;
+    let linked = after.linked_pools(&name.pool).pools;
+    let was_forced = |region| {
+        let mut behind = linked.iter().flat_map(|pool| after.endpoints_behind(pool, region));
+        behind.any(|(pool, endpoint)| {
+            before.is_forced(pool, endpoint, OverrideKind::ForceDown)
+                && !after.is_forced(pool, endpoint, OverrideKind::ForceDown)
+        })
+    };
+    let mut regions = pool.regions().into_iter();
+    let left =
+        regions.find(|region| after.awaits_failback(&pool.id, region) && was_forced(*region))?;
+    let active = after.single_site(pool).filter(|site| *site != left)?;
+
+    let name = name.name.to_string();
+    let name = name.trim_end_matches('.');
+    Some(format!(
+        "{name} stays switched to {active}, because it has single_site. Once {left} has the current data: \
+         gslbctl failback {left} --pool {} --reason \"...\"",
+        pool.id
+    ))
 }

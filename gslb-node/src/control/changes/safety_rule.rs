@@ -22,16 +22,21 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
 
 /// Returns a warning for each active change freeze, during which changes are refused.
 pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let is_active = |rule: &Rule| matches!(rule, Rule::Freeze(freeze) if freeze.is_active_at(state.calendar_ms(now_ms)));
+    let is_active = |rule: &Rule| match rule {
+        Rule::Freeze(freeze) => freeze.is_active_at(state.calendar_ms(now_ms)),
+        _ => false,
+    };
     let active = state.rules.iter().filter(|(_, entry)| is_active(&entry.rule));
-    let warnings = active.map(|(name, entry)| {
-        format_timestamps(&format!(
+    let mut warnings = Vec::new();
+    for (name, entry) in active {
+        let text = format!(
             "change freeze: {}, rule {name} (by {}: {}). Health checks still take effect; admins can \
              use --accept freeze",
             entry.rule, entry.owner, entry.reason
-        ))
-    });
-    warnings.collect()
+        );
+        warnings.push(format_timestamps(&text));
+    }
+    warnings
 }
 
 #[cfg(test)]

@@ -44,18 +44,17 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
     let declared = state.config.regions.get(&set.region).map(|it| it.weight);
     if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared)
     {
-        notes.push(format!(
+        let note = format!(
             "pool {pool} now ignores later weights of the whole region. To return it to normal instead: gslbctl \
              set-weight {} --clear --pool {pool}",
             set.region
-        ));
+        );
+        notes.push(note);
     }
     if set.weight.is_some() && !set.dial {
-        notes.push(
-            "the cluster is being upgraded: this weight only works among regions that a policy ranks \
-             equally, until you set it again after the upgrade"
-                .to_owned(),
-        );
+        let note = "the cluster is being upgraded: this weight only works among regions that a policy ranks \
+                    equally, until you set it again after the upgrade";
+        notes.push(note.to_owned());
     }
     notes
 }
@@ -85,12 +84,13 @@ fn pool_weights_note(state: &State, set: &SetWeight) -> Option<String> {
         let is_affected = set.pool.as_ref().is_none_or(|only| *only == pool.id);
         Some((&pool.id, pool.weights.get(region).filter(|_| is_affected)?))
     })?;
-    (declared > 0).then(|| {
-        format!(
-            "pool {pool} declares the weight {own} for {region}. The runtime weight does not replace it, but \
-             multiplies it by {weight}/{declared}, because the region's declared weight is {declared}"
-        )
-    })
+    if declared == 0 {
+        return None;
+    }
+    Some(format!(
+        "pool {pool} declares the weight {own} for {region}. The runtime weight does not replace it, but \
+         multiplies it by {weight}/{declared}, because the region's declared weight is {declared}"
+    ))
 }
 
 /// Describes the weight that returns after a temporary weight, or the expiry that a change cancels.
@@ -233,15 +233,17 @@ fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String>
     let remaining = state.weights.iter().filter(|((pool, own), _)| {
         own == region && (only_pool.is_none() || only_pool == pool.as_ref())
     });
-    let notes = remaining.map(|((pool, _), weight)| {
+    let mut notes = Vec::new();
+    for ((pool, _), weight) in remaining {
         let flag = pool.as_ref().map_or_else(String::new, |pool| format!(" --pool {pool}"));
         let target = pool.map_or(target.clone(), |pool| OverrideTarget::Pool(pool, region.clone()));
-        format!(
+        let note = format!(
             "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{flag} ends it",
             weight.weight, weight.actor
-        )
-    });
-    notes.collect()
+        );
+        notes.push(note);
+    }
+    notes
 }
 
 /// Describes whether the failed endpoints of `target` are served once its override has ended.

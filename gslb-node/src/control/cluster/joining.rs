@@ -90,12 +90,11 @@ fn reseal_commands(
         let message = "zones are signed, and not all nodes can decrypt their keys with two cluster keys yet: upgrade them first";
         return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }
-    let next = next_cluster_key(&cluster, request).ok_or_else(|| {
-        ApiError::conflict(
-            "the cluster has encrypted keys, and this node has another cluster.key than your directory: copy yours \
-             to the nodes first",
-        )
-    })?;
+    let Some(next) = next_cluster_key(&cluster, request) else {
+        let message = "the cluster has encrypted keys, and this node has another cluster.key than your directory: copy yours \
+                       to the nodes first";
+        return Err(ApiError::conflict(message));
+    };
     if !(is_allowed_next_key(&state, &next) && tsig::keys::is_valid_next_key(&state, &next)) {
         return Err(ApiError::conflict(
             "some nodes do not have the last new cluster.key yet: copy it to them first (gslbctl status names them)",
@@ -125,12 +124,11 @@ fn check_issuer(context: &Context, sealed: &[u8], request: &IssuerRequest) -> Re
     let next = next_cluster_key(&cluster, request);
     let opened =
         [Some(cluster), next].iter().flatten().find_map(|key| IssuingKey::open(key, sealed).ok());
-    let key = opened.ok_or_else(|| {
-        ApiError::bad_request(
-            "the nodes could not decrypt this key: it is encrypted with another cluster.key than theirs. Nothing was \
-             changed; copy the cluster.key of a node to your directory, or yours to the nodes, and try again",
-        )
-    })?;
+    let Some(key) = opened else {
+        let message = "the nodes could not decrypt this key: it is encrypted with another cluster.key than theirs. Nothing was \
+                       changed; copy the cluster.key of a node to your directory, or yours to the nodes, and try again";
+        return Err(ApiError::bad_request(message));
+    };
     let refused = |reason: String| {
         let problem = "no node could join with this key";
         ApiError::bad_request(format!("{problem}: {reason}; nothing was changed"))

@@ -6,13 +6,13 @@ use gslb_data_path::compile::Group;
 use gslb_model::AppId;
 use gslb_model::document::ToleratedErrors;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{Config, Fault, Faults};
+use gslb_model::{Config, DnsName, Fault, Faults};
 use gslb_model::{SteeredName, differing};
 use gslb_state::OverrideTarget;
 use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::settings::{Setting, SettingTarget, SettingValue};
-use gslb_state::{RuntimeWeight, State};
+use gslb_state::{RuntimeWeight, Shift, State, WeightKey};
 use std::collections::BTreeSet;
 
 /// Maximum number of notes of one kind.
@@ -152,24 +152,7 @@ pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>)
         .filter(|((pool, _), _)| pool.as_ref().is_none_or(|pool| owners.pools.get(pool) == owner));
     let weights = weights
         .filter(|((pool, region), _)| pool.as_ref().is_none_or(|it| next.pool_reaches(it, region)));
-    let weights = weights.map(|((pool, region), runtime)| {
-        let stays = after.weights.get(&(pool.clone(), region.clone())).is_some();
-        let flag = pool.as_ref().map_or_else(String::new, |pool| format!(" --pool {pool}"));
-        let scope = pool.map_or_else(String::new, |pool| format!(" in pool {pool}"));
-        let RuntimeWeight { weight, actor, .. } = runtime;
-        match next.regions.get(&region).map(|region| region.weight) {
-            Some(declared) if stays => format!(
-                "region {region}{scope} has the runtime weight {weight} (by {actor}) instead of the declared \
-                 {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
-            ),
-            Some(declared) => format!(
-                "the runtime weight {weight} of region {region}{scope} ends: the file now declares {declared}"
-            ),
-            None => format!(
-                "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
-            ),
-        }
-    });
+    let weights = weights.map(|(key, runtime)| weight_note(after, &key, runtime));
     let lost = state.settings_missing_in(after).into_iter().filter_map(|it| {
         match (&it.target, it.value) {
             (SettingTarget::Endpoints(OverrideTarget::Region(_)), SettingValue::Weight(_)) => None,
@@ -182,17 +165,43 @@ pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>)
     });
     let shifts = state.shifts.iter().filter(|(name, _)| owners.names.get(*name) == owner);
     let shifts = shifts.flat_map(|(name, all)| all.iter().map(move |it| (name, it)));
-    let shifts = shifts.map(|(name, shift)| {
-        let (pool, share, actor) = (&shift.pool, format_per_mille(shift.per_mille), &shift.actor);
-        match after.shifts_of(name).contains(shift) {
-            true if owner.is_some() && shift.origin.is_protected => {
-                format!("pool {pool} of {name} is shifted to {share} (by {actor}, from outside the app)")
-            }
-            true => format!(
-                "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {} {pool} --clear",
-                quoted(&name.to_string())
-            ),
-            false => format!("the shift of pool {pool} of {name} to {share} ends: the file changes these pools"), }
-    });
+    let shifts = shifts.map(|(name, shift)| shift_note(after, owner, name, shift));
     weights.chain(shifts).chain(lost).collect()
+}
+
+/// Describes whether a runtime weight stays or ends in the state `after`.
+fn weight_note(after: &State, key: &WeightKey, runtime: &RuntimeWeight) -> String {
+    let (pool, region) = key;
+    let stays = after.weights.get(key).is_some();
+    let flag = pool.as_ref().map_or_else(String::new, |pool| format!(" --pool {pool}"));
+    let scope = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
+    let RuntimeWeight { weight, actor, .. } = runtime;
+    match after.config.regions.get(region).map(|region| region.weight) {
+        Some(declared) if stays => format!(
+            "region {region}{scope} has the runtime weight {weight} (by {actor}) instead of the declared \
+             {declared}; to clear it: gslbctl set-weight {region} --clear{flag}"
+        ),
+        Some(declared) => format!(
+            "the runtime weight {weight} of region {region}{scope} ends: the file now declares {declared}"
+        ),
+        None => format!(
+            "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
+        ),
+    }
+}
+
+/// Describes whether a shift stays or ends in the state `after`.
+fn shift_note(after: &State, owner: Option<&AppId>, name: &DnsName, shift: &Shift) -> String {
+    let Shift { pool, actor, .. } = shift;
+    let share = format_per_mille(shift.per_mille);
+    if !after.shifts_of(name).contains(shift) {
+        format!("the shift of pool {pool} of {name} to {share} ends: the file changes these pools")
+    } else if owner.is_some() && shift.origin.is_protected {
+        format!("pool {pool} of {name} is shifted to {share} (by {actor}, from outside the app)")
+    } else {
+        format!(
+            "pool {pool} of {name} is shifted to {share} (by {actor}); to clear it: gslbctl shift {} {pool} --clear",
+            quoted(&name.to_string())
+        )
+    }
 }

@@ -20,28 +20,33 @@ pub(super) fn meaning_notes(
     let (before, after) = (state.old_settings(), state.old_settings_after(next, past));
     let switched = OldSettings::affected_in(next).common(&before.without(&after));
     let switched = OldMeaning::new(&switched, next).unwrap_or_default();
-    let pools = OldMeaning::list("pool", &switched.partial_weight, LISTED_MAX).map(|pools| {
-        format!(
+
+    let mut notes = Vec::new();
+    if let Some(pools) = OldMeaning::list("pool", &switched.partial_weight, LISTED_MAX) {
+        let note = format!(
             "partial_weight gets its new meaning in {pools}: a region that is partly up passes traffic to the next \
              regions, under every policy"
-        )
-    });
-    let regions = OldMeaning::list("region", &switched.connection_limits, LISTED_MAX);
-    let regions = regions.map(|regions| {
-        format!(
+        );
+        notes.push(note);
+    }
+    if let Some(regions) = OldMeaning::list("region", &switched.connection_limits, LISTED_MAX) {
+        let note = format!(
             "limits.connections gets its new meaning in {regions}: it counts HAProxy's client connections, idle ones \
              included, which can be many more than the connections to the backend"
-        )
-    });
-    let host_names = OldMeaning::list("pool", &switched.host_names, LISTED_MAX).map(|pools| {
-        format!(
+        );
+        notes.push(note);
+    }
+    if let Some(pools) = OldMeaning::list("pool", &switched.host_names, LISTED_MAX) {
+        let note = format!(
             "host names get their new meaning in {pools}: a host name counts once for min_healthy, and has its whole \
              weight in each address family"
-        )
-    });
+        );
+        notes.push(note);
+    }
+
     let restored = OldMeaning::new(&after.without(&before), next).unwrap_or_default();
-    let switched = [pools, regions, host_names].into_iter().flatten();
-    switched.chain(restored.describe(LISTED_MAX)).collect()
+    notes.extend(restored.describe(LISTED_MAX));
+    notes
 }
 
 #[cfg(test)]

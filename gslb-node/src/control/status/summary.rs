@@ -174,11 +174,10 @@ impl SummaryInputs<'_> {
         let (up, unknown) =
             (regions_in_state(HealthState::Up), regions_in_state(HealthState::Unknown));
         match self.warnings.len() {
-            _ if self.regions.is_empty() && config.zones.is_empty() => {
+            _ if self.regions.is_empty() && config.zones.is_empty() => String::from(
                 "Nothing is declared yet: gslbctl apply -f traffic.toml. After a loss of data, restore a backup instead, \
-                 which has the DNSSEC keys."
-                    .to_owned()
-            }
+                 which has the DNSSEC keys.",
+            ),
             0 if self.regions.is_empty() => {
                 format!("{ALL_WELL}{} served.", pluralize(config.zones.len(), "zone"))
             }

@@ -4,7 +4,7 @@
 use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span};
 use gslb_model::{AppId, PoolId};
-use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State};
+use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State, WeightKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time before an override expires at which the warning appears, in ms.
@@ -36,18 +36,30 @@ pub(crate) fn override_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
             attribution(&entry.owner, &entry.reason)
         )))
     });
-    let weights = state.weights.expiries().filter_map(|(ref key, expiry)| {
-        let ((pool, region), runtime) = (key, state.weights.get(key)?);
-        let remaining = ends_soon(runtime.at_ms, expiry.at_ms, now_ms)?;
-        let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
-        Some(Finding::from(format!(
-            "the weight {} of {region}{pool} (by {}) returns to {} in {remaining}. To extend it, set it again",
-            runtime.weight,
-            runtime.actor,
-            state.weight_after_expiry(key)?
-        )))
-    });
+    let weights = state
+        .weights
+        .expiries()
+        .filter_map(|(key, expiry)| weight_expiry_warning(state, &key, expiry.at_ms, now_ms));
     forgotten.chain(ending).chain(weights).collect()
+}
+
+/// Returns a warning if the runtime weight, which expires at `ends_ms`, ends soon.
+fn weight_expiry_warning(
+    state: &State,
+    key: &WeightKey,
+    ends_ms: u64,
+    now_ms: u64,
+) -> Option<Finding> {
+    let (pool, region) = key;
+    let runtime = state.weights.get(key)?;
+    let remaining = ends_soon(runtime.at_ms, ends_ms, now_ms)?;
+    let pool = pool.as_ref().map_or_else(String::new, |pool| format!(" in pool {pool}"));
+    Some(Finding::from(format!(
+        "the weight {} of {region}{pool} (by {}) returns to {} in {remaining}. To extend it, set it again",
+        runtime.weight,
+        runtime.actor,
+        state.weight_after_expiry(key)?
+    )))
 }
 
 /// Formats the remaining time of a setting that expires within an hour. Returns `None` for a setting that was made for
@@ -84,8 +96,17 @@ pub(crate) fn forced_warnings(state: &State, app: Option<&AppId>) -> Vec<Finding
         let (standby, active): (BTreeSet<_>, BTreeSet<_>) = pools.into_iter().partition(is_standby);
         let (pools, verb) =
             if active.is_empty() { (standby, "may be") } else { (active, "are still") };
-        let covers_others = matches!(target, OverrideTarget::Region(id) if app.is_some()
-            || state.config.pools.values().any(|it| it.reaches(id) && !pools.contains(&it.id)));
+        let covers_others = match target {
+            OverrideTarget::Region(id) => {
+                app.is_some()
+                    || state
+                        .config
+                        .pools
+                        .values()
+                        .any(|other| other.reaches(id) && !pools.contains(&other.id))
+            }
+            _ => false,
+        };
         let advice = match !covers_others && all.iter().all(|it| it.2 == *target) {
             true => Finding::with_change(
                 "To end the override:",
@@ -120,16 +141,19 @@ pub(crate) fn old_weight_warnings(state: &State) -> Vec<Finding> {
         return Vec::new();
     }
     let old = state.weights.iter().filter(|(_, set)| !set.is_dial);
-    let warnings = old.map(|((pool, region), set)| {
+    let mut warnings = Vec::new();
+    for ((pool, region), set) in old {
         let pool_flag = pool.map_or_else(String::new, |pool| format!(" --pool {pool}"));
         let weight = set.weight;
-        Finding::with_change(format!(
+        let text = format!(
             "the weight {weight} of {region}{pool_flag} was set before the upgrade, and only works \
              among regions that a policy ranks equally. To make it work under every policy, set \
              it again:"
-        ), format!("set-weight {region} {weight}{pool_flag}"))
-    });
-    warnings.collect()
+        );
+        let arguments = format!("set-weight {region} {weight}{pool_flag}");
+        warnings.push(Finding::with_change(text, arguments));
+    }
+    warnings
 }
 
 #[cfg(test)]

@@ -60,10 +60,11 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
             false => "use other regions",
         };
         for region in up.without(healthy).iter().filter_map(|at| view.regions.get(at)) {
-            warnings.push(format!(
+            let warning = format!(
                 "region {} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
                 region.id, pool.id
-            ));
+            );
+            warnings.push(warning);
         }
     }
     warnings
@@ -108,7 +109,8 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<Finding> {
 /// Returns a warning for each failover tier that has some endpoints up, but too few to keep all of its traffic. Such a
 /// tier passes some or all of its traffic to the next tier.
 pub(crate) fn tier_warnings(state: &State) -> Vec<Finding> {
-    let warnings = short_tiers(state).into_iter().map(|tier| {
+    let mut warnings = Vec::new();
+    for tier in short_tiers(state) {
         let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
         let spilled_percent = f64::from(WHOLE - tier.kept) / 10.0;
         let ShortTier { policy, pool, up, needs, .. } = tier;
@@ -116,9 +118,9 @@ pub(crate) fn tier_warnings(state: &State) -> Vec<Finding> {
             "failover tier {ids} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
              {spilled_percent:.1} % of its traffic goes to the next tier"
         );
-        Finding::about(pool, None, text)
-    });
-    warnings.collect()
+        warnings.push(Finding::about(pool, None, text));
+    }
+    warnings
 }
 
 fn is_forced_up(state: &State, pool: &PoolId, region: &RegionId) -> bool {
@@ -129,51 +131,73 @@ fn is_forced_up(state: &State, pool: &PoolId, region: &RegionId) -> bool {
 }
 
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
-    let warnings = state.awaiting_failback.iter().filter_map(|((pool, region), since_ms)| {
-        let declared = state.config.pools.get(pool)?;
+    let mut warnings = Vec::new();
+    for ((pool, region), since_ms) in state.awaiting_failback.iter() {
+        let Some(declared) = state.config.pools.get(pool) else { continue };
         let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let active = active_sites::active_remark(state, pool);
         let linked = linked_remark(state, pool);
         let prefix =
             format!("region {region} of pool {pool} failed over {since} ago{linked}{active}");
-        let is_down_in = |id: &&PoolId| {
-            state.awaits_failback(id, region)
-                && state.config.pools.get(*id).is_some_and(|it| !state.site(it, region).is_eligible())
+        let advice = failback_advice(state, declared, region, *since_ms);
+        let text = Finding::with_change(
+            format!("{prefix} and {advice}"),
+            failback_arguments(state, region, pool),
+        );
+        warnings.push(Finding::about(pool, Some(region), text));
+    }
+    warnings.extend(active_sites::warnings(state, now_ms));
+    warnings
+}
+
+/// Describes the condition of a region that failed over at `since_ms`. The text leads up to the failback command.
+fn failback_advice(state: &State, pool: &Pool, region: &RegionId, since_ms: u64) -> &'static str {
+    let id = &pool.id;
+    if state.may_have_stale_sites(id) {
+        let settled = state.settled_failovers.get(&(id.clone(), region.clone()));
+        let was_split =
+            settled.is_some_and(|settled| settled.overruled.is_some() && settled.at_ms >= since_ms);
+        return if was_split {
+            "was served at the same time, so it is no standby; once both sites have the same data, readmit it with"
+        } else {
+            "may have stale data, so it is no standby; once it has caught up, readmit it with"
         };
-        let settled = state.settled_failovers.get(&(pool.clone(), region.clone()));
-        let was_split = settled.is_some_and(|it| it.overruled.is_some() && it.at_ms >= *since_ms);
-        let advice = match state.site(declared, region).is_eligible() {
-            _ if state.may_have_stale_sites(pool) && was_split => {
-                "was served at the same time, so it is no standby; once both sites have the same data, readmit it with"
-            }
-            _ if state.may_have_stale_sites(pool) => {
-                "may have stale data, so it is no standby; once it has caught up, readmit it with"
-            }
-            true if state.pools_linked_to(pool).iter().any(is_down_in) => {
-                "is still out in a linked pool; after it returns, fail back with"
-            }
-            true => "has recovered; to fail back:",
-            false if is_forced_up(state, pool, region) => {
-                match state.pools_linked_to(pool).into_iter().filter(is_down_in).all(|it| is_forced_up(state, it, region)) {
-                    _ if state.generation == Feature::Switchovers.generation() => {
-                        "is forced up, but fails its probes; if the check is wrong, finish the upgrade, and fail back with"
-                    }
-                    true => "is forced up, but fails its probes; if the check is wrong, fail back with",
-                    false => {
-                        "is forced up, but fails its probes; if the check is wrong, force it up in the linked pools \
-                         too, and fail back with"
-                    }
-                }
-            }
-            false if state.site(declared, region).is_only_taken_out() => {
-                "is taken out; once that ends, fail back with"
-            }
-            false => "is still down; after it recovers, fail back with",
+    }
+
+    if state.site(pool, region).is_eligible() {
+        let is_out_elsewhere =
+            state.pools_linked_to(id).iter().any(|linked| is_still_out(state, linked, region));
+        return if is_out_elsewhere {
+            "is still out in a linked pool; after it returns, fail back with"
+        } else {
+            "has recovered; to fail back:"
         };
-        let text = Finding::with_change(format!("{prefix} and {advice}"), failback_arguments(state, region, pool));
-        Some(Finding::about(pool, Some(region), text))
-    });
-    warnings.chain(active_sites::warnings(state, now_ms)).collect()
+    }
+
+    if is_forced_up(state, id, region) {
+        let linked = state.pools_linked_to(id).into_iter();
+        let mut still_out = linked.filter(|linked| is_still_out(state, linked, region));
+        return if state.generation == Feature::Switchovers.generation() {
+            "is forced up, but fails its probes; if the check is wrong, finish the upgrade, and fail back with"
+        } else if still_out.all(|linked| is_forced_up(state, linked, region)) {
+            "is forced up, but fails its probes; if the check is wrong, fail back with"
+        } else {
+            "is forced up, but fails its probes; if the check is wrong, force it up in the linked pools \
+             too, and fail back with"
+        };
+    }
+
+    if state.site(pool, region).is_only_taken_out() {
+        "is taken out; once that ends, fail back with"
+    } else {
+        "is still down; after it recovers, fail back with"
+    }
+}
+
+/// Returns whether a region awaits failback in a pool, and is not eligible there.
+fn is_still_out(state: &State, pool: &PoolId, region: &RegionId) -> bool {
+    state.awaits_failback(pool, region)
+        && state.config.pools.get(pool).is_some_and(|pool| !state.site(pool, region).is_eligible())
 }
 
 #[cfg(test)]

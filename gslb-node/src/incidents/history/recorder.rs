@@ -364,14 +364,20 @@ fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String
 }
 
 /// Describes the nodes that have just reported that they had answered with another site than the majority.
-fn splits<'s>(last: &'s State, state: &'s State) -> impl Iterator<Item = Fact> + 's {
-    differing(&last.settled_failovers, &state.settled_failovers).into_iter().filter_map(|key| {
-        let (node, pool) = (state.settled_failovers.get(key)?.overruled?, &key.0);
+fn splits(last: &State, state: &State) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for key in differing(&last.settled_failovers, &state.settled_failovers) {
+        let Some(settled) = state.settled_failovers.get(key) else { continue };
+        let Some(node) = settled.overruled else { continue };
+        let (pool, _) = key;
         let node = node_name(state, node);
-        let text = format!("without a quorum, node {node} had answered with another site of pool {pool} than the majority");
+        let text = format!(
+            "without a quorum, node {node} had answered with another site of pool {pool} than the majority"
+        );
         let scope = Scope { pools: [pool.clone()].into(), ..Scope::default() };
-        Some(Fact::Change { text, reason: String::new(), scope })
-    })
+        facts.push(Fact::Change { text, reason: String::new(), scope });
+    }
+    facts
 }
 
 /// Describes a switch that the failure of a linked pool has caused.

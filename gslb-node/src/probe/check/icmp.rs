@@ -23,16 +23,7 @@ impl IcmpProbe {
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
-        let socket = self.socket().map_err(|error| match error.kind() {
-            io::ErrorKind::PermissionDenied => {
-                Failure {
-                reason: "this node may not send ICMP: allow its group with sysctl net.ipv4.ping_group_range"
-                    .to_owned(),
-                evidence: Evidence::NotTried,
-            }
-            }
-            _ => error.into(),
-        })?;
+        let socket = self.socket().map_err(socket_failure)?;
         let mut nonce = [0; 8];
         random(&mut nonce).map_err(|error| error.to_string())?;
         self.echo(&socket, &nonce).await?;
@@ -66,6 +57,16 @@ impl IcmpProbe {
             }
         }
     }
+}
+
+/// Converts the error from opening an ICMP socket into the failure of the probe.
+fn socket_failure(error: io::Error) -> Failure {
+    if error.kind() != io::ErrorKind::PermissionDenied {
+        return error.into();
+    }
+    let reason =
+        "this node may not send ICMP: allow its group with sysctl net.ipv4.ping_group_range";
+    Failure { reason: reason.to_owned(), evidence: Evidence::NotTried }
 }
 
 #[cfg(test)]

@@ -24,13 +24,17 @@ pub fn risks(old: &Config, new: &Config) -> Vec<Fault> {
 
 /// Reports the zones that gain a placeholder as a name server, such as the one that an import writes.
 fn placeholder_servers(old: &Config, new: &Config) -> Vec<Fault> {
-    let introduced = new.zones.iter().filter_map(|(apex, zone)| {
-        let server = zone.placeholder_server()?;
+    let mut introduced = Vec::new();
+    for (apex, zone) in &new.zones {
+        let Some(server) = zone.placeholder_server() else { continue };
         let is_old = old.zones.get(apex).is_some_and(|zone| zone.placeholder_server().is_some());
+        if is_old {
+            continue;
+        }
         let message = format!(
             "the name server {server} is a placeholder that resolvers cannot reach: name your nodes in the NS records"
         );
-        (!is_old).then(|| Fault::new(format!("zones[{apex}]"), message))
-    });
-    introduced.collect()
+        introduced.push(Fault::new(format!("zones[{apex}]"), message));
+    }
+    introduced
 }

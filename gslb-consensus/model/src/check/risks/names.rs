@@ -200,10 +200,14 @@ fn lost_policy(
 ) -> Option<Fault> {
     let policy = old.policies.get(was.policy.as_ref().filter(|_| name.policy.is_none())?)?;
     let has_preference = policy.filters.iter().any(|filter| *filter != Filter::Weighted);
-    (has_preference && new.pools.get(&name.pool)?.regions().len() > 1).then(|| {
-        let id = &policy.id;
-        risk(name, format!("the name loses its policy {id}, so its clients are spread over all regions by weight"))
-    })
+    if !has_preference || new.pools.get(&name.pool)?.regions().len() <= 1 {
+        return None;
+    }
+    let id = &policy.id;
+    let message = format!(
+        "the name loses its policy {id}, so its clients are spread over all regions by weight"
+    );
+    Some(risk(name, message))
 }
 
 /// Reports a name that fails over and has a long TTL, unless the name already failed over with a TTL at least as long.
@@ -212,13 +216,15 @@ fn long_ttl(old: &Config, new: &Config, name: &SteeredName) -> Option<Fault> {
     let is_introduced = name.ttl >= LONG_TTL_S
         && fails_over(new, name)
         && !old.names.get(&name.name).is_some_and(|was| is_known(was));
-    is_introduced.then(|| {
-        let (ttl, duration) = (name.ttl, format_ms(u64::from(name.ttl) * 1_000));
-        let message = format!(
-            "the name fails over, but with a TTL of {ttl} resolvers keep a failed endpoint for up to {duration}"
-        );
-        risk(name, message)
-    })
+    if !is_introduced {
+        return None;
+    }
+    let ttl = name.ttl;
+    let duration = format_ms(u64::from(ttl) * 1_000);
+    let message = format!(
+        "the name fails over, but with a TTL of {ttl} resolvers keep a failed endpoint for up to {duration}"
+    );
+    Some(risk(name, message))
 }
 
 /// Returns whether a name is set up to move its clients away from a failed endpoint.

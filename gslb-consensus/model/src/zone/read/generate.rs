@@ -75,9 +75,11 @@ impl Reader<'_> {
         let numbers = std::str::from_utf8(range.raw).ok().and_then(Range::read);
         let numbers =
             numbers.ok_or_else(|| format!("{range} is not a range such as 1-100 or 0-254/2"))?;
-        let left = self.generated_left.checked_sub(numbers.count()).ok_or_else(|| {
-            format!("$GENERATE can create at most {GENERATED_MAX} records in a zone: write the others out")
-        })?;
+        let Some(left) = self.generated_left.checked_sub(numbers.count()) else {
+            return Err(format!(
+                "$GENERATE can create at most {GENERATED_MAX} records in a zone: write the others out"
+            ));
+        };
         let (owner, data) = joined(template);
         // Estimate the size from the last number, which produces the longest line.
         let mut text = String::new();

@@ -112,24 +112,33 @@ impl LastHour {
             queries: queries(reply, &hour.queries),
             times: times(reply.from_s, &hour.probes),
         };
-        let notes = [
-            reply.regions.is_empty().then(|| "No queries or probes were recorded.".to_owned()),
-            (omitted > 0).then(|| {
-                let more = plural(omitted, "other region");
-                format!(
-                    "These regions had large changes, problems or the most queries. Use the filter for {more}."
-                )
-            }),
-            (!reply.complete).then(|| "The node had no room for some names or pools.".to_owned()),
-        ];
         let all = (reply.regions.len() > 1).then_some(all);
         Self {
             chart: QueryChart::new(reply, &Vec::from_iter(shown.iter().map(|(id, _)| *id)), events),
             rows: all.into_iter().chain(shown.into_iter().map(row)).collect(),
             ticks: [0, 15, 30, 45].map(|step| time_of(reply.from_s, step)),
-            notes: notes.into_iter().flatten().collect(),
+            notes: notes(reply, omitted),
         }
     }
+}
+
+/// Returns the notes about missing data. `omitted` is the number of regions without a row.
+fn notes(reply: &LastHourReply, omitted: usize) -> Vec<String> {
+    let mut notes = Vec::new();
+    if reply.regions.is_empty() {
+        notes.push("No queries or probes were recorded.".to_owned());
+    }
+    if omitted > 0 {
+        let more = plural(omitted, "other region");
+        let note = format!(
+            "These regions had large changes, problems or the most queries. Use the filter for {more}."
+        );
+        notes.push(note);
+    }
+    if !reply.complete {
+        notes.push("The node had no room for some names or pools.".to_owned());
+    }
+    notes
 }
 
 fn peak(rates: &[f32]) -> f32 {

@@ -148,12 +148,13 @@ fn describe(
         (_, None) => format!("has not been seen with serial {own} of {zone} for {span}"),
     };
     let advice = match (problem.kind, refused) {
-        (ProblemKind::Ahead, _) => {
+        (ProblemKind::Ahead, _) => String::from(
             "Check that it has no other primary, and that no unreachable member has taken over. Then force a full \
-             transfer there, such as with rndc retransfer"
-                .to_owned()
+             transfer there, such as with rndc retransfer",
+        ),
+        (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => {
+            own_refusal(request)
         }
-        (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => own_refusal(request),
         _ => notify_advice(problem.notify),
     };
     format!("secondary {}{at} {state}{more}. {advice}", server.name)
