@@ -6,7 +6,7 @@
 
 use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashSet;
 use std::num::NonZero;
@@ -105,7 +105,9 @@ impl SharedCompiler {
             let tried = self.last_trial.lock().clone();
             tried.into_iter().for_each(|tried| copy.adopt_trial(tried));
         }
-        compile(&mut copy, state, table)?;
+        // A proposed state is tried as it would be committed, so that the result is the same on every node.
+        let proposed = ServedState::without_additions(state.clone());
+        compile(&mut copy, &proposed, table)?;
         let _previous = self.last_trial.lock().replace(copy);
         Ok(())
     }
@@ -128,7 +130,7 @@ impl SharedCompiler {
     /// Compiles a serving set for `state` with the given zone keys, without changing the node's compiler.
     pub(crate) fn compile_detached(
         &self,
-        state: &State,
+        state: &ServedState,
         table: &Arc<PlaceTable>,
         keys: &Arc<ZoneKeys>,
     ) -> Result<Published, String> {
@@ -149,7 +151,7 @@ impl SharedCompiler {
     pub(crate) fn try_keys(
         &self,
         keys: Arc<ZoneKeys>,
-        state: &Arc<State>,
+        state: &ServedState,
         table: &Arc<PlaceTable>,
     ) {
         let mut copy = self.copy();
@@ -166,7 +168,7 @@ impl SharedCompiler {
 
 fn compile(
     compiler: &mut Compiler,
-    state: &State,
+    state: &ServedState,
     table: &Arc<PlaceTable>,
 ) -> Result<Published, String> {
     build_maps(compiler, state, table)?;
@@ -256,29 +258,30 @@ mod tests {
     fn builds_reuse_the_trial_of_a_latency_table_but_another_trial_does_not() {
         let compiling = SharedCompiler::new(0);
         let places = Arc::new(PlaceTable::empty());
-        let mut state = State { config: parse_config(&traffic_file()), ..State::default() };
+        let state = State { config: parse_config(&traffic_file()), ..State::default() };
+        let mut state = ServedState::without_additions(state);
         let active = compiling.with_active(|active| compile(active, &state, &places)).unwrap();
-        let map_of = |mut compiler: Compiler, state: &State| {
+        let map_of = |mut compiler: Compiler, state: &ServedState| {
             Arc::clone(&compile(&mut compiler, state, &places).unwrap().maps[0])
         };
-        let tried_map = |state: &State| {
+        let tried_map = |state: &ServedState| {
             let tried = compiling.last_trial.lock().clone();
             map_of(tried.unwrap(), state)
         };
-        let run_trial = |state: &State| {
+        let run_trial = |state: &ServedState| {
             let trial = gslb_budget::run(Limits::NONE, || compiling.try_next(state, &places));
             assert!(matches!(trial.result, Ok(Ok(()))));
             tried_map(state)
         };
 
-        Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
+        state.edit(|state| Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table()));
         let (first, second) = (run_trial(&state), run_trial(&state));
         assert!(!Arc::ptr_eq(&first, &active.maps[0]), "the new table needs a new map");
         assert!(!Arc::ptr_eq(&first, &second), "a trial must measure the whole cost");
 
         // Replace the latency table with an equal copy, as happens when a pending table is decoded from the Raft log.
         // The result of the earlier trial build must still be reused.
-        Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table());
+        state.edit(|state| Arc::make_mut(&mut state.latency).measured = Arc::new(latency_table()));
         compiling.try_next(&state, &places).unwrap();
         assert!(Arc::ptr_eq(&tried_map(&state), &second), "the pending table was built again");
         let activated = map_of(compiling.for_next_build(), &state);

@@ -10,7 +10,7 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::latency::{ExtraRtt, Measured};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::command::PutConfig;
-use gslb_state::{Command, Generation, State};
+use gslb_state::{Command, Generation, ServedState, State};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
@@ -61,7 +61,7 @@ fn served_shares(
 /// Returns each region's share according to `explain`, averaged over IPv4 and IPv6, in units of 1/10,000. Returns
 /// `None` if all regions are down for the client.
 fn explained_shares(
-    state: &State,
+    state: &ServedState,
     places: &Arc<PlaceTable>,
     name: &DnsName,
     client: IpAddr,
@@ -98,7 +98,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
     #[test]
     fn answers_match_across_nodes_and_explain(mut tape in tape(900)) {
-        let [first, state] = states(&mut tape);
+        let [first, state] = states(&mut tape).map(ServedState::without_additions);
         let places = Arc::new(PlaceTable::empty());
         // One compiler starts from scratch, while the other has already compiled the earlier state.
         let (mut new, mut old) = (Compiler::new(1), Compiler::new(2));

@@ -5,7 +5,7 @@ use gslb_node::Fuzzing;
 use gslb_state::command::{AcceptBrake, ClearOverride, Resume, SetOverride, SetWeight, Switchover};
 use gslb_state::health::Relearn;
 use gslb_state::history::RevertTarget;
-use gslb_state::{Command, OverrideKind, OverrideTarget, Revert, State};
+use gslb_state::{Command, OverrideKind, OverrideTarget, Revert, ServedState, State};
 use gslb_test_model::promises::judge::{Exception, Promise};
 use gslb_test_model::promises::notation::{played, read};
 use gslb_test_model::promises::plan::Mode;
@@ -67,7 +67,7 @@ fn failure_during_a_pause() -> Run {
 
 /// Checks that only injected failures open incidents, and that the suggested commands are safe.
 fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
-    let state = &*run.world.served();
+    let state = &run.world.served();
     // A pause or a safeguard keeps a failure that has ended, and most advice needs a quorum.
     if run.world.nodes.is_alone() || !state.probe_pauses.is_empty() {
         return Ok(());
@@ -101,7 +101,7 @@ fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
 }
 
 /// Compares the moved clients in `status` with the answers, for a name whose answers do not depend on the client.
-fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
+fn check_moved_share(run: &Run, state: &ServedState) -> Result<(), Violation> {
     const DRAWS: usize = 256;
     let config = &state.config;
     let is_uniform = |name: &&Arc<SteeredName>| {
@@ -135,8 +135,11 @@ fn check_moved_share(run: &Run, state: &State) -> Result<(), Violation> {
         sums
     };
     let (active_sites, shifts) = (Arc::new(state.chosen_sites()), Arc::clone(&state.shifts));
-    let all_well =
-        State { active_sites, shifts, ..state.clone().with_traffic(State::default().traffic()) };
+    let all_well = State {
+        active_sites,
+        shifts,
+        ..State::clone(state).with_traffic(State::default().traffic())
+    };
     let (usual, now): (BTreeMap<_, f64>, _) = (regions(&all_well), regions(state));
     let lost =
         usual.iter().map(|(region, share)| (share - now.get(region).unwrap_or(&0.0)).max(0.0));
@@ -293,7 +296,7 @@ names = [
 
 /// Returns the title and the number of names of each incident, and the messages of `status`.
 fn diagnose(file: &str, events: &[&str]) -> (Vec<String>, Vec<String>) {
-    let (incidents, messages) = Fuzzing::diagnose(played(file, events).committed());
+    let (incidents, messages) = Fuzzing::diagnose(&played(file, events).served());
     (incidents.iter().map(|it| format!("{}: {}", it.title, it.name_count)).collect(), messages)
 }
 
@@ -310,7 +313,7 @@ fn dispute_behind_an_alias_shortens_the_outer_ttl() {
 #[test]
 fn stopping_a_standby_pool_opens_no_incident_although_the_brake_engages() {
     let world = played(&TWO_POOLS.replacen("weight = 50", "weight = 0", 1), &["missing pool=a"]);
-    let state = world.committed();
+    let state = &world.served();
     assert_eq!((state.brakes.pools.len(), Fuzzing::diagnose(state).0), (1, Vec::new()));
 }
 

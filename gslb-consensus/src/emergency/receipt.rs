@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use gslb_state::emergency::EmergencyChange;
-use gslb_state::{Reply, State};
+use gslb_state::{Reply, ServedState};
 
-/// An emergency change that has passed the checks, with the effective states before and after it.
+/// An emergency change that has passed the checks, with the served states before and after it.
 #[derive(Clone, Debug)]
 pub struct EmergencyPlan {
     pub change: Arc<EmergencyChange>,
-    pub before: Arc<State>,
-    pub after: Arc<State>,
+    pub before: ServedState,
+    pub after: ServedState,
 }
 
 /// An accepted emergency change, and the nodes that serve it.

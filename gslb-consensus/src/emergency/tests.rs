@@ -10,7 +10,7 @@ use crate::disk_watch::DiskWatch;
 use gslb_model::limits::EMERGENCY_HELD_MAX;
 use gslb_state::command::{PutConfig, SetOverride};
 use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Outcome, Submission};
-use gslb_state::{Command, Envelope, Generation, OverrideKind, OverrideTarget, State};
+use gslb_state::{Command, Envelope, Generation, OverrideKind, OverrideTarget, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 
 const NOW_MS: u64 = 1_800_000_000_000;
@@ -83,7 +83,8 @@ async fn change_is_served_despite_a_failed_write_and_stored_later() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());
     fs::write(dir.path().join("emergency"), "a file in place of the directory").unwrap();
-    let plan = EmergencyPlan { change: drain(1, NOW_MS), before: committed(), after: committed() };
+    let state = ServedState::without_additions(committed());
+    let plan = EmergencyPlan { change: drain(1, NOW_MS), before: state.clone(), after: state };
     store.add_own(NOW_MS, || Ok(plan)).unwrap();
     receive(&store, drain(2, NOW_MS)).await;
     assert!(!store.save().await && store.file_error().unwrap().contains("cannot write"));

@@ -8,7 +8,7 @@ use futures::FutureExt;
 use gslb_data_path::compile::Compiler;
 use gslb_model::document;
 use gslb_node::probe::{Checker, Evidence, Failure, Outlets, Passed, Reporter, Scheduler, Sink};
-use gslb_state::{Envelope, Generation, NodeRecord, State};
+use gslb_state::{Envelope, Generation, NodeRecord, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::future::{pending, ready};
 use std::process::ExitCode;
@@ -95,8 +95,9 @@ fn sink(states: &watch::Sender<Arc<State>>) -> Sink {
             proposal: command.into(),
         };
         state.apply(seq, &envelope);
+        let state = ServedState::without_additions(state);
         let revision = compiler.lock().compile(&state, &geoip).unwrap().revision;
-        states.send_replace(Arc::new(state));
+        states.send_replace(state.into());
         ready(Ok(revision)).boxed()
     })
 }

@@ -8,7 +8,7 @@ use geo::PlaceTable;
 use gslb_api::Explanation;
 use gslb_model::{DnsName, document};
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, Health, OverrideKind, State};
+use gslb_state::{Command, Health, OverrideKind, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
@@ -54,9 +54,14 @@ pub(crate) fn state(configuration: &str) -> State {
     State { config: Arc::new(config), ..State::default() }
 }
 
+/// Returns `state` as a node serves it that has nothing to add.
+pub(crate) fn as_served(state: &State) -> ServedState {
+    ServedState::without_additions(state.clone())
+}
+
 /// Compiles a state without GeoIP data.
 pub(crate) fn compiled(state: &State) -> Published {
-    Compiler::new(1).compile(state, &Arc::new(PlaceTable::empty())).unwrap()
+    Compiler::new(1).compile(&as_served(state), &Arc::new(PlaceTable::empty())).unwrap()
 }
 
 /// Sets the committed probe verdict of these endpoints to up or down.
@@ -80,7 +85,7 @@ pub(crate) fn explained(
     client: &str,
 ) -> Option<Explanation> {
     let asker = Asker::Source(client.parse().unwrap());
-    explain(state, geoip, &name.parse().unwrap(), asker, Kind::V4, Lookup::Table(&[]))
+    explain(&as_served(state), geoip, &name.parse().unwrap(), asker, Kind::V4, Lookup::Table(&[]))
 }
 
 /// Returns a sampled A query.

@@ -28,7 +28,7 @@ use gslb_data_path::compile::Compiler;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::limits::REGIONS_MAX;
 use gslb_state::sites::{Path, PathState};
-use gslb_state::{Health, State};
+use gslb_state::{Health, ServedState, State};
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::sync::Arc;
@@ -127,7 +127,9 @@ fn detours_do_not_allocate() {
     Arc::make_mut(&mut state.health)
         .agreed
         .insert("e1".parse().unwrap(), Health { paths, ..Health::new(true, 0) });
-    let published = Compiler::new(1).compile(&state, &Arc::new(geo::PlaceTable::empty())).unwrap();
+    let published = Compiler::new(1)
+        .compile(&ServedState::without_additions(state), &Arc::new(geo::PlaceTable::empty()))
+        .unwrap();
     assert!(published.steered[0].table.pools().is_some());
     let query = ask::ask("www.z.example", rtype::A).opt(1232, 0, 0);
     let mut queries = Vec::from(

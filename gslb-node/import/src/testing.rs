@@ -7,7 +7,7 @@ use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_model::zone::write::presentation;
 use gslb_model::{DnsName, Faults};
-use gslb_state::{Health, State};
+use gslb_state::{Health, ServedState, State};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -103,7 +103,7 @@ impl Imported {
     }
 
     fn answer_of(&self, kind: Kind, name: &str, client: &str, down: &[&str]) -> String {
-        let state = self.state(down);
+        let state = ServedState::without_additions(self.state(down));
         let shown = |target: &str| {
             let mut hosts = state.hosts.iter();
             let host = hosts.find(|(_, all)| all.iter().any(|it| it.to_string() == target));

@@ -3,7 +3,7 @@
 use super::Capacity;
 use crate::context::{ApiError, Result};
 use gslb_state::drill::{Drill, Test};
-use gslb_state::{Command, State};
+use gslb_state::{Command, ServedState, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -17,11 +17,17 @@ pub(crate) fn with_region_out(now: &State, drill: Drill) -> State {
 
 /// Returns the states before and after a change, once all slow starts have finished and a new drill has taken its region
 /// out of service.
-pub(crate) fn settled(before: &State, after: &State, command: &Command) -> [State; 2] {
-    let before = before.without_slow_starts();
+pub(crate) fn settled(
+    before: &ServedState,
+    after: &ServedState,
+    command: &Command,
+) -> [ServedState; 2] {
+    let before = before.derive(|state| state.without_slow_starts());
     let after = match command {
-        Command::StartDrill(start) => with_region_out(&before, start.effect(&before)),
-        _ => after.without_slow_starts(),
+        Command::StartDrill(start) => {
+            before.derive(|state| with_region_out(state, start.effect(state)))
+        }
+        _ => after.derive(|state| state.without_slow_starts()),
     };
     [before, after]
 }

@@ -7,7 +7,7 @@ use gslb_api::{NodeStatus, ServfailLine, percent};
 use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
 use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::{DnsName, SteeredName};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -114,7 +114,7 @@ impl ClusterServfail {
     }
 
     /// Returns a warning for each failure. Omits names whose pool is down, because the pool has its own warning.
-    pub(crate) fn warnings(&self, state: &State) -> Vec<Finding> {
+    pub(crate) fn warnings(&self, state: &ServedState) -> Vec<Finding> {
         if self.failures.is_empty() {
             return Vec::new();
         }
@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(servfail.summary().as_deref(), Some(summary));
         let warning = "zone z0.example answers SERVFAIL (expired) on node a and 1 more: 30 queries in \
                        the last 2 minutes";
-        assert_eq!(servfail.warnings(&State::default()), [warning]);
+        assert_eq!(servfail.warnings(&ServedState::default()), [warning]);
         assert_eq!(ClusterServfail::new(&nodes[2..]).summary(), None);
     }
 
@@ -225,7 +225,7 @@ mod tests {
     fn number_of_warnings_is_limited() {
         for (zones, warnings) in [(WARNINGS_MAX, WARNINGS_MAX), (50, WARNINGS_MAX + 1)] {
             let servfail = ClusterServfail::new(&[node("a", true, zones)]);
-            assert_eq!(servfail.warnings(&State::default()).len(), warnings);
+            assert_eq!(servfail.warnings(&ServedState::default()).len(), warnings);
         }
     }
 }

@@ -3,7 +3,7 @@
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::Steered;
 use gslb_model::SteeredName;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, OnceLock, Weak};
@@ -82,7 +82,8 @@ impl Sampler {
             if samples_clients {
                 let (state, suspects) = (cluster.state(), Arc::clone(&suspects.borrow()));
                 if known.replace((state.revision(), Arc::clone(&suspects))) != known {
-                    let state = with_suspects(state, &suspects);
+                    // The TTLs are cached by revision, which the additions of this node do not change.
+                    let state = with_suspects(ServedState::without_additions(state), &suspects);
                     shortened =
                         spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
                 }

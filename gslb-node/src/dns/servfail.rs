@@ -158,6 +158,7 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::control::tests::test_node::as_served;
     use crate::control::tests::test_node::{declared, traffic_file};
     use geo::PlaceTable;
     use gslb_data_path::answer::{Meta, Staleness};
@@ -171,7 +172,8 @@ mod tests {
             file.name(format!("n{n}.g.example"), "web");
         }
         let state = declared(&file.finish());
-        let published = Compiler::new(1).compile(&state, &Arc::new(PlaceTable::empty())).unwrap();
+        let published =
+            Compiler::new(1).compile(&as_served(&state), &Arc::new(PlaceTable::empty())).unwrap();
         let source = "192.0.2.9".parse().unwrap();
         let meta = Meta { source, tcp: false, now_s: 0, stale, signatures_expired: false };
         DryRun::new(Arc::new(published), meta)

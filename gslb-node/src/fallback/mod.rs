@@ -24,7 +24,7 @@ use gslb_clock as clock;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::disk_watch::DiskWatch;
 use gslb_data_path::compile::pending_change::{with_structure_of, with_zones_of};
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, ServedState, State};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -129,6 +129,11 @@ impl Fallback {
             Arc::make_mut(&mut state.latency).next = None;
         }
         Arc::new(state)
+    }
+
+    /// Like [`Self::filter`], for the state from which the node answers.
+    pub(crate) fn filter_served(&self, served: &ServedState) -> ServedState {
+        served.derive(|state| self.filter(state))
     }
 
     /// Returns the last working state. The first call blocks if the state has to be read from its file.

@@ -8,7 +8,7 @@ use gslb_data_path::outlook::{Diversion, diverted};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{PoolId, SteeredName};
-use gslb_state::{ActiveSite, Command, Outage, Resume, State, SwitchCause};
+use gslb_state::{ActiveSite, Command, Outage, Resume, ServedState, State, SwitchCause};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -108,7 +108,7 @@ pub(crate) fn switchover_from_unseen_site(state: &State, pool: &PoolId) -> Optio
 }
 
 /// Describes the names that are split between sites, or use a site that awaits failback.
-pub(crate) fn diversions(state: &State) -> Vec<String> {
+pub(crate) fn diversions(state: &ServedState) -> Vec<String> {
     let describe = |(diversion, names): (_, BTreeSet<_>)| {
         let effect = match diversion {
             Diversion::Split(regions) => format!(
@@ -127,17 +127,22 @@ pub(crate) fn diversions(state: &State) -> Vec<String> {
 }
 
 /// Describes the diversions after a command, including those in the later steps of a drill that it starts.
-pub(crate) fn diversion_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+pub(crate) fn diversion_notes(
+    before: &State,
+    after: &ServedState,
+    command: &Command,
+) -> Vec<String> {
     let (mut state, mut notes) = (after.clone(), BTreeSet::new());
     for drill in
         after.drills.running.values().filter(|it| !before.drills.running.contains_key(&it.id))
     {
         let ramp = drill.ahead.iter().map(|it| it.keep).find(|it| (1..WHOLE).contains(it));
         for keep in ramp.into_iter().chain([0]) {
-            Arc::make_mut(&mut state.drills)
-                .running
-                .entry(drill.id)
-                .and_modify(|it| it.keep = keep);
+            state.edit(|state| {
+                if let Some(running) = Arc::make_mut(&mut state.drills).running.get_mut(&drill.id) {
+                    running.keep = keep;
+                }
+            });
             notes.extend(diversions(&state));
         }
     }

@@ -6,10 +6,10 @@ use gslb_api::{DegradedLine, WarningCode};
 use gslb_data_path::compile::Reason;
 use gslb_data_path::outlook::{DetourEffect, detours};
 use gslb_model::percent::format_per_mille;
-use gslb_state::ErrorShare;
 use gslb_state::Severity;
 use gslb_state::sites::PathState;
 use gslb_state::sites::Unprobed;
+use gslb_state::{ErrorShare, ServedState};
 
 use gslb_data_path::compile::{Group, Lineup, names_by_group};
 use gslb_data_path::outlook::Outlook;
@@ -241,14 +241,14 @@ fn avoided_behind_aliases(state: &State) -> BTreeSet<&EndpointId> {
 
 /// The degraded endpoints, grouped by their effect, region and cause.
 pub(crate) struct DegradedGroups<'s> {
-    state: &'s State,
+    state: &'s ServedState,
     groups: BTreeMap<(Effect, &'s RegionId, Degradation), Vec<&'s EndpointId>>,
     /// The endpoints that only the names with manual failback keep.
     partly_left: Vec<&'s EndpointId>,
 }
 
 impl<'s> DegradedGroups<'s> {
-    pub(crate) fn new(state: &'s State) -> Self {
+    pub(crate) fn new(state: &'s ServedState) -> Self {
         let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let (lineups, mut partly_left) = (Lineups::new(state), Vec::new());
         let usual = LazyCell::new(|| UsualAnswers::new(state));

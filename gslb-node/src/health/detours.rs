@@ -5,10 +5,10 @@ use crate::context::text::{first_and_more, format_list, without_dot};
 use gslb_data_path::compile::changed_pools;
 use gslb_data_path::outlook::{Detour, DetourEffect, detours};
 use gslb_model::EndpointId;
-use gslb_state::{Degradation, State};
+use gslb_state::{Degradation, ServedState, State};
 
 /// Returns the warnings, or with `are_harmless` the notes on paths that move no client to another region.
-pub(crate) fn findings(state: &State, are_harmless: bool) -> Vec<Finding> {
+pub(crate) fn findings(state: &ServedState, are_harmless: bool) -> Vec<Finding> {
     let wanted = detours(state, None)
         .into_iter()
         .filter(|it| (it.effect > DetourEffect::Moved) == are_harmless);
@@ -22,7 +22,7 @@ pub(crate) fn findings(state: &State, are_harmless: bool) -> Vec<Finding> {
 }
 
 /// Returns the notes on the broken paths that affect the names of a change.
-pub(crate) fn preview_notes(before: &State, after: &State) -> Vec<String> {
+pub(crate) fn preview_notes(before: &ServedState, after: &ServedState) -> Vec<String> {
     let all = detours(after, changed_pools(before, after).as_ref());
     all.iter()
         .filter(|it| it.effect <= DetourEffect::Moved)

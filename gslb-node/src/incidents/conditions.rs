@@ -8,9 +8,9 @@ use gslb_data_path::outlook::AnswerQuality;
 use gslb_model::EndpointId;
 use gslb_model::host_name::HostName;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::OverrideKind;
 use gslb_state::OverrideTarget;
 use gslb_state::{CheckResult, Checks, State, StateSource};
+use gslb_state::{OverrideKind, ServedState};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -81,7 +81,10 @@ pub(super) fn pools_of<'c>(
 }
 
 /// Returns a state that has only `names`, and the pools and nested names on which their answers depend.
-pub(crate) fn with_only<'n>(state: &State, names: impl IntoIterator<Item = &'n DnsName>) -> State {
+pub(crate) fn with_only<'n>(
+    state: &ServedState,
+    names: impl IntoIterator<Item = &'n DnsName>,
+) -> ServedState {
     let Config { zones, regions, monitors, policies, places, .. } = &*state.config;
     let mut wanted = Vec::from_iter(names.into_iter().cloned());
     let (mut names, mut pools) = (BTreeMap::new(), BTreeMap::new());
@@ -108,12 +111,12 @@ pub(crate) fn with_only<'n>(state: &State, names: impl IntoIterator<Item = &'n D
         names: names.into(),
         pools: pools.into(),
     };
-    State { config: Arc::new(config), ..state.clone() }
+    state.derive(|state| State { config: Arc::new(config), ..State::clone(state) })
 }
 
 /// Computes the conditions of `names`, and of the names that are nested in them.
 pub(super) fn conditions<'n>(
-    whole: &State,
+    whole: &ServedState,
     checks: &Checks,
     names: impl IntoIterator<Item = &'n DnsName>,
 ) -> Conditions {
@@ -177,7 +180,7 @@ pub(super) fn conditions<'n>(
 
 /// Computes the conditions of the names that use one of `pools`, directly or through aliases.
 pub(super) fn conditions_with_pools(
-    state: &State,
+    state: &ServedState,
     checks: &Checks,
     mut pools: BTreeSet<PoolId>,
 ) -> Conditions {
@@ -189,7 +192,7 @@ pub(super) fn conditions_with_pools(
 
 /// Returns the names whose clients reach one of `inner` through aliases.
 pub(crate) fn outer_names(
-    state: &State,
+    state: &ServedState,
     checks: &Checks,
     inner: &BTreeSet<&DnsName>,
 ) -> Vec<DnsName> {

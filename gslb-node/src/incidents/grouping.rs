@@ -14,9 +14,9 @@ use gslb_data_path::compile::{Group, Reason};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::EndpointId;
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
-use gslb_state::Severity;
 use gslb_state::webhooks::Cause;
 use gslb_state::{Checks, OverrideKind, State, StateSource};
+use gslb_state::{ServedState, Severity};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -173,7 +173,11 @@ pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
 }
 
 /// Returns the incidents of a state, with the worst effect on clients first.
-pub(crate) fn current(state: &State, checks: &Checks, is_known: IsKnown<'_>) -> Vec<Incident> {
+pub(crate) fn current(
+    state: &ServedState,
+    checks: &Checks,
+    is_known: IsKnown<'_>,
+) -> Vec<Incident> {
     let failed = failed_pools(state, checks);
     let ailing = ailing_pools(state).map(|pool| &pool.id);
     let pools = failed.iter().copied().chain(ailing).cloned().collect();
@@ -182,7 +186,7 @@ pub(crate) fn current(state: &State, checks: &Checks, is_known: IsKnown<'_>) -> 
 
 /// Like [`current`], but uses the known conditions of all names.
 pub(super) fn with_conditions(
-    state: &State,
+    state: &ServedState,
     checks: &Checks,
     all: &Conditions,
     is_known: IsKnown<'_>,
@@ -191,7 +195,7 @@ pub(super) fn with_conditions(
 }
 
 /// Returns the pools with a failed region, except for standbys that no client needs.
-fn failed_pools<'s>(state: &'s State, checks: &Checks) -> BTreeSet<&'s PoolId> {
+fn failed_pools<'s>(state: &'s ServedState, checks: &Checks) -> BTreeSet<&'s PoolId> {
     let failing = checks.failing().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
     let offline = state.config.pools.keys().take_while(|_| !state.offline_regions.is_empty());
     let mut pools = BTreeSet::from_iter(failing.chain(offline));

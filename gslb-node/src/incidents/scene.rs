@@ -4,7 +4,7 @@ use super::grouping::{Incident, current};
 use crate::control::tests::test_node::declared;
 use gslb_state::command::SetOverride;
 use gslb_state::health::Vote;
-use gslb_state::{Checks, Command, Health, OverrideKind, State};
+use gslb_state::{Checks, Command, Health, OverrideKind, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
@@ -84,7 +84,11 @@ impl Scene {
     }
 
     pub(crate) fn incidents(&self) -> Vec<Incident> {
-        current(&self.0, &Checks::from_state(&self.0), &|_| true)
+        current(
+            &ServedState::without_additions(self.0.clone()),
+            &Checks::from_state(&self.0),
+            &|_| true,
+        )
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {

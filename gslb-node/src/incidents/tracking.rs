@@ -8,9 +8,8 @@ use super::grouping::Incident;
 use super::grouping::is_among;
 use crate::context::text::format_span;
 use gslb_api::{AnswerState, IncidentLine};
-use gslb_state::Checks;
-use gslb_state::State;
 use gslb_state::webhooks::{Cause, OpenIncident};
+use gslb_state::{Checks, ServedState};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,7 +34,7 @@ pub(crate) struct Announcement {
 pub(crate) type KnownIds = Vec<(Cause, String)>;
 
 /// Returns the incidents of a state that follows the one with the incidents `open`.
-pub(crate) fn continued(state: &State, checks: &Checks, open: &[Incident]) -> Vec<Incident> {
+pub(crate) fn continued(state: &ServedState, checks: &Checks, open: &[Incident]) -> Vec<Incident> {
     let ids = open.iter().map(|it| (it.cause.clone(), it.id())).collect();
     identify(super::grouping::current(state, checks, &is_among(open)), ids)
 }

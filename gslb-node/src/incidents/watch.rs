@@ -10,7 +10,7 @@ use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use crate::context::now_ms;
 use crate::probe::Measures;
 
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -45,8 +45,12 @@ impl Incidents {
             let (view, started) = (cluster.emergency_view(), Instant::now());
             let is_alone = !has_quorum
                 && (writer.day.is_some() || self.context.started.elapsed() > STARTUP_TIMEOUT);
-            // With a quorum, all members record the same history.
-            let state = Arc::clone(if is_alone { &view.served } else { &view.state });
+            let state = if is_alone {
+                view.served.clone()
+            } else {
+                // With a quorum, all members record the same history, so local probe results must not count.
+                ServedState::without_additions(Arc::clone(&view.state))
+            };
             drop(view);
             if (is_current || is_alone) && !state.nodes.is_empty() {
                 let (revision, measures) = (state.revision(), Arc::clone(&measures));
@@ -111,7 +115,7 @@ impl Writer {
 
     pub(super) fn step(
         &mut self,
-        state: &Arc<State>,
+        state: &ServedState,
         now_ms: u64,
         has_quorum: bool,
         first_failures: FirstFailures<'_>,

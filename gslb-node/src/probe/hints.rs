@@ -2,7 +2,7 @@
 
 use super::schedule::TaskId;
 use gslb_model::EndpointId;
-use gslb_state::State;
+use gslb_state::ServedState;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,9 +50,9 @@ impl Mailbox {
 }
 
 /// Returns `state` with the suspects as disputed endpoints, which changes nothing but TTLs.
-pub(crate) fn with_suspects(mut state: Arc<State>, suspects: &Suspects) -> Arc<State> {
+pub(crate) fn with_suspects(mut state: ServedState, suspects: &Suspects) -> ServedState {
     if !suspects.is_subset(&state.disputed) {
-        Arc::make_mut(&mut state).disputed = Arc::new(&*state.disputed | suspects);
+        state.edit(|state| state.disputed = Arc::new(&*state.disputed | suspects));
     }
     state
 }

@@ -8,6 +8,7 @@ use futures::future::OptionFuture;
 use gslb_clock as clock;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::compile::{Compiler, SigningLimit, ZoneKeys};
+use gslb_state::ServedState;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -211,12 +212,13 @@ impl Builder {
     ) -> Option<ZoneKeys> {
         let feed = self.signatures.feed.as_ref()?;
         let sources @ Sources { emergencies, fallback, .. } = &self.sources;
-        let committed = || fallback.filter(&sources.committed().0);
+        // The retry below leaves out the additions of this node, because no upstream node signs them.
+        let committed = || ServedState::without_additions(fallback.filter(&sources.committed().0));
         let view = || {
             let held = Arc::clone(&emergencies.borrow());
             held.view(&sources.committed().0)
         };
-        let newest = || fallback.filter(&view().served);
+        let newest = || fallback.filter_served(&view().served);
         let (Inputs { state, table, .. }, is_cut_off) = (inputs, !view().local.is_empty());
         let keys = feed.prepare(&self.compiling, state, &newest, table, is_cut_off, served).await;
         let is_local = is_cut_off || view().is_overlaid;

@@ -3,7 +3,7 @@
 use geo::PlaceTable;
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_data_path::compile::{Compiler, Published, SigningBacklog, SigningLimit, ZoneKeys};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::sync::Arc;
 
 use super::inputs::Inputs;
@@ -28,7 +28,7 @@ pub(super) struct Compiled {
     pub(super) traffic_from: Inputs,
     /// The state that is served. It combines the configuration,
     /// records, keys, latency table and GeoIP data of `built_from` with the traffic state of `traffic_from`.
-    pub(super) state: Arc<State>,
+    pub(super) state: ServedState,
     pub(super) keys: Arc<ZoneKeys>,
     /// The GeoIP table, including the prefixes that operators have declared.
     pub(super) locations: Arc<PlaceTable>,
@@ -50,15 +50,14 @@ impl Compiled {
         limit: SigningLimit,
     ) -> Result<Self, String> {
         compiler.set_keys(Arc::clone(&keys));
-        let (state, table) =
-            (with_suspects(Arc::clone(&inputs.state), &inputs.suspects), &inputs.table);
+        let (state, table) = (with_suspects(inputs.state.clone(), &inputs.suspects), &inputs.table);
         build_maps(compiler, &state, table)?;
         let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;
         compiler.sign(&mut published, limit).map_err(|error| error.to_string())?;
         Ok(Self {
             published: Arc::new(published),
             locations: compiler.patched_geoip(&state, table).map_err(|error| error.to_string())?,
-            state: Arc::clone(&inputs.state),
+            state: inputs.state.clone(),
             traffic_from: inputs.clone(),
             built_from: inputs,
             keys,
@@ -130,11 +129,13 @@ impl Compiled {
     ) -> Result<Self, String> {
         let mut next = self.clone();
         if self.needs_update(&latest) {
-            let mut combined = with_structure_of(&latest.state, &self.state);
-            // The history number seeds the choice of region for sticky clients, so it belongs to the structure.
-            combined.state.history = self.state.history;
-            (next.state, next.defers_override) = (combined.state.into(), combined.defers_override);
-            let state = with_suspects(Arc::clone(&next.state), &latest.suspects);
+            next.state = latest.state.derive(|traffic| {
+                let combined = with_structure_of(traffic, &self.state);
+                next.defers_override = combined.defers_override;
+                // The history number seeds the choice of region for sticky clients, so it belongs to the structure.
+                State { history: self.state.history, ..combined.state }
+            });
+            let state = with_suspects(next.state.clone(), &latest.suspects);
             let published = compiler.update(&state, &self.built_from.table);
             next.published = Arc::new(published.map_err(|error| error.to_string())?);
             next.traffic_from = latest;

@@ -6,7 +6,7 @@ use gslb_consensus::emergency::{HeldChanges, ServingReporter};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::emergency::EmergencyView;
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, ServedState, State};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -34,7 +34,7 @@ pub(crate) struct Sources {
 pub(super) struct Inputs {
     /// The served state, without the parts (such as a configuration or GeoIP data)
     /// whose build has crashed this node.
-    pub(super) state: Arc<State>,
+    pub(super) state: ServedState,
     /// The revision up to which `state` has all health changes, drains and weights. It may exceed that of `state`.
     pub(super) traffic_revision: Revision,
     /// The emergency changes that `state` contains.
@@ -82,7 +82,7 @@ impl Sources {
         self.ahead.iter_mut().for_each(watch::Receiver::mark_unchanged);
         let (committed, traffic_revision) = self.committed();
         let emergencies = held.view(&committed);
-        let state = self.fallback.filter(&emergencies.served);
+        let state = self.fallback.filter_served(&emergencies.served);
         let is_fallback = !state.has_same_structure(&emergencies.served);
         let tables = self.tables.borrow_and_update();
         let has_geoip_files = tables.is_loaded(&state.places.active.files);

@@ -9,9 +9,9 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::raft::Reading;
 use gslb_data_path::compile::{Compiler, Published, SigningLimit};
 use gslb_serve::Publication;
-use gslb_state::Revision;
 use gslb_state::emergency::EmergencyView;
 use gslb_state::served::LocalChanges;
+use gslb_state::{Revision, ServedState};
 use std::mem::replace;
 use std::sync::Arc;
 use std::time::Duration;
@@ -91,7 +91,7 @@ impl Lanes {
         metrics: &Metrics,
     ) -> Result<Self, String> {
         let empty = Inputs {
-            state: Arc::default(),
+            state: ServedState::default(),
             traffic_revision: Revision::default(),
             emergencies: Arc::default(),
             suspects: Arc::default(),

@@ -31,8 +31,8 @@ use crate::geoip::tables::GeoipTables;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::{Published, ZoneKeys};
 use gslb_serve::Publication;
-use gslb_state::State;
 use gslb_state::emergency::EmergencyView;
+use gslb_state::{ServedState, State};
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -66,7 +66,9 @@ impl Serving {
         }
         let table = Arc::clone(self.tables.borrow().table_for(state));
         let keys = Arc::new(self.keys.decrypt_keys(state));
-        Ok((self.compiling.compile_detached(state, &table, &keys)?, keys))
+        // Every node must transfer the same records under one serial, so its own additions must not count.
+        let committed = ServedState::without_additions(state.clone());
+        Ok((self.compiling.compile_detached(&committed, &table, &keys)?, keys))
     }
 }
 

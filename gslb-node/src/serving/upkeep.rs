@@ -107,7 +107,12 @@ impl Upkeep {
             let (signatures, compiling) = (self.signatures.clone(), self.compiling.clone());
             let (Compiled { keys, state, .. }, is_cancelled) =
                 (compiled, Arc::clone(&self.has_backlog));
-            self.presigning.spawn(signatures.sign_ahead(compiling, keys, state, is_cancelled));
+            self.presigning.spawn(signatures.sign_ahead(
+                compiling,
+                keys,
+                state.into(),
+                is_cancelled,
+            ));
         }
     }
 

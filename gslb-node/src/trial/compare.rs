@@ -7,7 +7,7 @@ use geo::PlaceTable;
 use gslb_budget::{Cost, Limits, Stop, run};
 use gslb_data_path::compile::{CompileError, Compiler, Published, ZoneKeys};
 use gslb_model::Config;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use postcard::experimental::serialized_size;
 use std::sync::Arc;
 use std::time::Duration;
@@ -117,6 +117,8 @@ pub(super) fn build_from_scratch(
 ) -> Result<(Compiler, Published), CompileError> {
     let mut compiler = Compiler::new(0);
     compiler.set_keys(keys);
-    let published = compiler.compile(state, table)?;
+    // A trial measures the cost of the committed state, which every node has to build.
+    let state = ServedState::without_additions(state.clone());
+    let published = compiler.compile(&state, table)?;
     Ok((compiler, published))
 }

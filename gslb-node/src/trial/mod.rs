@@ -35,7 +35,7 @@ use geo::PlaceTable;
 use gslb_budget::{Cost, Limits, Measured, Stop, run};
 use gslb_consensus::follow::SignatureStore;
 use gslb_serve::release_free_memory;
-use gslb_state::{RefusalCode, Reply, State};
+use gslb_state::{RefusalCode, Reply, ServedState, State};
 use std::sync::{Arc, OnceLock};
 use tokio::sync::watch;
 
@@ -206,7 +206,9 @@ impl Trial<'_> {
         }
         let mut compiler = compiling.copy();
         compiler.set_keys(placeholder_keys(keys, &change.next, Some(signatures)));
-        compiler.compile(&change.next, table).map(drop).map_err(|error| error.to_string())
+        // A trial measures the cost of the committed state, which every node has to build.
+        let next = ServedState::without_additions(change.next.clone());
+        compiler.compile(&next, table).map(drop).map_err(|error| error.to_string())
     }
 
     /// Passes the loaded GeoIP table to the rollout, so that the files need not be loaded again.

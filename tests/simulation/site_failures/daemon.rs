@@ -14,7 +14,7 @@ use gslb_node::probe::{
     Board, Checker, Evidence, Failure, Network, Passed, ReferenceCheck, TlsSettings,
 };
 use gslb_serve::Publication;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,7 +112,8 @@ async fn record_answers(lab: &Lab, id: u64, cluster: &Cluster) {
 }
 
 fn compile(state: &State) -> Published {
-    Compiler::new(1).compile(state, &Arc::new(PlaceTable::empty())).unwrap()
+    let state = ServedState::without_additions(state.clone());
+    Compiler::new(1).compile(&state, &Arc::new(PlaceTable::empty())).unwrap()
 }
 
 fn site_of(published: &Published, label: &str) -> Site {

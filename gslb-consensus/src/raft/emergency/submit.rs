@@ -134,15 +134,11 @@ impl Core {
                 .with_local(&held.failovers, &held.local)
         };
         let view = view_of(&committed, None);
-        let (origin, before) = (&request.origin, Arc::clone(&view.served));
+        let (origin, before) = (&request.origin, view.served.clone());
         let tag = RequestTag::new(origin.client, origin.seq);
         if let Some(change) = held.iter().find(|it| it.request == tag && it.author == origin.actor)
         {
-            return Ok(EmergencyPlan {
-                change: Arc::clone(change),
-                after: view.served.into(),
-                before,
-            });
+            return Ok(EmergencyPlan { change: Arc::clone(change), after: view.served, before });
         }
         let unconfirmed = self.unconfirmed_changes();
         let mut recent = Vec::from(self.emergency.recent_requests.lock().clone());
@@ -165,7 +161,7 @@ impl Core {
             other => other,
         };
         let change = Arc::new(accepted.map_err(EmergencyError::Refused)?);
-        let after = view_of(&committed, Some(&change)).served.into();
+        let after = view_of(&committed, Some(&change)).served;
         Ok(EmergencyPlan { change, before, after })
     }
 

@@ -25,10 +25,49 @@ use crate::State;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// A state with everything that a node adds to the committed state. Only an
-/// [`EmergencyView`](crate::emergency::EmergencyView) creates one, so its readers cannot forget a part.
+/// A state with everything that a node adds to the committed state.
+///
+/// The compiler and the previews accept only this type, so their callers cannot forget a part. A node gets it from an
+/// [`EmergencyView`](crate::emergency::EmergencyView), and derives the states of previews from it. A clone shares the
+/// state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServedState(pub(crate) Arc<State>);
+
+impl ServedState {
+    /// Treats `state` as served although no node has added anything to it.
+    ///
+    /// This is for tests, offline tools, trial builds, and results that must be the same on every node. In the daemon,
+    /// give the reason in a comment.
+    pub fn without_additions(state: impl Into<Arc<State>>) -> Self {
+        Self(state.into())
+    }
+
+    /// Returns the state that would be served after a change, such as the end of all slow starts.
+    ///
+    /// `change` must build its result from its argument, so that the additions of the node carry over. If it returns
+    /// the same `Arc`, the two served states share it.
+    #[must_use]
+    pub fn derive<S: Into<Arc<State>>>(&self, change: impl FnOnce(&Arc<State>) -> S) -> Self {
+        Self(change(&self.0).into())
+    }
+
+    /// Like [`Self::derive`], for a change that can be refused, such as the dry run or rehearsal of a command.
+    ///
+    /// # Errors
+    /// Returns the error of `change`.
+    pub fn try_derive<E>(
+        &self,
+        change: impl FnOnce(&State) -> Result<State, E>,
+    ) -> Result<Self, E> {
+        let changed = change(&self.0)?;
+        Ok(Self(Arc::new(changed)))
+    }
+
+    /// Changes this state in place. Its clones stay as they are, and keep sharing the tables that `change` leaves alone.
+    pub fn edit(&mut self, change: impl FnOnce(&mut State)) {
+        change(Arc::make_mut(&mut self.0));
+    }
+}
 
 impl Deref for ServedState {
     type Target = Arc<State>;

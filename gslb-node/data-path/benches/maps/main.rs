@@ -10,7 +10,7 @@ use gslb_data_path::compile::Compiler;
 use gslb_model::document;
 use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 use gslb_state::command::PutConfig;
-use gslb_state::{Command, Generation, State};
+use gslb_state::{Command, Generation, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -42,6 +42,7 @@ fn main() {
     for (filter, networks) in [("proximity", 0), ("latency", 0), ("latency", MEASURED_NETWORKS)] {
         let mut state = state(filter);
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured(networks, 4));
+        let state = ServedState::without_additions(state);
         let begin = Instant::now();
         Compiler::new(1).compile(&state, &geoip).expect("the state is valid");
         let took = begin.elapsed().as_secs_f64();

@@ -16,7 +16,7 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::rtype;
 use gslb_data_path::wire::records::request;
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, OverrideKind, State};
+use gslb_state::{Command, OverrideKind, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -57,11 +57,12 @@ fn measure(kind: &str, files: &[String]) {
         measured.reporting = state.config.regions.keys().cloned().collect();
         Arc::make_mut(&mut state.latency).measured = Arc::new(measured);
     }
+    let state = ServedState::without_additions(state);
     let mut compiler = Compiler::new(1);
     let published = compiler.compile(&state, &geoip).expect("the state is valid");
     query_ns(&published, 0, 1);
     let (cpu_s, mib, peak_mib) = (cpu_s(), status_mib("VmRSS:"), status_mib("VmHWM:"));
-    let drained = drained(&state);
+    let drained = state.derive(|state| drained(state));
     let begin = Instant::now();
     compiler.compile(&drained, &geoip).expect("the state is valid");
     let drain_ms = begin.elapsed().as_secs_f64() * 1e3;

@@ -15,7 +15,7 @@ use gslb_model::endpoint::ProbeHost;
 use gslb_model::host_name::HostName;
 use gslb_model::{Client, DnsName, Endpoint, Target};
 use gslb_state::addresses::Exclusion;
-use gslb_state::{CheckResult, Checks, State};
+use gslb_state::{CheckResult, Checks, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
@@ -58,12 +58,12 @@ pub type FinalShares = BTreeMap<Destination, f64>;
 
 /// Predicts where the A or AAAA queries of a client end, if no `sources` lists its resolver.
 pub fn final_shares(
-    state: &State,
+    state: &ServedState,
     name: &DnsName,
     client: Client<'_>,
     family: Kind,
 ) -> FinalShares {
-    let failing = failing_addresses([state; 2]);
+    let failing = failing_addresses([state, state]);
     let mut resolver = Resolver::new(state, &failing);
     let start = resolver.start(name);
     let is_public =
@@ -116,7 +116,10 @@ fn host_name(state: &State, name: &DnsName) -> HostName {
 }
 
 /// Returns the dead ends that get more clients in `new` than in `old`, each with the names that lead there.
-pub fn new_dead_ends(old: &State, new: &State) -> BTreeMap<Destination, BTreeSet<DnsName>> {
+pub fn new_dead_ends(
+    old: &ServedState,
+    new: &ServedState,
+) -> BTreeMap<Destination, BTreeSet<DnsName>> {
     let mut found = BTreeMap::<_, BTreeSet<_>>::new();
     let Affected { names: mut next, subtrees: mut worse } =
         Affected::find(&View::new(old), &View::new(new));
@@ -411,7 +414,7 @@ mod tests {
     use super::*;
     use crate::compare::compare_all_answers;
     use crate::demand::Sample;
-    use crate::tests::{sampled_a_query, set_health, two_regions, with_override};
+    use crate::tests::{as_served, sampled_a_query, set_health, two_regions, with_override};
     use gslb_model::document;
     use gslb_state::command::{PutConfig, ShiftPool, ShiftTo};
     use gslb_state::{Command, Generation, OverrideKind};
@@ -453,7 +456,10 @@ mod tests {
             Vec::from_iter(names.iter().map(|it| it.to_string().replace(".g.example.", "")))
                 .join(" ")
         };
-        new_dead_ends(old, new).into_iter().map(|(end, names)| (end, labels(names))).collect()
+        new_dead_ends(&as_served(old), &as_served(new))
+            .into_iter()
+            .map(|(end, names)| (end, labels(names)))
+            .collect()
     }
 
     fn failing() -> Destination {
@@ -565,7 +571,8 @@ mod tests {
         };
         for (from, to, percent) in [(100, 0, 10), (100, 500, 40), (100, 1_000, 90), (0, 500, 50)] {
             let (old, new) = (shifted(from), shifted(to));
-            let changes = compare_all_answers(&old, &new).with_demand(&tally, [&old, &new]);
+            let changes = compare_all_answers(&as_served(&old), &as_served(&new))
+                .with_demand(&tally, [&old, &new]);
             let found = changes
                 .worst
                 .iter()
@@ -586,7 +593,7 @@ mod tests {
             file.filter("weighted");
             file.name("pair.g.example", "pair").policy("few");
             let (name, place) = ("pair.g.example".parse().unwrap(), geo::Place::default());
-            let shares = final_shares(&state(file), &name, (&place).into(), Kind::V4);
+            let shares = final_shares(&as_served(&state(file)), &name, (&place).into(), Kind::V4);
             let share = shares[&Destination::Working(Target::Address([198, 51, 100, 1].into()))];
             assert!((share - heavy).abs() < 1e-3, "{answers_max}: {shares:?}");
         }

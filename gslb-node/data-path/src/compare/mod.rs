@@ -44,7 +44,7 @@ use crate::outlook::RESOLVER_CNAMES_MAX;
 use affected::Affected;
 use answers::{Answers, Rrset};
 use gslb_model::DnsName;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use judge::{Finding, Judge};
 use pointers::Pointers;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,18 +72,18 @@ enum Follow {
 ///
 /// The result omits new names, and names that only inherit a harmless change from the target of their alias. A harmless
 /// change therefore reads no zones other than the changed ones.
-pub fn compare_answers(old: &State, new: &State) -> Comparison {
+pub fn compare_answers(old: &ServedState, new: &ServedState) -> Comparison {
     compare(old, new, Follow::Losses)
 }
 
 /// Like [`compare_answers`], but also finds new names, and names that inherit a harmless change through an alias.
-pub fn compare_all_answers(old: &State, new: &State) -> Comparison {
+pub fn compare_all_answers(old: &ServedState, new: &ServedState) -> Comparison {
     compare(old, new, Follow::AllChanges)
 }
 
 /// Finds only the names that a revert removes, which is faster than comparing the answers. A name that a wildcard keeps
 /// answering is not removed, because returning to the wildcard's records is the purpose of the revert.
-pub fn compare_names(old: &State, new: &State) -> Comparison {
+pub fn compare_names(old: &ServedState, new: &ServedState) -> Comparison {
     let (old, new) = (View::new(old), View::new(new));
     removed_among(&Affected::find(&old, &new).names, &old, &new, |_, _| true)
 }

@@ -5,7 +5,7 @@ use super::*;
 use crate::compile::Steered;
 use crate::demand::{QueryRates, Sample, Tally};
 use crate::outlook::RESOLVER_CNAMES_MAX;
-use crate::tests::{sampled_a_query, state, two_regions, with_override};
+use crate::tests::{as_served, sampled_a_query, state, two_regions, with_override};
 use gslb_api::AnswerChanges;
 use gslb_model::record::rtype;
 use gslb_model::zone::type_number;
@@ -68,6 +68,14 @@ fn edited(edits: &[(&str, &str)]) -> State {
         file.replace(from, to)
     };
     state(&edits.iter().fold(traffic_file(), replace))
+}
+
+fn compare_answers(old: &State, new: &State) -> Comparison {
+    super::compare_answers(&as_served(old), &as_served(new))
+}
+
+fn compare_all_answers(old: &State, new: &State) -> Comparison {
+    super::compare_all_answers(&as_served(old), &as_served(new))
 }
 
 fn lines(changes: &AnswerChanges) -> String {
@@ -368,7 +376,11 @@ fn name_that_a_wildcard_keeps_answering_is_not_removed() {
         let comparison = compare_answers(&old, &new);
         assert_eq!(comparison.removed_names().len(), by_apply, "{records}");
         assert_eq!(comparison.has_losses(), by_apply > 0, "{records}");
-        assert_eq!(compare_names(&old, &new).removed_names().len(), by_revert, "{records}");
+        assert_eq!(
+            compare_names(&as_served(&old), &as_served(&new)).removed_names().len(),
+            by_revert,
+            "{records}"
+        );
     }
 }
 

@@ -16,7 +16,7 @@ use super::zone::steered_ids::SteeredIds;
 use geo::{OverlayError, PlacePatch, PlaceTable};
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, RegionId};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -127,7 +127,7 @@ impl Compiler {
     /// Fails for a state that model validation should have rejected. The caller keeps the last good serving set.
     pub fn compile(
         &mut self,
-        state: &State,
+        state: &ServedState,
         places: &Arc<PlaceTable>,
     ) -> Result<Published, CompileError> {
         let mut published = self.update(state, places)?;
@@ -145,7 +145,7 @@ impl Compiler {
     /// As for [`Self::compile`].
     pub fn update(
         &mut self,
-        state: &State,
+        state: &ServedState,
         places: &Arc<PlaceTable>,
     ) -> Result<Published, CompileError> {
         let geoip = self.patched_geoip(state, places)?;

@@ -4,7 +4,7 @@ use super::Compiler;
 use super::decision::table::Answers;
 use super::dnssec::signing::{Cds, Sign, ZoneKey};
 use super::published::{Published, Steered};
-use crate::tests::{explained, set_health, state, two_regions};
+use crate::tests::{as_served, explained, set_health, state, two_regions};
 use geo::PlaceTable;
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, State};
@@ -31,7 +31,7 @@ impl Fixture {
     }
 
     fn compile(&mut self) -> Published {
-        self.compiler.compile(&self.state, &self.places).unwrap()
+        self.compiler.compile(&as_served(&self.state), &self.places).unwrap()
     }
 
     fn steered<'p>(&self, published: &'p Published, name: &str) -> &'p Steered {

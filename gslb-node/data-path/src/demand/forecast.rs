@@ -5,13 +5,13 @@ use super::shift::{Shift, country_code};
 use super::tally::Tally;
 use gslb_api::Forecast;
 use gslb_api::{PoolForecast, RegionLoad};
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::collections::BTreeMap;
 
 const NAMES_WITH_POOLS_MAX: usize = 20;
 
 /// Forecasts how the measured demand moves when the state changes from `now` to `after`.
-pub fn forecast(tally: &Tally, now: &State, after: &State) -> Forecast {
+pub fn forecast(tally: &Tally, now: &ServedState, after: &ServedState) -> Forecast {
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
     for (name, client, rate) in tally.direct_lines() {
@@ -78,11 +78,11 @@ mod tests {
     use super::*;
     use crate::compile::{Compiler, Steered};
     use crate::demand::{Flows, Sample};
-    use crate::tests::{explained, sampled_a_query, state, two_regions, with_override};
+    use crate::tests::{as_served, explained, sampled_a_query, state, two_regions, with_override};
     use geo::PlaceTable;
     use gslb_model::{DnsName, RegionId};
     use gslb_state::command::SetWeight;
-    use gslb_state::{Command, Drill, OverrideKind};
+    use gslb_state::{Command, Drill, OverrideKind, State};
     use std::sync::Arc;
 
     fn world() -> (State, Arc<PlaceTable>) {
@@ -120,7 +120,7 @@ mod tests {
         ];
         let mut tally = tally(&geoip, &seen);
         let drained = with_override(&now, "fra", OverrideKind::Drain);
-        let result = forecast(&tally, &now, &drained);
+        let result = forecast(&tally, &as_served(&now), &as_served(&drained));
         // Before the drain, region `fra` gets 50 queries: 30 from Germany, and half of the 40 that are steered by
         // weight. Queries for `gone.g.example` are ignored, because that name is not steered.
         assert_eq!((result.queries.round(), result.samples), (90.0, 16));
@@ -128,7 +128,7 @@ mod tests {
         let moved: Vec<_> = result.moved.iter().map(|(c, q)| (c.as_str(), q.round())).collect();
         assert_eq!(moved, [("--", 20.0), ("DE", 30.0)]);
         tally.add(tally.clone());
-        let both = forecast(&tally, &now, &drained);
+        let both = forecast(&tally, &as_served(&now), &as_served(&drained));
         assert_eq!((both.queries, load(&both, "iad").1), (180.0, 180.0));
     }
 
@@ -149,9 +149,13 @@ mod tests {
             sample.add(1, 40, &sampled);
             let sent = Tally::by_subnet_rule(&sample, &PlaceTable::empty(), &now).encode();
             let drained = with_override(&now, "iad", OverrideKind::Drain);
-            let result = forecast(&Tally::decode(&sent).unwrap(), &now, &drained);
+            let result =
+                forecast(&Tally::decode(&sent).unwrap(), &as_served(&now), &as_served(&drained));
             assert_eq!((load(&result, "fra"), load(&result, "iad")), ((30.0, 40.0), (10.0, 0.0)));
-            assert!(crate::outlook::moved(&drained)[0].names.contains(&&name), "{regions}");
+            assert!(
+                crate::outlook::moved(&as_served(&drained))[0].names.contains(&&name),
+                "{regions}"
+            );
         }
     }
 
@@ -187,7 +191,7 @@ mod tests {
         let mut half = now.clone();
         let drill = Drill::minimal(1, "fra".parse().unwrap(), None, 300);
         Arc::make_mut(&mut half.drills).running.insert(1, drill);
-        let result = forecast(&tally, &now, &half);
+        let result = forecast(&tally, &as_served(&now), &as_served(&half));
         assert_eq!((load(&result, "fra"), load(&result, "iad")), ((100.0, 30.0), (0.0, 70.0)));
     }
 
@@ -207,7 +211,11 @@ mod tests {
         let after = state.dry_run(Command::SetWeight(weight)).unwrap();
         for name in ["near.g.example", "*.any.g.example"] {
             for client in ["10.1.0.1", "10.2.0.1", "10.9.0.1", "2001:db8::1"] {
-                let both = forecast(&tally(&geoip, &[(name, client, 1)]), &state, &after);
+                let both = forecast(
+                    &tally(&geoip, &[(name, client, 1)]),
+                    &as_served(&state),
+                    &as_served(&after),
+                );
                 for (state, index) in [(&state, 0), (&after, 1)] {
                     let explained = explained(state, &geoip, name, client);
                     for region in explained.unwrap().regions {

@@ -4,7 +4,7 @@ use super::cells::Cells;
 use super::clients::ClientAnswers;
 use super::spread::{overloaded, spread};
 use crate::outlook::shortage::all_down_names;
-use crate::tests::{self, set_health, with_override};
+use crate::tests::{self, as_served, set_health, with_override};
 use gslb_state::{Checks, OverrideKind, State};
 use gslb_test_traffic::TrafficFile;
 use std::collections::BTreeSet;
@@ -82,7 +82,8 @@ fn only_the_resolved_name_of_a_pool_needs_addresses() {
     file.name("g.example", "lb");
     file.name("www.g.example", "lb");
     let state = tests::state(&file.finish());
-    let down = all_down_names(&state);
+    let served = as_served(&state);
+    let down = all_down_names(&served);
     let names = down.iter().flat_map(|down| &down.names).map(|name| name.name.to_string());
     assert_eq!(names.collect::<Vec<_>>(), ["g.example."]);
     assert_eq!(loads(&state), [1.0, 0.0]);

@@ -3,7 +3,7 @@
 use super::region_loss::{LossInputs, forecast_losses};
 use super::{Cells, Sample, Tally, forecast};
 use crate::compile::{Compiler, Steered};
-use crate::tests::{self, name, sampled_a_query, two_regions, with_override};
+use crate::tests::{self, as_served, name, sampled_a_query, two_regions, with_override};
 use geo::PlaceTable;
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Generation, OverrideKind, State};
@@ -59,7 +59,7 @@ fn followed_queries_move_with_the_outer_name_and_count_once() {
     // `www` gets 30 direct queries, and `eu` gets 20.
     let tally = tally(&now, &[("top", USA, 70), ("www", USA, 100), ("eu", USA, 120)]);
     assert_eq!([loads(&tally, &now), loads(&tally, &after)], [[120.0, 0.0], [20.0, 100.0]]);
-    let preview = forecast(&tally, &now, &after);
+    let preview = forecast(&tally, &as_served(&now), &as_served(&after));
     assert_eq!([preview.queries, preview.moved["US"]].map(f64::round), [120.0, 100.0]);
     assert_eq!(Cells::new(&tally, &now).shift(&now, &after).all.moved.round(), 100.0);
     let losses = forecast_losses(&now, &LossInputs { tally, ..LossInputs::default() });

@@ -4,7 +4,7 @@ use super::{ClientClass, Outlook, share_of};
 use crate::compile::{Cause, Group, Reason, Service, names_by_group};
 use geo::Continent;
 use gslb_model::{DnsName, Endpoint, EndpointId, PoolId, RegionId, SteeredName};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The largest growth of a region's share that counts as a rounding error.
@@ -40,7 +40,7 @@ pub struct Detour<'s> {
 type Detours<'s> = BTreeMap<(DetourEffect, Reason, &'s RegionId), Detour<'s>>;
 
 /// Returns the detours of the names that use one of `pools`, or of all names.
-pub fn detours<'s>(state: &'s State, pools: Option<&BTreeSet<PoolId>>) -> Vec<Detour<'s>> {
+pub fn detours<'s>(state: &'s ServedState, pools: Option<&BTreeSet<PoolId>>) -> Vec<Detour<'s>> {
     let mut affected = pools_with_avoided_paths(state);
     if affected.is_empty() {
         return Vec::new();

@@ -3,7 +3,7 @@
 use super::Outlook;
 use crate::compile::{Group, names_with_groups};
 use gslb_model::{DnsName, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::{Dial, State};
+use gslb_state::{Dial, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The way in which the clients of a name leave its active site.
@@ -16,7 +16,7 @@ pub enum Diversion {
 }
 
 /// Returns the names with manual failback whose clients a setting diverts from the active site.
-pub fn diverted(state: &State) -> BTreeMap<Diversion, BTreeSet<&DnsName>> {
+pub fn diverted(state: &ServedState) -> BTreeMap<Diversion, BTreeSet<&DnsName>> {
     let reduced = pools_with_reduced_site(state);
     if reduced.is_empty() {
         return BTreeMap::new();

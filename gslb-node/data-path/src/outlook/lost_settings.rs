@@ -6,7 +6,7 @@ use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
 use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
 use gslb_state::traffic::SiteRole;
-use gslb_state::{Dial, EndpointState, Feature, State};
+use gslb_state::{Dial, EndpointState, Feature, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The runtime settings that end with a new configuration.
@@ -23,7 +23,7 @@ pub struct LostSettings {
 }
 
 /// Returns the settings of `old` that no longer apply in `new`, which is the same state with a new configuration.
-pub fn lost_settings(old: &State, new: &State) -> LostSettings {
+pub fn lost_settings(old: &ServedState, new: &ServedState) -> LostSettings {
     // If several steps find a switch of the same name, the region from the last step counts.
     let mut lost = LostSettings::default();
     lost.add_changed_answers(old, new);

@@ -5,7 +5,7 @@ use crate::compile::pool_view::PoolView;
 use crate::compile::{Cause, Causes, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use gslb_model::{DnsName, PoolId, Region, RegionId};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(crate) fn baseline_state(state: &State) -> State {
 /// one that a client gets when everything is up and in service.
 ///
 /// A region with a runtime weight of 0 counts as out of service. Any other runtime weight leaves the region in service.
-pub fn moved(state: &State) -> Vec<Moved<'_>> {
+pub fn moved(state: &ServedState) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
     let mut losses: BTreeMap<&RegionId, Loss<'_>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {

@@ -4,7 +4,7 @@ use super::{ClientClass, Outlook, SampleClient};
 use crate::compile::names_by_group;
 use crate::compile::pool_view::Kind;
 use gslb_model::{DnsName, Target};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Smallest change in an address's share of a client's answers that counts as a move.
@@ -12,13 +12,13 @@ const SHARE_CHANGE_MIN: f64 = 0.01;
 
 /// Returns the names for which some client gets IPv6 addresses in `old`, but none in `new`. Both states must have the
 /// same configuration.
-pub fn names_losing_aaaa<'s>(old: &'s State, new: &State) -> BTreeSet<&'s DnsName> {
+pub fn names_losing_aaaa<'s>(old: &'s ServedState, new: &ServedState) -> BTreeSet<&'s DnsName> {
     changed_names(old, new, loses_aaaa)
 }
 
 /// Returns the names for which the share of some address differs by at least a percentage point between two states with
 /// the same configuration.
-pub fn names_moving<'s>(old: &'s State, new: &State) -> BTreeSet<&'s DnsName> {
+pub fn names_moving<'s>(old: &'s ServedState, new: &ServedState) -> BTreeSet<&'s DnsName> {
     changed_names(old, new, |before, after| {
         before.sample_ranks().iter().any(|class| class_moves(before, after, class))
     })

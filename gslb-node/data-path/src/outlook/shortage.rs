@@ -7,7 +7,7 @@ use crate::compile::{AllDownAnswer, Decider, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use geo::Selector;
 use gslb_model::{DnsName, Policy, PolicyId, PoolId, RegionId, SteeredName};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The names that share a pool and policy, while no region of that pool is up.
@@ -52,7 +52,7 @@ pub struct ShortTier<'s> {
 
 /// Returns the names whose pools have no region up. Skips a pool whose only region was taken out by an operator but is
 /// healthy and still served.
-pub fn all_down_names(state: &State) -> Vec<AllDownNames<'_>> {
+pub fn all_down_names(state: &ServedState) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
     groups.filter_map(|(group, names)| all_down_group(state, group, names)).collect()
 }
@@ -120,7 +120,7 @@ impl Outlook {
 
 /// Returns the clients whose fence has no region up. Skips rules that name no region of a pool, because these rules
 /// exclude their clients by design.
-pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
+pub fn fenced_clients(state: &ServedState) -> Vec<FencedClients<'_>> {
     if !state.config.policies.values().any(|policy| policy.has_fence()) {
         return Vec::new();
     }
@@ -159,7 +159,7 @@ pub fn fenced_clients(state: &State) -> Vec<FencedClients<'_>> {
 }
 
 /// Returns the failover tiers that have some endpoints up, but too few.
-pub fn short_tiers(state: &State) -> Vec<ShortTier<'_>> {
+pub fn short_tiers(state: &ServedState) -> Vec<ShortTier<'_>> {
     // Several groups can use a pool in the same way, which is examined only once.
     let mut uses: BTreeSet<(&PolicyId, &PoolId, bool)> = BTreeSet::new();
     for group in names_by_group(&state.config).into_keys() {
@@ -249,7 +249,7 @@ impl PoolHealth {
 }
 
 /// Returns the pools that are down while another pool of their group is up, and the idle standbys with a region down.
-pub fn bypassed_pools(state: &State) -> BTreeMap<&PoolId, BypassedPool<'_>> {
+pub fn bypassed_pools(state: &ServedState) -> BTreeMap<&PoolId, BypassedPool<'_>> {
     if state.config.names.values().all(|name| name.pools.is_empty()) {
         return BTreeMap::new();
     }
@@ -302,7 +302,7 @@ pub fn bypassed_pools(state: &State) -> BTreeMap<&PoolId, BypassedPool<'_>> {
 }
 
 /// Returns the pools that have a region down, but that all their names keep only as a standby.
-pub fn stopped_standbys(state: &State) -> BTreeSet<&PoolId> {
+pub fn stopped_standbys(state: &ServedState) -> BTreeSet<&PoolId> {
     let bypassed = bypassed_pools(state).into_iter();
     bypassed.filter(|(_, pool)| pool.is_standby).map(|(id, _)| id).collect()
 }
@@ -312,7 +312,7 @@ mod tests {
     use super::*;
     use crate::compile::pool_view::Kind;
     use crate::steer::Basis;
-    use crate::tests::{set_health, state, with_override};
+    use crate::tests::{as_served, set_health, state, with_override};
     use gslb_state::OverrideKind;
     use gslb_test_traffic::TrafficFile;
 
@@ -341,7 +341,7 @@ mod tests {
             let got = view.served_endpoints(0, Basis::AllOut, Kind::V4);
             let got: Vec<&str> = got.iter().map(|endpoint| endpoint.id.as_str()).collect();
             assert_eq!(got, expected, "{down:?}");
-            assert_eq!(!all_down_names(&state).is_empty(), is_reported, "{down:?}");
+            assert_eq!(!all_down_names(&as_served(&state)).is_empty(), is_reported, "{down:?}");
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group, names_by_group};
 use gslb_api::{StayingNames, StillGet};
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::{Dial, EndpointState, State, StateSource};
+use gslb_state::{Dial, EndpointState, ServedState, State, StateSource};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,13 +25,13 @@ struct Stay {
 }
 
 /// Returns the names whose clients cannot leave a region that was taken out, grouped by region, pool and answer.
-pub fn stuck_names(state: &State) -> Vec<StayingNames> {
+pub fn stuck_names(state: &ServedState) -> Vec<StayingNames> {
     if !has_reducing_setting(state) {
         return Vec::new();
     }
 
     // Judge a drill by its full effect, also during its ramps.
-    let mut state = state.clone();
+    let mut state = State::clone(state);
     for drill in Arc::make_mut(&mut state.drills).running.values_mut() {
         drill.keep = 0;
     }
@@ -319,7 +319,7 @@ fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::tests::{state, with_override};
+    use crate::tests::{as_served, state, with_override};
     use gslb_state::command::PutConfig;
     use gslb_state::{Command, Drill, Generation, OverrideKind, RuntimeWeight};
     use gslb_test_traffic::TrafficFile;
@@ -379,7 +379,7 @@ mod tests {
             (weighted, &format!("{still_up}, v4 RegionV6")),
             (drilled, still_up),
         ] {
-            let stuck = stuck_names(&state);
+            let stuck = stuck_names(&as_served(&state));
             assert!(stuck.iter().all(|entry| entry.region == fra));
             let lines =
                 Vec::from_iter(stuck.iter().map(|entry| format!("{} {:?}", entry.pool, entry.get)));
@@ -408,8 +408,9 @@ mod tests {
         let put = Command::PutConfig(PutConfig::new(state(&file.finish()).config));
         let before = State { generation: Generation::NEWEST, ..State::default() };
         let drained = with_override(&before.dry_run(put).unwrap(), "fra", OverrideKind::Drain);
-        let pools =
-            Vec::from_iter(stuck_names(&drained).into_iter().map(|entry| entry.pool.to_string()));
+        let pools = Vec::from_iter(
+            stuck_names(&as_served(&drained)).into_iter().map(|entry| entry.pool.to_string()),
+        );
         // The file declares that `to-away` is in fra, and nothing behind that alias moves.
         assert_eq!(pools, ["flat-lone", "lone", "to-away", "to-lone"]);
     }

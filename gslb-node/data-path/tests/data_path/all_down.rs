@@ -2,6 +2,7 @@
 
 use crate::ask::{Engine, Reply, ask};
 use crate::signed_world::{Signed, keys};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::Compiler;
@@ -87,7 +88,7 @@ impl World {
 
     fn compile(&mut self) {
         let geoip = Arc::new(PlaceTable::empty());
-        self.engine.published = self.compiler.compile(&self.state, &geoip).unwrap();
+        self.engine.published = self.compiler.compile(&as_served(&self.state), &geoip).unwrap();
     }
 
     fn fail(&mut self, since_ms: u64, endpoints: &[&str]) {
@@ -137,7 +138,8 @@ impl World {
         let asker = Asker::Source("203.0.113.1".parse().unwrap());
         let qname = name.parse().unwrap();
         let reason =
-            explain(&self.state, &geoip, &qname, asker, Kind::V4, Lookup::Table(&[])).unwrap();
+            explain(&as_served(&self.state), &geoip, &qname, asker, Kind::V4, Lookup::Table(&[]))
+                .unwrap();
         assert_eq!(reason.all_down.is_some(), expected_ede.is_some(), "{reason:?}");
         let fallback = reason.fallback.into_iter();
         let (pools, fixed): (Vec<_>, Vec<_>) =

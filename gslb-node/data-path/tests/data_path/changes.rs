@@ -3,7 +3,7 @@
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
-use crate::world::name;
+use crate::world::{as_served, name};
 use geo::PlaceTable;
 use gslb_data_path::answer::Disposition;
 use gslb_data_path::compile::{Compiler, Published, ZoneKeys};
@@ -147,7 +147,7 @@ impl Fixture {
     }
 
     pub(crate) fn compile(&mut self) -> Published {
-        self.compiler.compile(&self.state, &self.geoip).unwrap()
+        self.compiler.compile(&as_served(&self.state), &self.geoip).unwrap()
     }
 
     /// Compiles the state, and returns whether a query for `name` is answered with NOERROR.
@@ -225,7 +225,8 @@ impl Fixture {
     pub(crate) fn compare<'n>(&mut self, names: impl Iterator<Item = &'n str>) -> Published {
         let mut fresh = Compiler::new(2);
         fresh.set_keys(Arc::clone(&self.keys));
-        let (stepwise, whole) = (self.compile(), fresh.compile(&self.state, &self.geoip).unwrap());
+        let (stepwise, whole) =
+            (self.compile(), fresh.compile(&as_served(&self.state), &self.geoip).unwrap());
         let mut engines =
             [stepwise.clone(), whole].map(|published| Engine { published, ..Engine::new() });
         for name in names {

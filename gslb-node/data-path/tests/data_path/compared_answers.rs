@@ -1,7 +1,7 @@
 //! Tests that the comparison of two random states agrees with the responses of the answer engine.
 
 use crate::ask::Engine;
-use crate::world::name;
+use crate::world::{as_served, name};
 use geo::PlaceTable;
 use gslb_api::{AnswerChange, AnswerEffect};
 use gslb_data_path::compare::{compare_all_answers, compare_answers};
@@ -116,7 +116,8 @@ fn state(contents: &[Content]) -> Option<State> {
 }
 
 fn engine(state: &State) -> Engine {
-    let published = Compiler::new(1).compile(state, &Arc::new(PlaceTable::empty())).unwrap();
+    let published =
+        Compiler::new(1).compile(&as_served(state), &Arc::new(PlaceTable::empty())).unwrap();
     Engine { published, ..Engine::new() }
 }
 
@@ -163,9 +164,11 @@ fn check(old: &State, new: &State) -> Result<(), String> {
     let queries = OWNERS.iter().chain(&OTHERS).flat_map(|owner| TYPES.map(|qtype| (*owner, qtype)));
     let rates: QueryRates =
         queries.clone().map(|(owner, qtype)| (name(owner), qtype, 1.0)).collect();
-    let changes = compare_all_answers(old, new).with_rates(&rates).worst;
+    let changes = compare_all_answers(&as_served(old), &as_served(new)).with_rates(&rates).worst;
     let losses = |all: &[AnswerChange]| all.iter().filter(|one| one.is_loss_in_use()).count();
-    if losses(&compare_answers(old, new).with_rates(&rates).worst) != losses(&changes) {
+    if losses(&compare_answers(&as_served(old), &as_served(new)).with_rates(&rates).worst)
+        != losses(&changes)
+    {
         return Err("the two comparisons find different losses".to_owned());
     }
     let (mut first, mut second) = (engine(old), engine(new));

@@ -2,6 +2,7 @@
 
 use crate::ask::ask;
 use crate::live_zone::LiveZone;
+use crate::world::as_served;
 use gslb_data_path::outlook::names_losing_aaaa;
 use gslb_data_path::wire::code::rtype::{A, AAAA};
 use gslb_model::check;
@@ -135,8 +136,8 @@ fn unfinished_upgrade_keeps_the_old_answers_and_lists_the_names_that_lose_aaaa()
         zone.state = State { generation: Generation::FIFTEENTH, ..finished.clone() };
         zone.compile();
         zone.expect(AAAA, CLIENT, &[(old, 100)]);
-        assert_eq!(names_losing_aaaa(&zone.state, &finished).len(), 1);
-        assert!(names_losing_aaaa(&finished, &finished).is_empty());
+        assert_eq!(names_losing_aaaa(&as_served(&zone.state), &as_served(&finished)).len(), 1);
+        assert!(names_losing_aaaa(&as_served(&finished), &as_served(&finished)).is_empty());
         zone.state = finished;
         zone.compile();
         zone.expect(AAAA, CLIENT, &[("NODATA", 100)]);

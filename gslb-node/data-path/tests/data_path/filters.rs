@@ -1,6 +1,7 @@
 //! Tests of the filters that do more than order regions, such as `sticky`, `all` and `fence`.
 
 use crate::ask::{Engine, ask};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::Compiler;
 use gslb_data_path::wire::code::rtype;
@@ -74,7 +75,7 @@ impl World {
 
     fn compile(&mut self) {
         let geoip = Arc::new(PlaceTable::empty());
-        self.engine.published = self.compiler.compile(&self.state, &geoip).unwrap();
+        self.engine.published = self.compiler.compile(&as_served(&self.state), &geoip).unwrap();
     }
 
     fn fail(&mut self, endpoints: &[&str]) {

@@ -2,6 +2,7 @@
 
 use crate::ask::{Ask, Engine, ask};
 use crate::signed_world::{Signed, keys};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, names_by_group};
 use gslb_data_path::outlook::Outlook;
@@ -44,7 +45,8 @@ impl LiveZone {
     }
 
     pub(crate) fn compile(&mut self) {
-        self.engine.published = self.compiler.compile(&self.state, &self.geoip).unwrap();
+        self.engine.published =
+            self.compiler.compile(&as_served(&self.state), &self.geoip).unwrap();
     }
 
     /// Makes exactly these endpoints fail.

@@ -2,6 +2,7 @@
 
 use crate::ask::ask;
 use crate::live_zone::{BASE, LiveZone};
+use crate::world::as_served;
 use geo::Place;
 use gslb_data_path::compile::SigningLimit;
 use gslb_data_path::compile::explain::{Asker, Lookup, explain};
@@ -85,14 +86,14 @@ fn failed_pool_passes_its_share_on_and_predictions_agree() {
             .map(|(it, share)| ((*it).to_owned(), *share));
         assert!(predicted.eq(answered), "{failed}");
         assert_eq!(
-            all_down_names(&zone.state).len(),
+            all_down_names(&as_served(&zone.state)).len(),
             usize::from(expected[0].0 == "NODATA"),
             "{failed}"
         );
     }
     zone.fail("g1 s1");
-    let bypassed =
-        bypassed_pools(&zone.state).into_iter().map(|(id, it)| (id.as_str(), it.is_standby));
+    let served = as_served(&zone.state);
+    let bypassed = bypassed_pools(&served).into_iter().map(|(id, it)| (id.as_str(), it.is_standby));
     assert_eq!(Vec::from_iter(bypassed), [("green", false), ("spare", true)]);
 }
 
@@ -141,7 +142,7 @@ fn other_sources_never_get_private_addresses() {
         let health =
             failed.split_whitespace().map(|id| (id.parse().unwrap(), Health::new(false, 1)));
         Arc::make_mut(&mut zone.state.health).agreed = health.collect();
-        zone.engine.published = zone.compiler.update(&zone.state, &zone.geoip).unwrap();
+        zone.engine.published = zone.compiler.update(&as_served(&zone.state), &zone.geoip).unwrap();
         // Before all answers are signed, other signed answers stand in for them.
         for limit in [SigningLimit::Signatures(0), SigningLimit::Outdated, SigningLimit::All] {
             zone.compiler.sign(&mut zone.engine.published, limit).unwrap();
@@ -188,7 +189,7 @@ fn fenced_clients_get_only_pools_that_are_healthy_inside_the_fence() {
         r#"{ pool = "green", weight = 9 }, { pool = "blue", weight = 1 }"#,
     ));
     zone.fail("b1");
-    assert_eq!(fenced_clients(&zone.state)[0].pool.as_str(), "blue");
+    assert_eq!(fenced_clients(&as_served(&zone.state))[0].pool.as_str(), "blue");
 }
 
 #[test]
@@ -209,8 +210,15 @@ fn sticky_clients_keep_their_pool_independently_of_their_region() {
         let asker =
             Asker::Prefix { subnet: client.parse().unwrap(), resolver: zone.engine.meta.source };
         let name = "www.z.example".parse().unwrap();
-        let explained =
-            explain(&zone.state, &zone.geoip, &name, asker, Kind::V4, Lookup::Table(&[])).unwrap();
+        let explained = explain(
+            &as_served(&zone.state),
+            &zone.geoip,
+            &name,
+            asker,
+            Kind::V4,
+            Lookup::Table(&[]),
+        )
+        .unwrap();
         assert_eq!(explained.pool == "green", answer == GREEN);
         assert_eq!(
             (explained.scope, zone.engine.ask(&ask("www.z.example", A).subnet(client)).scope()),

@@ -3,6 +3,7 @@
 //! allows.
 
 use crate::signed_world::{Signed, keys};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::document;
@@ -82,7 +83,7 @@ pub(crate) fn published(regions: u8) -> Published {
         .insert(1, Drill::minimal(1, "r1".parse().unwrap(), None, 500));
     let mut compiler = Compiler::new(1);
     compiler.set_keys(keys("z.example", Signed::Plainly));
-    let published = compiler.compile(&state, &Arc::new(PlaceTable::empty())).unwrap();
+    let published = compiler.compile(&as_served(&state), &Arc::new(PlaceTable::empty())).unwrap();
     let ranked = published.steered.iter().filter(|steered| steered.table.ranked().is_some());
     assert_eq!(ranked.count(), RANKED.len());
     published

@@ -3,6 +3,7 @@
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, Published};
 use gslb_model::document;
@@ -47,7 +48,7 @@ fn published(state: &State, is_signed: bool) -> Published {
     if is_signed {
         compiler.set_keys(keys("z.example", Signed::Plainly));
     }
-    compiler.compile(state, &Arc::new(PlaceTable::empty())).unwrap()
+    compiler.compile(&as_served(state), &Arc::new(PlaceTable::empty())).unwrap()
 }
 
 #[test]

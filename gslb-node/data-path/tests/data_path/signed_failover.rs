@@ -2,6 +2,7 @@
 
 use crate::ask::{Engine, ask};
 use crate::signed_world::{Signed, keys};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, Sign, SigningBacklog, SigningLimit, Steered, ZoneKeys};
 use gslb_model::{DnsName, document};
@@ -70,7 +71,7 @@ impl Zone {
         let mut compiler = Compiler::new(1);
         compiler.set_keys(Arc::new(keys));
         let (state, places) = (State { config, ..State::default() }, Arc::new(PlaceTable::empty()));
-        let published = compiler.compile(&state, &places).unwrap();
+        let published = compiler.compile(&as_served(&state), &places).unwrap();
         Self {
             state,
             compiler,
@@ -83,7 +84,7 @@ impl Zone {
     fn set_health(&mut self, region: &str, endpoints: RangeInclusive<u8>, up: bool) {
         let health = |n| (format!("{region}{n}").parse().unwrap(), Health::new(up, 1));
         Arc::make_mut(&mut self.state.health).agreed.extend(endpoints.map(health));
-        self.engine.published = self.compiler.update(&self.state, &self.geoip).unwrap();
+        self.engine.published = self.compiler.update(&as_served(&self.state), &self.geoip).unwrap();
     }
 
     /// Signs as many answers as `limit` allows, and returns the number of new signatures.

@@ -1,5 +1,6 @@
 //! A signed test zone with fake signatures. Real signatures are validated by resolvers in the end-to-end tests.
 
+use super::world::as_served;
 use geo::PlaceTable;
 use gslb_data_path::compile::signing::{Cds, KeptKey, OtherKey, SecondKey};
 use gslb_data_path::compile::{Compiler, Published, Sign, ZoneKey, ZoneKeys};
@@ -87,8 +88,8 @@ pub(crate) fn signed_after(how: Signed, change: impl FnOnce(State) -> State) -> 
     compiler.set_keys(keys("z.example", how));
     let state = State { config, ..State::default() };
     let geoip = Arc::new(PlaceTable::empty());
-    compiler.compile(&state, &geoip).unwrap();
-    compiler.compile(&change(state), &geoip).unwrap()
+    compiler.compile(&as_served(&state), &geoip).unwrap();
+    compiler.compile(&as_served(&change(state)), &geoip).unwrap()
 }
 
 fn kept_keys() -> Vec<KeptKey> {

@@ -2,6 +2,7 @@
 //! reports the real answers.
 
 use crate::ask::{Engine, ask};
+use crate::world::as_served;
 use geo::PlaceTable;
 use gslb_api::Explanation;
 use gslb_data_path::compile::Compiler;
@@ -68,7 +69,7 @@ impl World {
         let state = State { generation: Generation::NEWEST, ..State::default() };
         let (state, mut engine) = (state.dry_run(&put).unwrap(), Engine::new());
         let geoip = Arc::new(PlaceTable::empty());
-        engine.published = Compiler::new(1).compile(&state, &geoip).unwrap();
+        engine.published = Compiler::new(1).compile(&as_served(&state), &geoip).unwrap();
         Self { state, engine }
     }
 
@@ -85,7 +86,7 @@ impl World {
             Asker::Prefix { subnet: client.parse().unwrap(), resolver: self.engine.meta.source };
         let name = format!("{name}.s.example").parse().unwrap();
         let geoip = Arc::new(PlaceTable::empty());
-        explain(&self.state, &geoip, &name, asker, kind, Lookup::Table(&[])).unwrap()
+        explain(&as_served(&self.state), &geoip, &name, asker, kind, Lookup::Table(&[])).unwrap()
     }
 }
 

@@ -8,6 +8,7 @@ use gslb_data_path::compile::{
 use gslb_data_path::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::{DnsName, Zone, zone};
+use gslb_state::{ServedState, State};
 use std::sync::{Arc, LazyLock};
 
 const EXAMPLE: &str = "
@@ -257,4 +258,9 @@ fn all_down() -> TableAndBodies {
     table.push_row(&[WeightedAnswer { region, aaaa_region: region, weight: 1, answers }]).unwrap();
     table.set_ede(AllDownAnswer::Nodata.ede());
     (table.finish(), AnswerBodies::default())
+}
+
+/// Returns `state` as a node serves it that has nothing to add.
+pub(crate) fn as_served(state: &State) -> ServedState {
+    ServedState::without_additions(state.clone())
 }

@@ -9,7 +9,7 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, name::encoded_length};
 use gslb_model::{Config, DnsName};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl Engine {
     ) -> Result<Self> {
         let (served, missing) = copies.served(config);
         let state = State { config: Arc::clone(&served), history, ..State::default() };
-        let published = Compiler::new(0).compile(&state, places);
+        let published = Compiler::new(0).compile(&ServedState::without_additions(state), places);
         let published = published.map_err(|error| CtlError::Usage(error.to_string()))?;
         Ok(Self {
             regions: published.regions.iter().map(|id| (Arc::from(&**id), 0)).collect(),

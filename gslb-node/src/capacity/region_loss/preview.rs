@@ -7,7 +7,7 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::region_loss::{
     LossInputs, forecast_losses, new_single_region_pools, worsened_case,
 };
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -17,7 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Capacity {
     /// Adds the effect of a change on the forecast to `plan`. The caller must hold no turn that a change waits for.
-    pub(crate) async fn preview_region_loss(&self, states: [State; 2], plan: &mut PlanReply) {
+    pub(crate) async fn preview_region_loss(&self, states: [ServedState; 2], plan: &mut PlanReply) {
         let unknown = |cause| format!("the effect on losing a region is unknown: {cause}");
         let latest = match self.latest_forecast() {
             Ok(latest) => latest,
@@ -40,7 +40,7 @@ impl Capacity {
 }
 
 /// Returns the case that a change makes worse, and the notes for the preview.
-fn compare(states: &[State; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<String>) {
+fn compare(states: &[ServedState; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<String>) {
     let [now, after] = states.each_ref().map(|state| forecast_losses(state, inputs));
     let worsened = worsened_case(&now, &after);
     let mut notes = Vec::from_iter(worsened.as_ref().map(describe));

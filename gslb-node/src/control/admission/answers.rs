@@ -20,7 +20,7 @@ use gslb_model::check::opened_pools;
 use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Risk, Rule};
-use gslb_state::{Feature, State};
+use gslb_state::{Feature, ServedState, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ const DEMAND_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long after an apply its undo may remove the names that the apply added, in ms.
 const RECENT_APPLY_MS: u64 = 3_600_000;
 
-type Compare = fn(&State, &State) -> Comparison;
+type Compare = fn(&ServedState, &ServedState) -> Comparison;
 
 /// Finds the names and answers in use that a change would lose. For a preview, also reports all other changed answers.
 pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
@@ -109,18 +109,13 @@ struct Impact {
 }
 
 async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact> {
-    let old = Arc::clone(&case.before);
-    let mut new = case.after.clone().unwrap_or_else(|| State::clone(&old));
+    let old = case.before.clone();
+    let mut new = case.after.clone().unwrap_or_else(|| old.clone());
     let nodes = NodeHosts::new(&changes.context, &old, changes.features.dns.addresses());
     let is_config = case.put().is_some();
     let work = move || {
         if is_config {
-            // An endpoint that waits for its first verdict, or fails it, can be served at any time.
-            new = State { health: Arc::clone(&old.health), ..new }
-                .with_health_reconciled(&old.config);
-            // An endpoint that waits for a new host name follows it as soon as it resolves.
-            Arc::make_mut(&mut new.previous_targets)
-                .retain(|id, _| old.previous_targets.contains_key(id));
+            new = new.derive(|new| without_waiting_endpoints(&old, new));
         }
         let mut comparison = how(&old, &new);
         comparison.check_name_servers(&old, &new, |host| nodes.contains(host));
@@ -145,6 +140,16 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
         Impact { comparison, rates, answers, removal }
     };
     case.compute(rate).await
+}
+
+/// Returns the state `new` as if the endpoints that its configuration adds or changes had finished waiting.
+fn without_waiting_endpoints(old: &State, new: &State) -> State {
+    // An endpoint that waits for its first verdict, or fails it, can be served at any time.
+    let with_old_health = State { health: Arc::clone(&old.health), ..new.clone() };
+    let mut new = with_old_health.with_health_reconciled(&old.config);
+    // An endpoint that waits for a new host name follows it as soon as it resolves.
+    Arc::make_mut(&mut new.previous_targets).retain(|id, _| old.previous_targets.contains_key(id));
+    new
 }
 
 /// Returns whether a revert may remove names without acceptance.

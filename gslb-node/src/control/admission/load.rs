@@ -8,7 +8,7 @@ use crate::control::changes::Changes;
 use gslb_data_path::demand::{Cells, capacities};
 use gslb_state::drill::{StartDrill, Test};
 use gslb_state::safety::Risk;
-use gslb_state::{Command, RefusalCode};
+use gslb_state::{Command, RefusalCode, State};
 
 pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result<()> {
     let applies =
@@ -35,7 +35,8 @@ pub(super) async fn check_abort_condition(changes: &Changes, case: &mut Case) ->
     if let Command::StartDrill(StartDrill { abort_if: Some(condition), .. }) = &case.command
         && condition.tests().iter().any(|test| matches!(test, Test::Share(..)))
         && let Some([_, after]) = case.settled()
-        && let Projection { shares, is_measured } = changes.features.capacity.project(after).await?
+        && let Projection { shares, is_measured } =
+            changes.features.capacity.project(State::clone(&after)).await?
         && let Some(mut reason) = exceeded_share(condition.tests(), &shares)
     {
         if !is_measured {

@@ -78,7 +78,7 @@ const CHECKS: [Check; 13] = [
 /// A proposed change, and the results of its checks.
 pub(crate) struct Case {
     pub(crate) operator: Operator,
-    pub(crate) before: Arc<State>,
+    pub(crate) before: ServedState,
     /// The proposal for the Raft log. The checks fill in its `details`.
     pub(crate) proposal: Proposal,
     /// The command of `proposal`. For an undo, this is the command that reverses the earlier change.
@@ -90,7 +90,7 @@ pub(crate) struct Case {
     /// trial.
     pub(crate) turn: Option<Turn>,
     /// The resulting state, if the change can be applied.
-    pub(crate) after: Option<State>,
+    pub(crate) after: Option<ServedState>,
     /// The notes and reports of the checks.
     pub(crate) report: ConfigApplied,
     /// The rights that the caller of a preview lacks.
@@ -114,12 +114,7 @@ pub(crate) async fn propose(
 }
 
 impl Case {
-    pub(crate) fn new(before: ServedState, proposal: Proposal, operator: Operator) -> Self {
-        Self::for_log(before.into(), proposal, operator)
-    }
-
-    /// Prepares a change of the configuration or the formats, which only a quorum makes and which starts from the log.
-    pub(crate) fn for_log(before: Arc<State>, mut proposal: Proposal, operator: Operator) -> Self {
+    pub(crate) fn new(before: ServedState, mut proposal: Proposal, operator: Operator) -> Self {
         let command = proposal.command.clone();
         if let Some(accepted) = &operator.accepted {
             proposal.details.accepted.clone_from(&accepted.risks);
@@ -140,6 +135,12 @@ impl Case {
             is_urgent: false,
             findings,
         }
+    }
+
+    /// Prepares a change of the configuration or the formats.
+    pub(crate) fn for_log(before: Arc<State>, proposal: Proposal, operator: Operator) -> Self {
+        // Only a quorum makes such a change, and it starts from the log.
+        Self::new(ServedState::without_additions(before), proposal, operator)
     }
 
     /// Runs all checks. Fails only if the request itself is not allowed; other problems become findings.
@@ -181,7 +182,11 @@ impl Case {
             && let Ok(now) = cluster.linearizable().await
             && now.revision() > self.before.revision()
         {
-            (self.before, self.after, self.findings, self.warning) = (now, None, Vec::new(), None);
+            // The checks run again on the state that the leader has confirmed.
+            self.before = ServedState::without_additions(now);
+            self.after = None;
+            self.findings.clear();
+            self.warning = None;
             self.report.notes.truncate(earlier_notes);
             self.admit(changes).await?;
         }
@@ -239,7 +244,7 @@ impl Case {
     }
 
     /// Returns the states before and after the change has taken full effect.
-    pub(crate) fn settled(&self) -> Option<[State; 2]> {
+    pub(crate) fn settled(&self) -> Option<[ServedState; 2]> {
         Some(settled(&self.before, self.after.as_ref()?, &self.command))
     }
 
@@ -307,7 +312,9 @@ impl Case {
             Err(refusal) if self.is_preview() => self.block(refusal.into()),
             checked => return Ok(checked?),
         }
-        Arc::make_mut(&mut self.before).set_pending_rollback(self.proposal.app(), None);
+        self.before.edit(|state| {
+            state.set_pending_rollback(self.proposal.app(), None);
+        });
         self.proposal.details.rollback = None;
         Ok(())
     }
@@ -346,18 +353,27 @@ impl Case {
     }
 
     /// Rehearses the change as its caller, or without limits if the caller may only preview it.
-    async fn rehearse(&self, changes: &Changes) -> Result<Result<(State, Vec<Violation>), Reply>> {
+    async fn rehearse(
+        &self,
+        changes: &Changes,
+    ) -> Result<Result<(ServedState, Vec<Violation>), Reply>> {
         let (state, principal, may_change) =
-            (Arc::clone(&self.before), self.operator.principal.clone(), self.forbidden.is_none());
+            (self.before.clone(), self.operator.principal.clone(), self.forbidden.is_none());
         let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
         let own_verdicts = self.is_emergency.then(|| changes.features.probes.board.verdicts());
         let work = move || {
             let by =
                 Sender { name: &principal.name, caller: may_change.then_some(&principal.caller) };
-            match own_verdicts {
-                Some(own) => state.rehearse_emergency(by, &proposal, now_ms(&state), &own),
-                None => state.rehearse(by, &proposal, now_ms(&state)),
-            }
+            let mut violations = Vec::new();
+            let after = state.try_derive(|state| {
+                let (after, found) = match own_verdicts {
+                    Some(own) => state.rehearse_emergency(by, &proposal, now_ms(state), &own)?,
+                    None => state.rehearse(by, &proposal, now_ms(state))?,
+                };
+                violations = found;
+                Ok(after)
+            });
+            after.map(|after| (after, violations))
         };
         self.compute(work).await
     }
@@ -372,7 +388,12 @@ impl Case {
         let purpose = if self.is_preview() { Purpose::Preview } else { Purpose::Commit };
         let next = self.after.clone().filter(|_| self.is_preview());
         let tried = match next.and_then(|next| {
-            LargeChange::from_config_change(&self.before, next, &self.proposal, purpose)
+            LargeChange::from_config_change(
+                &self.before,
+                State::clone(&next),
+                &self.proposal,
+                purpose,
+            )
         }) {
             _ if self.refused().is_some() => Ok(()),
             Some(change) => changes.features.trial_runner.try_change(change).await,

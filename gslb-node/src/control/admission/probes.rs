@@ -14,7 +14,7 @@ use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::health::FirstProbes;
 use gslb_state::hosts::NewHosts;
 use gslb_state::safety::{Risk, Rule};
-use gslb_state::{Command, Feature, State};
+use gslb_state::{Command, Feature, ServedState, State};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -75,7 +75,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     // An operator may have drained a region during the probes.
     let now = context.cluster.state();
     if mode == Mode::Commit && now.config_index == case.before.config_index {
-        case.before = now;
+        // A configuration starts from the log, as in `Case::for_log`.
+        case.before = ServedState::without_additions(now);
     }
     Ok(())
 }

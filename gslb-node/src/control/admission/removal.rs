@@ -45,7 +45,7 @@ pub(super) fn removal(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::tests::test_node::{as_served, declared};
     use gslb_data_path::compare::compare_names;
     use gslb_state::State;
     use gslb_test_traffic::TrafficFile;
@@ -66,7 +66,7 @@ mod tests {
     }
 
     fn removed(old: &State, new: &State) -> Vec<(DnsName, DnsName)> {
-        compare_names(old, new).removed_names().to_vec()
+        compare_names(&as_served(old), &as_served(new)).removed_names().to_vec()
     }
 
     fn removal_with_rates(old: &State, new: &State, rates: &[(&str, f64)]) -> Removal {

@@ -21,7 +21,7 @@ use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId};
 use gslb_state::command::AddressAction;
-use gslb_state::{Command, Override, OverrideKind, OverrideTarget, Revision, State};
+use gslb_state::{Command, Override, OverrideKind, OverrideTarget, Revision, ServedState, State};
 use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,7 +49,7 @@ impl Changes {
     /// region, an address or the mass-failure brake.
     pub(crate) async fn summary(
         &self,
-        before: Arc<State>,
+        before: ServedState,
         case: &Case,
         revision: Revision,
     ) -> Summary {
@@ -71,15 +71,20 @@ impl Changes {
     }
 
     /// Summarizes the effect that a command has on the state `before`.
-    pub(super) async fn summary_on(&self, before: Arc<State>, case: &Case) -> Summary {
+    pub(super) async fn summary_on(&self, before: ServedState, case: &Case) -> Summary {
         let (principal, proposal) = (case.operator.principal.clone(), case.proposal.clone());
         let region = affected_region(&before, &proposal.command);
-        let (now, command) = (before.without_slow_starts(), proposal.command.clone());
+        let (now, command) =
+            (before.derive(|state| state.without_slow_starts()), proposal.command.clone());
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let (after, _) = now.rehearse(principal.sender(), &proposal, now_ms(&now)).ok()?;
-                let [_, after] = settled(&now, &after, &proposal.command);
+                let rehearsed = now.try_derive(|state| {
+                    state
+                        .rehearse(principal.sender(), &proposal, now_ms(state))
+                        .map(|(after, _)| after)
+                });
+                let [_, after] = settled(&now, &rehearsed.ok()?, &proposal.command);
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }
         };
@@ -485,6 +490,7 @@ fn percent(part: f64) -> String {
 mod tests {
     use super::*;
     use crate::capacity::uniform::UniformDemand;
+    use crate::control::tests::test_node::as_served;
     use crate::control::tests::test_node::{declared, set_weight};
     use gslb_state::Generation;
     use gslb_state::command::{ClearOverride, PutConfig};
@@ -562,7 +568,7 @@ mod tests {
         let command = drain(OverrideTarget::Region("fra".parse().unwrap()));
         let after = state.dry_run(&command).unwrap();
         let region = "fra".parse().unwrap();
-        let stays = staying_after(&state, &after, Some(&region));
+        let stays = staying_after(&as_served(&state), &as_served(&after), Some(&region));
         assert_eq!(
             StayingNames::describe(&stays),
             ["clients of pool old (old.shop.example) stay on fra: no other region can take them"]

@@ -7,7 +7,6 @@ use crate::control::status::affected_names::format_names;
 use gslb_data_path::compare::{Destination, new_dead_ends};
 use gslb_model::record::rtype;
 use gslb_state::Command;
-use std::sync::Arc;
 
 /// Maximum number of destinations that the warning lists.
 const LISTED_MAX: usize = 3;
@@ -18,11 +17,12 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
     // The checks do not apply a command that moves no traffic, so that its commit stays fast.
     let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
     let unapplied = (is_unapplied && may_change_addresses(&case.command))
-        .then(|| (Arc::clone(&case.before), case.proposal.clone()));
+        .then(|| (case.before.clone(), case.proposal.clone()));
     let dead_ends = move || {
         let [before, after] = states.or_else(|| {
             let (before, proposal) = unapplied?;
-            Some(settled(&before, &before.dry_run(&proposal).ok()?, &proposal.command))
+            let after = before.try_derive(|state| state.dry_run(&proposal)).ok()?;
+            Some(settled(&before, &after, &proposal.command))
         })?;
         let found = new_dead_ends(&before, &after);
         let mut parts = Vec::from_iter(found.iter().take(LISTED_MAX).map(|(end, names)| {

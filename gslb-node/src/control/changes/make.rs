@@ -29,7 +29,7 @@ use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, St
 use gslb_consensus::raft::EmergencyRequest;
 use gslb_state::emergency::check_emergency_proposal;
 use gslb_state::safety::Risk;
-use gslb_state::{Command, Proposal, Revision, State};
+use gslb_state::{Command, Proposal, Revision, ServedState};
 use std::sync::Arc;
 
 /// Handles the operation `MakeChange`.
@@ -91,7 +91,7 @@ pub(crate) async fn emergency_change(
     let receipt = cluster.submit_emergency(request).await.map_err(api_error)?;
     let before = receipt.plan.before;
     let (summary, harm, static_note) = tokio::join!(
-        changes.summary_on(Arc::clone(&before), &case),
+        changes.summary_on(before.clone(), &case),
         changes.summaries.compute(find_harm(&case)),
         changes.static_note(Arc::clone(&before), &case.command)
     );
@@ -125,7 +125,7 @@ async fn ordinary_change(
         // The reply has the same fields as that of the first `set-weight --clear`.
         let state = changes.context.cluster.served_state();
         let case = Case::new(state.clone(), declared.proposal.clone(), operator);
-        let Summary { effect, stays, .. } = changes.summary_on(state.into(), &case).await;
+        let Summary { effect, stays, .. } = changes.summary_on(state, &case).await;
         return Ok(Json(Applied { effect, stays, ..declared.into_applied() }));
     }
 
@@ -161,7 +161,7 @@ async fn commit_change(
     let (revision, id) = case.commit(changes).await?;
     case.report.notes.extend(split_note(&changes.context));
     let (summary, harm, static_note) = tokio::join!(
-        changes.summary(before.into(), &case, revision),
+        changes.summary(before, &case, revision),
         changes.summaries.compute(find_harm(&case)),
         changes.static_note(Arc::clone(&case.before), &case.command)
     );
@@ -217,12 +217,20 @@ pub(crate) fn proposal(changes: &Changes, request: &ChangeRequest) -> Result<Pro
 }
 
 /// Returns the notes for the caller of `command`, which turns `state` into `after`.
-pub(crate) fn notes(state: &State, after: Option<&State>, command: &Command) -> Vec<String> {
+pub(crate) fn notes(
+    state: &ServedState,
+    after: Option<&ServedState>,
+    command: &Command,
+) -> Vec<String> {
     // A command without a result is refused or repeated, so it ends no override.
     let after = after.unwrap_or(state);
-    let of_overrides =
-        [override_notes, address_notes, failback_notes, diversion_notes, shift_notes]
-            .map(|notes| notes(state, after, command));
+    let of_overrides = [
+        override_notes(state, after, command),
+        address_notes(state, after, command),
+        failback_notes(state, after, command),
+        diversion_notes(state, after, command),
+        shift_notes(state, after, command),
+    ];
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
     let of_forcing = [permanent_notes(state, after), switched_notes(state, after)];
     let of_time = time_notes(state.time_ms, state.calendar_ms(state.time_ms));

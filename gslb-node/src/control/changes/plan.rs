@@ -81,13 +81,13 @@ async fn preview(
     let now = cluster.served_state();
     let mut case = Case::new(now.clone(), proposal, operator);
     if let Some(command) = prerequisite {
-        case.before = Arc::new(now.dry_run(command)?);
+        case.before = now.try_derive(|state| state.dry_run(command))?;
     }
     (case.params.plan, case.is_emergency, case.is_urgent) =
         (true, is_emergency, request.is_emergency());
     case.admit(changes).await?;
     // The notes and the settings include the effect of the prerequisite.
-    case.before = Arc::clone(&now);
+    case.before = now.clone();
     let (mut plan, command) = (verdict(&case)?, &case.command);
     if is_emergency {
         // Check the limits of emergency changes. Every role may preview a change, so use the rights of the node.

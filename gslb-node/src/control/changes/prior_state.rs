@@ -4,7 +4,7 @@
 
 use super::Changes;
 use crate::control::admission::Case;
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, ServedState, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -19,11 +19,12 @@ impl Changes {
     /// `seen` is the state of this node before it sent the proposal.
     pub(crate) async fn prior_state(
         &self,
-        seen: Arc<State>,
+        seen: ServedState,
         case: &Case,
         revision: Revision,
-    ) -> Option<Arc<State>> {
-        let latest = self.context.cluster.state();
+    ) -> Option<ServedState> {
+        // The command was applied to the committed state.
+        let latest = ServedState::without_additions(self.context.cluster.state());
         let prior = if latest.revision() < revision { latest } else { seen };
         if prior.history == revision.history && prior.index + 1 == revision.index {
             return Some(prior);
@@ -68,7 +69,7 @@ fn steer_alike(one: &State, other: &State) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::{Arc, Case};
+    use super::Case;
     use crate::context::Operator;
     use crate::control::tests::test_node::{TestNode, traffic_file};
     use gslb_consensus::raft::Origin;
@@ -95,18 +96,18 @@ mod tests {
     async fn summary_omitted_after_missed_steering_change() {
         let node = TestNode::start().await;
         node.request_ok("PUT", "/v1/config", &traffic_file()).await;
-        let stale = node.cluster.state();
+        let stale = node.cluster.served_state();
         let pool = stale.config.pools.keys().next().unwrap().to_string();
         let (missed, own) = (set_weight(Some(&pool), 20), set_weight(None, 50));
         node.control.features.context.commit(missed.clone(), Origin::new("ann")).await.unwrap();
-        let current = node.cluster.state();
+        let current = node.cluster.served_state();
         // Repeat the same weight change. This adds a revision after the state `current` but changes no answer, so
         // `current` is still usable for the summary.
         node.control.features.context.commit(missed, Origin::new("bob")).await.unwrap();
         let (revision, _) =
             node.control.features.context.commit(own.clone(), Origin::new("ann")).await.unwrap();
 
-        let own = Case::for_log(Arc::clone(&stale), own, Operator::leader());
+        let own = Case::new(stale.clone(), own, Operator::leader());
         let summary = node.control.changes.summary(stale, &own, revision).await;
         assert!(summary.effect.is_none() && summary.is_incomplete);
         let summary = node.control.changes.summary(current, &own, revision).await;

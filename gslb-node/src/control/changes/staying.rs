@@ -4,15 +4,15 @@
 use gslb_api::StayingNames;
 use gslb_data_path::outlook::stuck_names;
 use gslb_model::RegionId;
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 /// Returns the names that become stuck through a change, and all names that are stuck on `region`. A name is stuck if
 /// it stays on an out-of-service region because no other region can take its clients.
 pub(crate) fn staying_after(
-    before: &State,
-    after: &State,
+    before: &ServedState,
+    after: &ServedState,
     region: Option<&RegionId>,
 ) -> Vec<StayingNames> {
     let key = |it: &StayingNames| (it.region.clone(), it.pool.clone(), it.get, it.fenced.clone());

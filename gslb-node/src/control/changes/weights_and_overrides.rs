@@ -9,7 +9,9 @@ use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::document::units::format_ms;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, OverrideAddresses, OverrideApp, SetWeight};
-use gslb_state::{Command, EndpointState, Override, OverrideKind, OverrideTarget, State};
+use gslb_state::{
+    Command, EndpointState, Override, OverrideKind, OverrideTarget, ServedState, State,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -125,7 +127,7 @@ fn expiry_note(state: &State, set: &SetWeight) -> Option<String> {
 
 /// Returns notes for a caller that sets or clears an override. The notes name the overrides that end or remain in the
 /// resulting state `after`, and anything that limits the effect of the change.
-pub(crate) fn override_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
+pub(crate) fn override_notes(state: &ServedState, after: &State, command: &Command) -> Vec<String> {
     let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
         Command::ClearOverride(clear) => (&clear.target, "ends", None),
@@ -247,9 +249,11 @@ fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String>
 }
 
 /// Describes whether the failed endpoints of `target` are served once its override has ended.
-fn consequence_of_clear(state: &State, target: &OverrideTarget) -> String {
+fn consequence_of_clear(state: &ServedState, target: &OverrideTarget) -> String {
     let mut after = state.clone();
-    Arc::make_mut(&mut after.overrides).remove(target);
+    after.edit(|state| {
+        Arc::make_mut(&mut state.overrides).remove(target);
+    });
     let is_sick = |pool: &Pool, it: &Endpoint| {
         is_targeted(target, pool, it) && after.endpoint_state(pool, it).0 == EndpointState::Sick
     };
@@ -328,7 +332,7 @@ mod tests {
             let target = OverrideTarget::Region("fra".parse().unwrap());
             let forced = Override::anonymous(OverrideKind::ForceDown);
             Arc::make_mut(&mut state.overrides).insert(target.clone(), forced);
-            consequence_of_clear(&state, &target)
+            consequence_of_clear(&ServedState::without_additions(state), &target)
         };
         assert!(consequence("all", false).contains("are served for www.a.example"));
         assert!(consequence("all", true).contains("stay out"));

@@ -16,7 +16,7 @@ use gslb_api::{
 use gslb_data_path::outlook::{names_losing_aaaa, names_moving};
 use gslb_model::text::abbreviated_list;
 use gslb_state::command::{FinishUpgrade, SetGeneration};
-use gslb_state::{Command, Feature, Generation, RefusalCode, Reply, State};
+use gslb_state::{Command, Feature, Generation, RefusalCode, Reply, ServedState, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -69,14 +69,14 @@ pub(crate) async fn finish_upgrade(
     reply.degraded = likely_degraded(&state, &probes);
     let unverified = without_verdict(&state, &probes);
     let _turn = context.queues.turn(operator.principal.key()).await;
-    reply.changes = describe_changes(Arc::clone(&state), command.clone(), &reply.degraded).await?;
+    let mut case = Case::for_log(state, command.clone().into(), operator);
+    reply.changes = describe_changes(case.before.clone(), command, &reply.degraded).await?;
     reply.changes.extend((!unverified.is_empty()).then(|| format!(
         "No node can probe these endpoints, although their check passes elsewhere, so their clients will move to \
          passing endpoints, except under manual failback: {}. If they work, give them a monitor that they can \
          pass (see gslbctl health --probes).",
 abbreviated_list(&unverified, LISTED_MAX))));
     reply.degraded.extend(unverified);
-    let mut case = Case::for_log(state, command.into(), operator);
     case.params.plan = request.plan;
     if request.plan {
         case.admit(&changes).await?;
@@ -138,7 +138,7 @@ fn without_verdict(state: &State, probes: &[ProbeLine]) -> Vec<String> {
 
 /// Describes the rules that change, and the names and endpoints that these rules affect now.
 async fn describe_changes(
-    state: Arc<State>,
+    state: ServedState,
     command: Command,
     degraded: &[String],
 ) -> Result<Vec<String>> {
@@ -151,7 +151,7 @@ abbreviated_list(degraded, LISTED_MAX)
 ));
     }
     let work = move || {
-        let after = state.dry_run(command)?;
+        let after = state.try_derive(|state| state.dry_run(command))?;
         let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_MAX);
         lines.extend(
             (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA.")),

@@ -286,13 +286,13 @@ async fn describe(case: &mut Case) -> Result<()> {
 /// Returns the slow work that completes a report: the names that stay on a region that is out of service, and the
 /// changes by other users that are reverted.
 fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
-    let (before, after, command) =
-        (Arc::clone(&case.before), case.after.clone(), case.command.clone());
+    let (before, after, command) = (case.before.clone(), case.after.clone(), case.command.clone());
     let (actor, exported) = (case.operator.principal.name.clone(), case.params.exported.clone());
     let (mut reply, app, has_plan) =
         (case.report.clone(), case.params.app.clone(), case.params.plan);
     move || {
-        let after = after.or_else(|| before.dry_run_as(&actor, &command).ok());
+        let after =
+            after.or_else(|| before.try_derive(|state| state.dry_run_as(&actor, &command)).ok());
         let after = after.as_ref().unwrap_or(&before);
         reply.notes.extend(failover_notes(&before, after));
         if !matches!(command, Command::PutConfig(_)) {
@@ -301,11 +301,8 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
             if !has_plan {
                 reply.notes.extend(switched_notes(&before, after));
-                reply.notes.extend(
-                    [failback_notes, diversion_notes]
-                        .iter()
-                        .flat_map(|notes| notes(&before, after, &command)),
-                );
+                reply.notes.extend(failback_notes(&before, after, &command));
+                reply.notes.extend(diversion_notes(&before, after, &command));
             }
         }
         reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());

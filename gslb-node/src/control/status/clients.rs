@@ -34,7 +34,7 @@ use tokio::time::timeout;
 #[derive(Default)]
 pub(crate) struct CurrentAnswers {
     /// The served state.
-    pub(crate) state: Arc<State>,
+    pub(crate) state: ServedState,
     pub(crate) checks: Checks,
     /// Shares of the clients by the kind of answer that they get. `None` if there is no steered name.
     pub(crate) clients: Option<ClientsNow>,
@@ -55,10 +55,10 @@ pub(crate) struct CurrentAnswers {
 
 impl CurrentAnswers {
     /// Computes the answers from a state alone, assuming equal demand from every country.
-    pub(crate) fn from_state(state: &State) -> Self {
+    pub(crate) fn from_state(state: &ServedState) -> Self {
         let (own, cells, servfail) = Default::default();
         let inputs = Inputs {
-            served: Arc::new(state.clone()),
+            served: state.clone(),
             own_verdicts: own,
             cells,
             tally: None,
@@ -72,7 +72,7 @@ impl CurrentAnswers {
     pub(crate) fn of_app(&self, app: &AppId) -> Self {
         let names = self.state.apps.owners.names.iter().filter(|(_, owner)| *owner == app);
         let (state, checks) =
-            (Arc::new(with_only(&self.state, names.map(|(name, _)| name))), self.checks.clone());
+            (with_only(&self.state, names.map(|(name, _)| name)), self.checks.clone());
         let answers_for =
             |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &BTreeSet::new());
         let answers = answers_for(&Cells::uniform(&state));
@@ -102,7 +102,7 @@ impl CurrentAnswers {
 }
 
 struct Inputs {
-    served: Arc<State>,
+    served: ServedState,
     own_verdicts: BTreeMap<Subject, bool>,
     cells: Option<Arc<Cells>>,
     /// The demand from which `cells` was computed.
@@ -130,7 +130,7 @@ impl Inputs {
         last: Option<&CurrentAnswers>,
         uniform_demand: impl FnOnce(&State) -> Arc<Cells>,
     ) -> CurrentAnswers {
-        let state = Arc::clone(&self.served);
+        let state = self.served.clone();
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
         let current_cells =
             self.cells.clone().filter(|cells| cells.config == state.config_revision());
@@ -197,13 +197,13 @@ impl Clients {
         // Use this node's local probe results only while it has no quorum and therefore cannot commit them.
         let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
         let own = if lacks_quorum { probes.board.verdicts() } else { BTreeMap::new() };
-        let state = Arc::clone(&served);
+        let state = served.clone();
         let servfail = match serving.answers_servfail() {
             true => served.config.zones.keys().cloned().collect(),
             false => dnssec.keys.zones_without_key().into_iter().collect(),
         };
         let inputs = Inputs {
-            served: served.into(),
+            served,
             own_verdicts: own,
             cells,
             tally,

@@ -15,12 +15,12 @@ use crate::incidents::grouping::Incident;
 use gslb_api::IncidentLine;
 use gslb_data_path::outlook::stuck_names;
 use gslb_model::DnsName;
-use gslb_state::State;
+use gslb_state::ServedState;
 use gslb_state::history::RecentChanges;
 
 impl crate::Fuzzing {
     /// Returns the incidents, and the first line followed by the warnings that suggest a change or concern paths.
-    pub fn diagnose(state: &State) -> (Vec<IncidentLine>, Vec<String>) {
+    pub fn diagnose(state: &ServedState) -> (Vec<IncidentLine>, Vec<String>) {
         let (answers, now_ms) = (&CurrentAnswers::from_state(state), state.time_ms);
         let suspects = &Suspects::new(&mut RecentChanges::default(), answers, now_ms);
         let inputs = SummaryInputs {
@@ -56,7 +56,7 @@ impl crate::Fuzzing {
     }
 
     /// Returns the share of a name's clients that `status` counts as moved, in percent.
-    pub fn moved_percent(state: &State, name: &DnsName) -> f64 {
+    pub fn moved_percent(state: &ServedState, name: &DnsName) -> f64 {
         CurrentAnswers::from_state(&with_only(state, [name])).clients.map_or(0.0, |it| it.away)
     }
 }

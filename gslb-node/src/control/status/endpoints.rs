@@ -27,7 +27,7 @@ pub(crate) async fn health(
 ) -> Result<Json<HealthReply>> {
     let (effective, read) = context.read_served(params.consistency).await?;
     let answers = clients.current_answers(effective).await;
-    let state = &*answers.state;
+    let state = &answers.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
         name: state.nodes.get(node).map_or_else(|| format!("node {node}"), |r| r.name.clone()),
@@ -124,7 +124,7 @@ fn health_state(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> H
 }
 
 fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> EndpointHealth {
-    let state = &*answers.state;
+    let state = &answers.state;
     let reason = state.endpoint_state(pool, endpoint).1;
     let committed = state.health.agreed.get(&endpoint.id);
     // Find out when the endpoint's state was forced. For a drill, use the time of its last step. Otherwise use the time
@@ -156,7 +156,7 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
 ///
 /// `own` holds this node's probes, which show whether an endpoint is recovering.
 pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec<DownEndpoint> {
-    let state = &*answers.state;
+    let state = &answers.state;
     let remarks = Remarks::new(own);
     let reason = |id: &EndpointId| {
         let probes = remarks.probes(id);

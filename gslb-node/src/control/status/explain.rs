@@ -20,7 +20,7 @@ use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::document::input::Address;
 use gslb_model::zone::write::presentation;
 use gslb_model::{Config, DnsName, Filter, RecordRef, RegionId, Zone};
-use gslb_state::{Override, OverrideKind, OverrideTarget, State};
+use gslb_state::{Override, OverrideKind, OverrideTarget, ServedState, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -86,14 +86,14 @@ pub(crate) async fn explain(
     Ok(Json(reply))
 }
 
-fn served_state(features: &Features) -> Arc<State> {
-    features.serving.fallback.filter(&features.context.cluster.served_state())
+fn served_state(features: &Features) -> ServedState {
+    features.serving.fallback.filter_served(&features.context.cluster.served_state())
 }
 
 /// Returns the state from which this node answers, with the region `assumed_down` forced down.
-fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<State> {
-    let served = served_state(features);
-    let state = Arc::new(State { config: served.served_config(), ..(*served).clone() });
+fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> ServedState {
+    let mut state = served_state(features);
+    state.edit(|state| state.config = state.served_config());
     let Some(region) = assumed_down else { return state };
     // This replaces any override of the region, and takes precedence over its probes.
     let assumed = Override {
@@ -102,10 +102,11 @@ fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> Arc<
         changed: state.revision(),
         ..Override::anonymous(OverrideKind::ForceDown)
     };
-    let mut state = Arc::unwrap_or_clone(state);
-    Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);
-    state.update_single_sites();
-    Arc::new(state)
+    state.edit(|state| {
+        Arc::make_mut(&mut state.overrides).insert(OverrideTarget::Region(region.clone()), assumed);
+        state.update_single_sites();
+    });
+    state
 }
 
 fn parse_region(features: &Features, text: &str) -> Result<RegionId> {
@@ -170,7 +171,7 @@ fn chain_summary(
 
 fn build_reply(
     features: &Features,
-    state: &State,
+    state: &ServedState,
     alias: &DnsName,
     (client, subnet): (IpAddr, Asker),
     resolver: Option<IpAddr>,

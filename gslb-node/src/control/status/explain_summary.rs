@@ -198,6 +198,7 @@ fn fence_reason(decision: &Explanation) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::control::tests::test_node::as_served;
     use crate::control::tests::test_node::declared;
     use geo::PlaceTable;
     use gslb_data_path::compile::explain::{Asker, Lookup, explain};
@@ -226,7 +227,8 @@ mod tests {
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), addresses);
         let (geoip, name) = (Arc::new(PlaceTable::empty()), "www.a.example".parse().unwrap());
         let client = Asker::Source("10.0.0.1".parse().unwrap());
-        let decision = explain(&state, &geoip, &name, client, kind, Lookup::Table(&[])).unwrap();
+        let decision =
+            explain(&as_served(&state), &geoip, &name, client, kind, Lookup::Table(&[])).unwrap();
         summary(&state, &decision, rtype)
     }
 

@@ -10,14 +10,16 @@ use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, p
 use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::{DnsName, Pool, PoolEntry, PoolId, RegionId, SteeredName, Target};
-use gslb_state::{CheckResult, Checks, EndpointState, State, StateSource, shifted_groups};
+use gslb_state::{
+    CheckResult, Checks, EndpointState, ServedState, State, StateSource, shifted_groups,
+};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// Maximum number of answers that are listed for a name or pool.
 const ANSWERS_LISTED_MAX: usize = 16;
 
 pub(super) struct Inputs<'a> {
-    pub(super) state: &'a State,
+    pub(super) state: &'a ServedState,
     pub(super) checks: &'a Checks,
     pub(super) uniform: &'a Cells,
     pub(super) measured: &'a Cells,
@@ -355,7 +357,7 @@ mod tests {
     fn statuses_in(state: &State, zone_failure: Option<&str>) -> Statuses {
         let rates = [("www.g.example", 3.0), ("api.g.example", 2.0)];
         let inputs = Inputs {
-            state,
+            state: &ServedState::without_additions(state.clone()),
             checks: &Checks::from_state(state),
             uniform: &Cells::uniform(state),
             measured: &Cells::default(),

@@ -80,7 +80,7 @@ impl Listing {
         let (revision, complete) = (effective.revision(), demand.is_complete);
         let answers = clients.current_answers(effective).await;
         let work = move || {
-            let (state, outdated) = (&*answers.state, Cells::default());
+            let (state, outdated) = (&answers.state, Cells::default());
             let is_current = demand.cells.config == state.config_revision();
             let inputs = Inputs {
                 state,

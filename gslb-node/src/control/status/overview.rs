@@ -72,7 +72,7 @@ pub(crate) async fn status(
     let failed_copies = failed_copies.await.map_err(ApiError::internal)?;
     let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
     let balancers = by_region(&answers.state, &balancer_probes);
-    let (state, regions) = (&*answers.state, regions(&answers, &nodes, &balancers));
+    let (state, regions) = (&answers.state, regions(&answers, &nodes, &balancers));
     let stays = stuck_names(state);
     let emergency = emergency::lines::noteworthy(&features.context);
     let view = ClusterView {

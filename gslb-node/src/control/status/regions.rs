@@ -36,7 +36,7 @@ pub(crate) fn regions(
     nodes: &[NodeStatus],
     balancers: &RegionLoads,
 ) -> Vec<RegionStatus> {
-    let state = &*current.state;
+    let state = &current.state;
     let [last_minute, rates, cluster_rates] = answer_counts(current, nodes);
     let sum_for = |sums: &BTreeMap<&str, f64>, region: &RegionId| {
         sums.get(region.as_str()).copied().unwrap_or_default()

@@ -393,7 +393,7 @@ mod tests {
     use crate::control::status::regions::regions;
     use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::SetOverride;
-    use gslb_state::{Command, Health, State};
+    use gslb_state::{Command, Health, ServedState, State};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
@@ -417,7 +417,7 @@ mod tests {
 
     fn summary_of(state: &State, warnings: &[&str]) -> String {
         let warnings: Vec<String> = warnings.iter().map(|warning| (*warning).to_owned()).collect();
-        let answers = CurrentAnswers::from_state(state);
+        let answers = CurrentAnswers::from_state(&ServedState::without_additions(state.clone()));
         let (regions, nodes) = (regions(&answers, &[], &RegionLoads::new()), &[]);
         let inputs = SummaryInputs {
             answers: &answers,

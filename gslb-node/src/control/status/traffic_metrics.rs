@@ -1,14 +1,14 @@
 //! Metrics of degraded or drained pools, regions and failover tiers. Healthy ones have no time series.
 
 use gslb_model::RegionId;
-use gslb_state::{OverrideKind, OverrideTarget, State};
+use gslb_state::{OverrideKind, OverrideTarget, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use crate::telemetry::{Exposition, Labels};
 use gslb_data_path::outlook::shortage::{all_down_names, short_tiers};
 
-pub(crate) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
+pub(crate) fn write(state: &ServedState, out: &mut Exposition<'_>) -> fmt::Result {
     let mut down: BTreeMap<Labels, f64> = BTreeMap::new();
     for group in all_down_names(state) {
         let answer = group.all_down_answer.keyword().to_owned();
@@ -95,7 +95,7 @@ mod tests {
         file.finish()
     }
 
-    struct StateSource(State);
+    struct StateSource(ServedState);
 
     impl Source for StateSource {
         fn read(&self, out: &mut Exposition<'_>) -> fmt::Result {
@@ -115,7 +115,7 @@ mod tests {
             Arc::make_mut(&mut state.awaiting_failback).content_of_copy().insert(key, 1);
         }
         let metrics = Metrics::default();
-        metrics.attach(Box::new(StateSource(state)));
+        metrics.attach(Box::new(StateSource(ServedState::without_additions(state))));
         let names = ["gslb_all_down_names{", "gslb_region_left{", "gslb_tier_kept_ratio{"];
         let text = metrics.encode();
         let is_ours = |line: &&str| names.iter().any(|name| line.starts_with(name));

@@ -35,7 +35,7 @@ use gslb_model::document;
 use gslb_serve::ServeConfig;
 use gslb_slowdown::scaled;
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, Generation, Report, Revision, State};
+use gslb_state::{Command, Generation, Report, Revision, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use serde_json::Value;
 use std::net::TcpListener;
@@ -243,6 +243,11 @@ pub(crate) fn declared(text: &str) -> State {
     let config = document::read(text, None, &|_| Err(String::new()));
     let config = Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")));
     State { config, ..State::default() }
+}
+
+/// Returns `state` as a node serves it that has nothing to add.
+pub(crate) fn as_served(state: &State) -> ServedState {
+    ServedState::without_additions(state.clone())
 }
 
 pub(crate) fn set_weight(region: &str, weight: u16) -> Command {

@@ -6,11 +6,11 @@ use crate::control::status::affected_names::format_names;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::{FencedClients, fenced_clients};
 use gslb_model::{DnsName, RegionId};
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::collections::{BTreeSet, HashMap};
 
 /// Returns a warning for each pool and policy with a fence in which no region is up.
-pub(crate) fn warnings(state: &State) -> Vec<Finding> {
+pub(crate) fn warnings(state: &ServedState) -> Vec<Finding> {
     let fenced = fenced_clients(state);
     let warnings = fenced.chunk_by(is_same_group).filter_map(|group| {
         let FencedClients { pool, policy, names, .. } = group.first()?;
@@ -24,7 +24,7 @@ pub(crate) fn warnings(state: &State) -> Vec<Finding> {
 }
 
 /// Describes the fences in which no region is up, for each affected name.
-pub(crate) fn problems_by_name(state: &State) -> HashMap<DnsName, String> {
+pub(crate) fn problems_by_name(state: &ServedState) -> HashMap<DnsName, String> {
     let mut problems = HashMap::new();
     for group in fenced_clients(state).chunk_by(is_same_group) {
         let Some(FencedClients { policy, names, .. }) = group.first() else { continue };
@@ -90,7 +90,7 @@ mod tests {
         let mut state = declared(&file.finish());
         let failed = |id: &&str| (id.parse().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
-        warnings(&state).into_iter().map(|it| it.text).collect()
+        warnings(&ServedState::without_additions(state)).into_iter().map(|it| it.text).collect()
     }
 
     #[test]

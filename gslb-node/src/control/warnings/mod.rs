@@ -34,7 +34,7 @@ use gslb_api::{
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_model::{AppId, EndpointId};
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, ServedState};
 use std::collections::{BTreeMap, BTreeSet};
 use suspects::Suspects;
 
@@ -60,7 +60,7 @@ const ABOUT_AN_APP: [WarningCode; 17] = [
 ];
 
 pub(crate) struct ClusterView<'a> {
-    pub(crate) state: &'a State,
+    pub(crate) state: &'a ServedState,
     /// The app to which the state and the warnings are limited.
     pub(crate) app: Option<&'a AppId>,
     /// Revision of the replicated state when the nodes were polled.

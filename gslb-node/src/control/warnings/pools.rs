@@ -12,7 +12,7 @@ use gslb_data_path::outlook::shortage::{
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::{Feature, State};
+use gslb_state::{Feature, ServedState, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
 
 /// Describes the pools that are down while other pools serve their names. `of_standbys` selects either the idle standbys,
 /// which affect no client, or all other pools.
-pub(crate) fn bypassed_findings(state: &State, of_standbys: bool) -> Vec<Finding> {
+pub(crate) fn bypassed_findings(state: &ServedState, of_standbys: bool) -> Vec<Finding> {
     let pools = bypassed_pools(state).into_iter().filter(|(_, it)| it.is_standby == of_standbys);
     let describe = |(pool, BypassedPool { names, instead, .. })| {
         let names = format_names(&Vec::from_iter(names));
@@ -90,7 +90,7 @@ pub(crate) fn bypassed_findings(state: &State, of_standbys: bool) -> Vec<Finding
     pools.map(describe).collect()
 }
 
-pub(crate) fn all_down_warnings(state: &State) -> Vec<Finding> {
+pub(crate) fn all_down_warnings(state: &ServedState) -> Vec<Finding> {
     let warnings = all_down_names(state).into_iter().map(|down| {
         let policy_text = down.policy.map_or_else(
             || "no policy: all_down = \"all\"".to_owned(),
@@ -108,7 +108,7 @@ pub(crate) fn all_down_warnings(state: &State) -> Vec<Finding> {
 
 /// Returns a warning for each failover tier that has some endpoints up, but too few to keep all of its traffic. Such a
 /// tier passes some or all of its traffic to the next tier.
-pub(crate) fn tier_warnings(state: &State) -> Vec<Finding> {
+pub(crate) fn tier_warnings(state: &ServedState) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for tier in short_tiers(state) {
         let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");

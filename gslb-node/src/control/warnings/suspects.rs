@@ -8,7 +8,7 @@ use crate::incidents::grouping::Incident;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
-use gslb_state::{OverrideTarget, Revision, State};
+use gslb_state::{OverrideTarget, Revision, ServedState, State};
 
 use parking_lot::Mutex;
 use std::cell::LazyCell;
@@ -206,7 +206,7 @@ fn drop_maintenance(list: &mut [Suspect], state: &State, incidents: &[Incident])
 }
 
 /// Drops the symptoms in standby pools that are switched off, because no answer got worse.
-fn drop_standbys(list: &mut Vec<Suspect>, state: &State) {
+fn drop_standbys(list: &mut Vec<Suspect>, state: &ServedState) {
     let standbys = LazyCell::new(|| stopped_standbys(state));
     list.retain_mut(|suspect| {
         suspect.symptoms.retain(|symptom| symptom.pool().is_none_or(|id| !standbys.contains(id)));
@@ -215,7 +215,7 @@ fn drop_standbys(list: &mut Vec<Suspect>, state: &State) {
 }
 
 /// Adds the drains and forced states that leave a pool without a region, and sorts the list.
-fn add_overrides(list: &mut Vec<Suspect>, state: &State, now_ms: u64) {
+fn add_overrides(list: &mut Vec<Suspect>, state: &ServedState, now_ms: u64) {
     if state.overrides.is_empty() {
         return;
     }

@@ -15,7 +15,7 @@ use gslb_consensus::follow::{SIGNATURE_BYTES, SignatureStore, SignedDataHash};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::{Sign, ZoneKeys, signing};
 use gslb_model::DnsName;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -258,8 +258,8 @@ impl SignatureFeed {
     pub(crate) async fn prepare(
         &self,
         compiling: &SharedCompiler,
-        state: &mut Arc<State>,
-        newest: &(impl Fn() -> Arc<State> + Sync),
+        state: &mut ServedState,
+        newest: &(impl Fn() -> ServedState + Sync),
         table: &Arc<PlaceTable>,
         is_cut_off: bool,
         served: &ZoneKeys,
@@ -303,7 +303,7 @@ impl SignatureFeed {
     async fn fetch_missing(
         &self,
         compiling: &SharedCompiler,
-        state: &Arc<State>,
+        state: &ServedState,
         table: &Arc<PlaceTable>,
     ) -> BTreeMap<DnsName, String> {
         let mut known = received_zones(&self.store);
@@ -324,7 +324,7 @@ impl SignatureFeed {
         // Resize the signature store before fetching. A store that is still sized for the previous state would evict
         // the new signatures as they arrive.
         self.store.set_needed(keyring::signatures_needed(state, &keys));
-        let (compiling, state) = (compiling.clone(), Arc::clone(state));
+        let (compiling, state) = (compiling.clone(), state.clone());
         let table = Arc::clone(table);
         let tried = run_low_priority(move || {
             compiling.try_keys(Arc::new(keys), &state, &table);

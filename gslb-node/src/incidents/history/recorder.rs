@@ -15,7 +15,7 @@ use gslb_model::moment::format_timestamps;
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, differing};
 use gslb_state::traffic::Cause as Reduction;
 use gslb_state::webhooks::OpenIncident;
-use gslb_state::{AuditEntry, Checks, State, SwitchCause};
+use gslb_state::{AuditEntry, Checks, ServedState, State, SwitchCause};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
@@ -52,7 +52,7 @@ impl Recorder {
     /// Examines a state, and returns the records of what has changed. The first state yields only its incidents.
     pub(crate) fn examine(
         &mut self,
-        state: &Arc<State>,
+        state: &ServedState,
         now_ms: u64,
         first_failures: FirstFailures<'_>,
     ) -> Vec<(Option<Subject>, Record)> {
@@ -85,7 +85,7 @@ impl Recorder {
     fn compare(
         &mut self,
         last: Option<&State>,
-        state: &State,
+        state: &ServedState,
         now_ms: u64,
         first_failures: FirstFailures<'_>,
     ) {
@@ -96,8 +96,8 @@ impl Recorder {
             .and_then(|last| changed_pools(last, state))
             .unwrap_or_else(|| config.pools.keys().cloned().collect());
         // The mass-failure brake hides failures from the committed health.
-        pools
-            .extend(last.into_iter().chain([state]).flat_map(|it| it.brakes.pools.keys().cloned()));
+        pools.extend(last.into_iter().flat_map(|last| last.brakes.pools.keys().cloned()));
+        pools.extend(state.brakes.pools.keys().cloned());
         let mut names = BTreeSet::new();
         if let Some(last) = last {
             names.extend(differing(&last.config.names, &config.names));
@@ -156,7 +156,7 @@ impl Recorder {
         self.incidents = self.incidents_in(state, &checks, last.is_none()).into();
     }
 
-    fn incidents_in(&self, state: &State, checks: &Checks, is_first: bool) -> Vec<Incident> {
+    fn incidents_in(&self, state: &ServedState, checks: &Checks, is_first: bool) -> Vec<Incident> {
         // After a restart, only the outboxes of the webhooks know the open incidents.
         let announced = state.outboxes.values().filter(|_| is_first).flat_map(|it| &it.open);
         let (ids, was_seen) =

@@ -6,6 +6,7 @@ use super::report::report;
 use super::store::{Kind, RETENTION_DAYS};
 use super::timeline::{Selection, timeline};
 use super::{DAY_MS, History, Span};
+use crate::control::tests::test_node::as_served;
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
 use gslb_api::{Availability, AvailabilityReply};
@@ -34,7 +35,7 @@ impl Node {
         let state = Arc::new(scene.0.clone());
         let failed =
             || state.health.agreed.iter().map(|(id, it)| (id.clone(), it.since_ms - 2_000));
-        self.writer.step(&state, state.time_ms, true, &|| failed().collect());
+        self.writer.step(&as_served(&state), state.time_ms, true, &|| failed().collect());
     }
 
     fn wait(&mut self, scene: &mut Scene, seconds: u64) {
@@ -256,7 +257,7 @@ fn a_restart_or_a_returning_quorum_repeats_nothing() {
     scene.set([0], "fra", true);
     let mut node = Node::start(dir.path());
     node.look(&scene);
-    node.writer.step(&Arc::new(scene.0.clone()), scene.0.time_ms + 1, false, &Default::default);
+    node.writer.step(&as_served(&scene.0), scene.0.time_ms + 1, false, &Default::default);
     scene.drain("a1-iad");
     node.look(&scene);
     scene.set(1..3, "fra", true);
@@ -347,7 +348,7 @@ fn deployments_do_not_hide_a_failover() {
 fn an_incident_keeps_its_id_until_it_ends() {
     let (mut scene, mut recorder) = (Scene::new(3), super::recorder::Recorder::default());
     let mut ids = |scene: &Scene| {
-        recorder.examine(&Arc::new(scene.0.clone()), scene.0.time_ms, &Default::default);
+        recorder.examine(&as_served(&scene.0), scene.0.time_ms, &Default::default);
         Vec::from_iter(recorder.incidents.iter().map(|it| it.line().id))
     };
     // This failure under an extended drain must not join the incident and keep it open.

@@ -13,8 +13,8 @@ use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::record::rtype;
 use gslb_model::zone::{RecordsBuilder, type_number};
 use gslb_model::{DnsName, Zone};
-use gslb_state::State;
 use gslb_state::secondary_zones::{HeldTransfer, TransferLoss};
+use gslb_state::{ServedState, State};
 use std::sync::Arc;
 
 /// Number of names without queries that a transfer may always remove, even if the zone has few other names.
@@ -63,7 +63,7 @@ pub(super) enum Losses {
 }
 
 pub(super) struct LostAnswers {
-    old: State,
+    old: ServedState,
     /// The transferred zone, or the members of the transferred catalog.
     zones: Vec<DnsName>,
     comparison: Comparison,
@@ -80,7 +80,7 @@ impl Losses {
         let alone = state.with_only_zone(apex);
         let old = alone.with_transferred(&with_occluders(state, served, zone));
         let new = alone.with_transferred(&without_acme_challenges(zone));
-        Self::of_answers(old, &new, vec![apex.clone()])
+        Self::of_answers(old, new, vec![apex.clone()])
     }
 
     fn of_catalog(state: &State, catalog: &Arc<Zone>) -> Option<Self> {
@@ -99,11 +99,13 @@ impl Losses {
             let description = format!("{count} of {all} zones ({names})");
             return Some(Self::MostZones(TransferLoss { description, in_use: Vec::new() }));
         }
-        Self::of_answers(state.clone(), &new, members)
+        Self::of_answers(state.clone(), new, members)
     }
 
-    fn of_answers(old: State, new: &State, zones: Vec<DnsName>) -> Option<Self> {
-        let comparison = compare_answers(&old, new);
+    fn of_answers(old: State, new: State, zones: Vec<DnsName>) -> Option<Self> {
+        // The leader judges a transfer for all nodes, so its own additions must not count.
+        let [old, new] = [old, new].map(ServedState::without_additions);
+        let comparison = compare_answers(&old, &new);
         let has_losses = comparison.has_losses();
         has_losses.then(|| Self::Answers(Box::new(LostAnswers { old, zones, comparison })))
     }

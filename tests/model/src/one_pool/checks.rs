@@ -10,7 +10,7 @@ use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::{Published, names_with_groups};
 use gslb_data_path::outlook::Outlook;
 use gslb_model::{DnsName, Target};
-use gslb_state::State;
+use gslb_state::ServedState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ const SHARE_SOUGHT: f64 = 0.004;
 /// One state of a scenario, compiled in two ways.
 pub(super) struct Stage<'a> {
     pub scenario: &'a Scenario,
-    pub state: &'a State,
+    pub state: &'a ServedState,
     pub name: &'a DnsName,
     pub places: &'a Arc<PlaceTable>,
     /// The serving set of a compiler that has compiled all earlier states.

@@ -23,6 +23,7 @@ use cluster::Cluster;
 use geo::PlaceTable;
 use gslb_data_path::compile::{Compiler, ZoneKeys};
 use gslb_model::DnsName;
+use gslb_state::ServedState;
 use gslb_state::feed::Serving;
 use gslb_tools::random::{Random, one_in, pick, seeds};
 use scenario::{Family, PLACES, Scenario, UNKNOWN};
@@ -65,18 +66,19 @@ fn run(cluster: &mut Cluster, random: &mut Random, current: &mut Option<Audience
         for _ in 0..number.min(1) + random.below(3) {
             cluster.change(random);
         }
-        let (scenario, state) = (&cluster.scenario, cluster.state());
+        let scenario = &cluster.scenario;
+        let state = &ServedState::without_additions(cluster.state().clone());
         let key = scenario.is_signed.then(|| (file::ZONE.parse().unwrap(), Some(wire::zone_key())));
         let keys = Arc::new(key.into_iter().collect::<ZoneKeys>());
         compiler.set_keys(Arc::clone(&keys));
         let incremental = &compiler.compile(state, &geoip).unwrap();
         let places = &compiler.patched_geoip(state, &geoip).unwrap();
         // Every second fresh compiler gets only the part of the state that an observer receives.
-        let observed = Serving::from_state(state);
+        let observed = state.derive(|state| Serving::from_state(state).state().clone());
         let mut other = Compiler::new(2);
         other.set_keys(keys);
         let fresh =
-            &other.compile(if number % 2 == 0 { state } else { observed.state() }, &geoip).unwrap();
+            &other.compile(if number % 2 == 0 { state } else { &observed }, &geoip).unwrap();
         let stage = Stage { scenario, state, name: &name, places, incremental, fresh };
         for location in (0..PLACES.len()).map(Some).chain([None]) {
             let prefixes = location.map_or(UNKNOWN, |place| PLACES[place].prefixes);

@@ -11,7 +11,7 @@ use gslb_state::State;
 
 impl Run {
     pub(super) fn check_causes(&mut self) -> Result<(), Violation> {
-        let state = &*self.world.served();
+        let state = &self.world.served();
         for entry in moved(state) {
             let servers =
                 Vec::from_iter(entry.names.iter().flat_map(|name| self.servers(state, name)));

@@ -71,7 +71,7 @@ names = [{ name = "www.z.example", policy = "p", pool = "a" }]
 fn new_order_counts_as_a_switch_during_a_drain() {
     let reversed = MANUAL.replace(r#"["fra", "iad"]"#, r#"["iad", "fra"]"#);
     let [old, new] = [MANUAL, &reversed].map(|file| played(file, &["drain site=fra"]));
-    let switching = lost_settings(old.committed(), new.committed()).switching;
+    let switching = lost_settings(&old.served(), &new.served()).switching;
     assert_eq!(Vec::from_iter(switching.values().map(|it| it.as_str())), ["iad"]);
 }
 

@@ -7,7 +7,7 @@ use super::run::{Answers, DRAWS, Run, Violation, query, require, resolve};
 use super::servers::Client;
 use gslb_data_path::answer::Worker;
 use gslb_data_path::compile::{Compiler, Published};
-use gslb_state::State;
+use gslb_state::ServedState;
 use gslb_tools::random::Random;
 use std::sync::Arc;
 
@@ -32,12 +32,14 @@ impl Plan {
 impl Run {
     pub(super) fn check_paths(
         &self,
-        state: &State,
+        state: &ServedState,
         published: &Published,
         answers: &Answers,
     ) -> Result<(), Violation> {
         let (mut whole, worker) = (state.clone(), &mut Worker::new(Arc::default()));
-        Arc::make_mut(&mut whole.health).agreed.values_mut().for_each(|it| it.paths.clear());
+        whole.edit(|state| {
+            Arc::make_mut(&mut state.health).agreed.values_mut().for_each(|it| it.paths.clear());
+        });
         let without = Compiler::new(1).compile(&whole, &self.geoip).unwrap();
         for question @ &(ref name, client, is_ipv4) in answers.keys() {
             // The draws of a worker depend on its earlier queries.

@@ -9,7 +9,7 @@ use gslb_data_path::compare::{Destination, final_shares};
 use gslb_data_path::compile::Published;
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_model::{DnsName, Filter, Target};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -25,6 +25,7 @@ impl Run {
     /// Checks the preview of a change that has just been made, for one client and address family of each name. The
     /// clients and families take turns.
     pub(super) fn check_preview(&mut self, preview: &State) -> Result<(), Violation> {
+        let preview = &ServedState::without_additions(preview.clone());
         let (published, places) = (self.publish(), self.places(preview));
         let has_ipv6 = preview.config.pools.values().any(|it| it.families(None).v6);
         for (turn, name) in (preview.index as usize..).zip(self.names()) {

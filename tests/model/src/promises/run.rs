@@ -13,8 +13,8 @@ use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::{Compiler, Group, Published, Reason, ZoneKeys};
 use gslb_data_path::outlook::Outlook;
 use gslb_model::{DnsName, SteeredName, Target};
-use gslb_state::State;
 use gslb_state::feed::Serving;
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -207,12 +207,14 @@ impl Run {
 
     /// Compiles a state from scratch, and resolves every name.
     pub fn answers_in(&self, state: &State) -> Answers {
-        self.answers(&Compiler::new(1).compile(&Arc::new(state.clone()), &self.geoip).unwrap())
+        let state = ServedState::without_additions(state.clone());
+        self.answers(&Compiler::new(1).compile(&state, &self.geoip).unwrap())
     }
 
     /// Compiles a state from scratch, and repeats one IPv4 query of a client in Europe.
     pub fn sample(&self, state: &State, name: &DnsName, draws: usize) -> Counts {
-        let published = Compiler::new(1).compile(&Arc::new(state.clone()), &self.geoip).unwrap();
+        let state = ServedState::without_additions(state.clone());
+        let published = Compiler::new(1).compile(&state, &self.geoip).unwrap();
         let question = (name.clone(), Client::European, true);
         resolve(&question, draws, &mut Worker::new(Arc::default()), &published)
     }
@@ -269,7 +271,7 @@ pub fn same(one: &Answers, other: &Answers, when: &str) -> Result<(), Violation>
 
 /// Compares one response with `explain`, and with the outlook that previews and `status` read.
 fn check_predictions(
-    state: &State,
+    state: &ServedState,
     places: &Arc<PlaceTable>,
     published: &Published,
     question: &Question,

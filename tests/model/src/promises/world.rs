@@ -14,7 +14,7 @@ use gslb_state::drill::{StartDrill, StopDrill};
 use gslb_state::health::{PauseProbes, Relearn};
 use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
-use gslb_state::{Command, Feature, OverrideTarget, Revert, State, Subject};
+use gslb_state::{Command, Feature, OverrideTarget, Revert, ServedState, State, Subject};
 use gslb_state::{ErrorStep, ShedErrors};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -142,8 +142,8 @@ impl World {
         &self.nodes.fixture.state
     }
 
-    pub fn served(&self) -> Arc<State> {
-        self.nodes.view().served.into()
+    pub fn served(&self) -> ServedState {
+        self.nodes.view().served
     }
 
     /// Returns the servers that an endpoint leads to now.
@@ -258,14 +258,14 @@ impl World {
         if self.apply(edited) {
             self.report();
             self.nodes.pass(SETTLING_MS);
-            self.edited = Some(self.served());
+            self.edited = Some(self.served().into());
             assert!(self.apply(original));
         }
     }
 
     /// Probes the new endpoints, and applies a file. Records the names that need `--accept switches-site`.
     fn apply(&mut self, config: Arc<Config>) -> bool {
-        let before = self.committed().clone();
+        let before = ServedState::without_additions(self.committed().clone());
         let added = config
             .endpoints()
             .filter(|(pool, it)| pool.is_monitored(it) && before.config.endpoint(&it.id).is_none());
@@ -275,8 +275,8 @@ impl World {
         let results = Vec::from_iter(results);
         let is_done = self.nodes.apply(config, results);
         self.config = Arc::clone(&self.committed().config);
-        self.accepted_switches
-            .extend(lost_settings(&before, self.committed()).switching.into_keys());
+        let after = ServedState::without_additions(self.committed().clone());
+        self.accepted_switches.extend(lost_settings(&before, &after).switching.into_keys());
         is_done
     }
 

@@ -21,7 +21,7 @@ use gslb_api::{DecisionBasis, ExplainedFence, ExplainedPools, ExplainedStep, Exp
 use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{DnsName, Endpoint, Failover, Filter, Policy, SteeredName};
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use pools::{ChosenPool, Question};
 use regions::{chosen_regions, regions};
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ use std::sync::Arc;
 ///
 /// `geoip` must be the GeoIP database with the operator's prefixes applied, as used to build the serving set.
 pub fn explain(
-    state: &State,
+    state: &ServedState,
     geoip: &Arc<PlaceTable>,
     name: &DnsName,
     origin: Asker,

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::compile::{Compiler, Published};
-use crate::tests::{state, with_override};
+use crate::tests::{as_served, state, with_override};
 use gslb_state::OverrideKind;
 use gslb_test_traffic::TrafficFile;
 
@@ -61,7 +61,8 @@ fn build(compiler: &mut Compiler, state: &State, geoip: &Arc<PlaceTable>) -> usi
 
 #[test]
 fn first_64_sets_get_own_tables() {
-    let published = Compiler::new(1).compile(&near(65), &Arc::new(PlaceTable::builtin())).unwrap();
+    let published =
+        Compiler::new(1).compile(&as_served(&near(65)), &Arc::new(PlaceTable::builtin())).unwrap();
     assert_eq!(has_own_table(&published), [vec![true; 64], vec![false]].concat());
     // The largest possible table for the built-in GeoIP data has a separate class for every location.
     let mut classes = 0..;
@@ -73,7 +74,7 @@ fn first_64_sets_get_own_tables() {
 fn each_limit_admits_exactly_what_fits() {
     let (state, geoip) = (near(6), Arc::new(PlaceTable::builtin()));
     let defaults = TableLimits::default();
-    let all = compiler(defaults).compile(&state, &geoip).unwrap();
+    let all = compiler(defaults).compile(&as_served(&state), &geoip).unwrap();
     let rows: usize = all.steered.iter().map(|steered| steered.table.classes()).sum();
     let bytes: usize = all.maps.iter().map(|table| table.memory_bytes()).sum();
     for (limits, tables) in [
@@ -86,7 +87,7 @@ fn each_limit_admits_exactly_what_fits() {
         (TableLimits { work: 0, ..defaults }, 1),
     ] {
         assert_eq!(
-            compiler(limits).compile(&state, &geoip).unwrap().maps.len(),
+            compiler(limits).compile(&as_served(&state), &geoip).unwrap().maps.len(),
             tables,
             "{limits:?}"
         );
@@ -105,10 +106,10 @@ fn most_used_sets_get_tables_regardless_of_history() {
     for limits in [TableLimits { tables: 2, ..defaults }, TableLimits { rows: 2, ..defaults }] {
         let mut with_history = compiler(limits);
         for earlier in [near(1), near(6), near(9)] {
-            with_history.compile(&earlier, &geoip).unwrap();
+            with_history.compile(&as_served(&earlier), &geoip).unwrap();
         }
         for mut compiler in [compiler(limits), with_history] {
-            let published = compiler.compile(&last, &geoip).unwrap();
+            let published = compiler.compile(&as_served(&last), &geoip).unwrap();
             assert_eq!(has_own_table(&published), [true, false, false, false, true, false, true]);
         }
     }
@@ -123,11 +124,11 @@ fn drain_rebuilds_only_affected_pools() {
         )
     };
     let mut compiler = compiler(TableLimits { rows: 4, ..TableLimits::default() });
-    let first = compiler.compile(&pairs(8, rules, ""), &geoip).unwrap();
+    let first = compiler.compile(&as_served(&pairs(8, rules, "")), &geoip).unwrap();
     assert_eq!(first.maps.len(), 2);
     let drained = with_override(&pairs(8, rules, ""), "r5", OverrideKind::Drain);
     assert_eq!(build(&mut compiler, &drained, &geoip), 0);
-    let second = compiler.compile(&drained, &geoip).unwrap();
+    let second = compiler.compile(&as_served(&drained), &geoip).unwrap();
     let tables = first.steered.iter().zip(&second.steered);
     let rebuilt: Vec<bool> =
         tables.map(|(old, new)| !Arc::ptr_eq(&old.table, &new.table)).collect();

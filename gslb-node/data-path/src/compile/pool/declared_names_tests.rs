@@ -2,7 +2,7 @@
 
 use super::changed_pools::changed_pools;
 use crate::compile::{Compiler, Published};
-use crate::tests::{set_health, state};
+use crate::tests::{as_served, set_health, state};
 use geo::PlaceTable;
 use gslb_state::State;
 use gslb_test_traffic::TrafficFile;
@@ -91,8 +91,8 @@ proptest! {
         for step in steps {
             step.into_iter().for_each(|switch| switches[switch] ^= true);
             let state = variant(&base, switches);
-            let updated = compiler.compile(&state, &places).unwrap();
-            let fresh = Compiler::new(1).compile(&state, &places).unwrap();
+            let updated = compiler.compile(&as_served(&state), &places).unwrap();
+            let fresh = Compiler::new(1).compile(&as_served(&state), &places).unwrap();
             prop_assert_eq!(describe(&updated), describe(&fresh));
         }
     }

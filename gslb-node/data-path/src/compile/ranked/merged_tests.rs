@@ -4,7 +4,7 @@ use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published};
 use crate::demand::Projector;
-use crate::tests::{compiled, state, with_override};
+use crate::tests::{as_served, compiled, state, with_override};
 use geo::PlaceTable;
 use gslb_state::{Generation, OverrideKind, State};
 use gslb_test_traffic::TrafficFile;
@@ -59,7 +59,8 @@ fn served(published: &Published, state: &State) -> Vec<u8> {
 fn explained(state: &State, lookup: Lookup<'_>) -> Vec<String> {
     let geoip = Compiler::new(1).patched_geoip(state, &Arc::new(PlaceTable::empty())).unwrap();
     let (name, asker) = ("web.g.example".parse().unwrap(), Asker::Source(CLIENT.parse().unwrap()));
-    let regions = explain(state, &geoip, &name, asker, Kind::V4, lookup).unwrap().regions;
+    let regions =
+        explain(&as_served(state), &geoip, &name, asker, Kind::V4, lookup).unwrap().regions;
     regions.into_iter().filter(|region| region.share > 0.0).map(|region| region.id).collect()
 }
 
@@ -75,7 +76,7 @@ fn clients_get_the_best_remaining_region() {
             for (compiler, lookup) in
                 [(&mut own, Lookup::Table(&[])), (&mut ranked, Lookup::PerQuery)]
             {
-                let published = compiler.compile(&state, &geoip).unwrap();
+                let published = compiler.compile(&as_served(&state), &geoip).unwrap();
                 assert_eq!(served(&published, &state), [drained as u8; 2], "{filter} {lookup:?}");
                 assert_eq!(explained(&state, lookup), [format!("r{drained:02}")]);
             }
@@ -109,9 +110,13 @@ fn ranks_are_merged_below_generation_15() {
     let (geoip, mut compiler) = (Arc::new(PlaceTable::empty()), Compiler::new(1));
     let old = without_first(&line("proximity", Generation::FOURTEENTH), 4);
     assert_eq!(explained(&old, Lookup::Table(&[])).len(), REGIONS - 4);
-    assert!(compiler.compile(&old, &geoip).unwrap().steered[0].table.ranked().is_none());
+    assert!(
+        compiler.compile(&as_served(&old), &geoip).unwrap().steered[0].table.ranked().is_none()
+    );
     let new = State { generation: Generation::FIFTEENTH, ..old };
-    assert!(compiler.compile(&new, &geoip).unwrap().steered[0].table.ranked().is_some());
+    assert!(
+        compiler.compile(&as_served(&new), &geoip).unwrap().steered[0].table.ranked().is_some()
+    );
 }
 
 #[test]

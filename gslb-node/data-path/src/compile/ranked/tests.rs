@@ -6,7 +6,7 @@ use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published, Steered};
 use crate::steer::RankBuffer;
-use crate::tests::{set_health, state, with_override};
+use crate::tests::{as_served, set_health, state, with_override};
 use crate::wire::code::rtype;
 use geo::{PlaceTable, Prefix};
 use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
@@ -248,7 +248,7 @@ fn compare_shares(
     let name = "www.g.example".parse().unwrap();
     let origin = Asker::Subnet { client, resolver: client };
     let [listed, per_query] = [Lookup::Table(&[]), Lookup::PerQuery]
-        .map(|lookup| explain(state, geoip, &name, origin, Kind::V4, lookup).unwrap());
+        .map(|lookup| explain(&as_served(state), geoip, &name, origin, Kind::V4, lookup).unwrap());
     // A query that gets the same fallback as all other clients is not ranked.
     let is_unranked = per_query.scope == 0 && per_query.all_down.is_some();
     assert!(is_unranked || per_query.scope >= listed.scope);
@@ -280,10 +280,10 @@ fn per_query_ranking_matches_own_table() {
         println!("seed {seed}");
         let mut rng = Rng(seed);
         let state = random_state(&mut rng);
-        let own = Compiler::new(1).compile(&state, &base).unwrap();
+        let own = Compiler::new(1).compile(&as_served(&state), &base).unwrap();
         let mut compiler = Compiler::new(1);
         compiler.table_limits.tables = 0;
-        let ranked = compiler.compile(&state, &base).unwrap();
+        let ranked = compiler.compile(&as_served(&state), &base).unwrap();
         let name = "www.g.example".parse().unwrap();
         let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
         assert!(matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]));
@@ -307,10 +307,11 @@ fn explanation_reuses_the_built_table() {
     let mut located_cases = 0;
     for seed in 0..20 {
         let state = random_state(&mut Rng(seed));
-        let published = compiler.compile(&state, &empty).unwrap();
+        let published = compiler.compile(&as_served(&state), &empty).unwrap();
         let (geoip, maps) = compiler.active_maps().unwrap();
-        let class =
-            |geoip, lookup| explain(&state, geoip, &name, origin, Kind::V4, lookup).unwrap().class;
+        let class = |geoip, lookup| {
+            explain(&as_served(&state), geoip, &name, origin, Kind::V4, lookup).unwrap().class
+        };
         // A table that is built again from the empty GeoIP data would not locate the client.
         let reused = class(&empty, published.lookup(&name, &maps));
         assert_eq!(reused, class(&geoip, Lookup::Table(&[])), "seed {seed}");
@@ -326,8 +327,8 @@ fn ranked_shares_and_records_follow_drain() {
     let state = state(&crate::tests::two_regions());
     let client = "10.1.2.3".parse().unwrap();
     for state in [with_override(&state, "fra", OverrideKind::Drain), state] {
-        let ranked = compiler.compile(&state, &geoip).unwrap();
-        let own = Compiler::new(1).compile(&state, &geoip).unwrap();
+        let ranked = compiler.compile(&as_served(&state), &geoip).unwrap();
+        let own = Compiler::new(1).compile(&as_served(&state), &geoip).unwrap();
         assert_eq!(
             ranked.steered_records(&state.config, client),
             own.steered_records(&state.config, client)

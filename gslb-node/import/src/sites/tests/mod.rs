@@ -16,7 +16,7 @@ use gslb_data_path::compile::explain::{Asker, Lookup, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_model::DnsName;
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, Generation, OverrideKind, OverrideTarget};
+use gslb_state::{Command, Generation, OverrideKind, OverrideTarget, ServedState};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -55,6 +55,7 @@ impl Imported {
         let name: DnsName = query.name.parse().unwrap();
         let (address, table) = located(query.client);
         let kind = if query.is_aaaa { Kind::V6 } else { Kind::V4 };
+        let state = ServedState::without_additions(state);
         let explained = explain(
             &state,
             &Arc::new(table),

@@ -5,13 +5,14 @@ use gslb_data_path::answer::{Disposition, Meta, Staleness, Worker, answer};
 use gslb_data_path::compile::{Compiler, Published, Steered};
 use gslb_data_path::wire::records::request;
 use gslb_model::record::rtype;
-use gslb_state::State;
+use gslb_state::{ServedState, State};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 fn compile(state: &State) -> Published {
-    Compiler::new(0).compile(state, &Arc::new(PlaceTable::empty())).unwrap()
+    let state = ServedState::without_additions(state.clone());
+    Compiler::new(0).compile(&state, &Arc::new(PlaceTable::empty())).unwrap()
 }
 
 /// Returns how the decision table divides the node's 30 queries per second for `www` among the regions.

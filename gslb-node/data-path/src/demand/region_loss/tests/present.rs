@@ -6,7 +6,7 @@ use crate::demand::region_loss::cases::LISTED_NAMES_MAX;
 use crate::demand::region_loss::{
     LossInputs, forecast_losses, new_single_region_pools, worsened_case,
 };
-use crate::tests::{set_health, state, with_override};
+use crate::tests::{as_served, set_health, state, with_override};
 use gslb_api::{LossUnknown, LossVerdict, RegionLossReply};
 use gslb_state::{OverrideKind, State};
 use gslb_test_traffic::TrafficFile;
@@ -62,7 +62,8 @@ fn loads_equal_the_preview_of_a_drain() {
             let inputs = demand(&state, name.split('.').next().unwrap(), [300.0, 200.0, 70.0]);
             let reply = forecast_losses(&state, &inputs);
             for (lost, drained) in REGIONS.iter().zip(&drained) {
-                let preview = forecast(&inputs.tally, &state, drained).regions;
+                let preview =
+                    forecast(&inputs.tally, &as_served(&state), &as_served(drained)).regions;
                 let loads = &case(&reply, lost).loads;
                 assert_eq!(loads.iter().map(|load| load.after).sum::<f64>().round(), 570.0);
                 for load in loads {
