@@ -62,7 +62,8 @@ impl Sampler {
         suspects: watch::Receiver<Suspects>,
         samples_clients: bool,
     ) {
-        let (mut known, mut shortened) = (None, HashMap::new());
+        let mut known: Option<(ServedState, Suspects)> = None;
+        let mut shortened = HashMap::new();
         let (started, mut steered, mut all) = (Instant::now(), Rate::default(), Rate::default());
         self.source.get_or_init(|| (Arc::downgrade(&dns), started));
         let mut tick = clock::ticks(COLLECT_INTERVAL);
@@ -80,10 +81,15 @@ impl Sampler {
                 ring.sample_one_in(every);
             }
             if samples_clients {
-                let (state, suspects) = (cluster.state(), Arc::clone(&suspects.borrow()));
-                if known.replace((state.revision(), Arc::clone(&suspects))) != known {
-                    // The TTLs are cached by revision, which the additions of this node do not change.
-                    let state = with_suspects(ServedState::without_additions(state), &suspects);
+                let state = cluster.served_state();
+                let suspects = Arc::clone(&suspects.borrow());
+                // The served state can change without a new revision.
+                let is_known = known.as_ref().is_some_and(|(known_state, known_suspects)| {
+                    Arc::ptr_eq(known_state, &state) && *known_suspects == suspects
+                });
+                if !is_known {
+                    known = Some((state.clone(), Arc::clone(&suspects)));
+                    let state = with_suspects(state, &suspects);
                     shortened =
                         spawn_blocking(move || shortened_ttls(&state)).await.unwrap_or_default();
                 }

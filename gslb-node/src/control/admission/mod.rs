@@ -26,7 +26,7 @@ use crate::context::{ApiError, Context, Operator, Result, now_ms};
 use crate::control::changes::{Changes, Turn};
 use crate::trial::runner::{LargeChange, Purpose};
 use findings::Finding;
-use gslb_api::{ConfigApplied, ConfigParams, ErrorCode};
+use gslb_api::{ConfigApplied, ConfigParams, Consistency, ErrorCode};
 use gslb_consensus::raft::Acceptance;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
@@ -179,11 +179,10 @@ impl Case {
         if self.put().is_none()
             && !self.findings.is_empty()
             && !has_lost_quorum(&cluster.status())
-            && let Ok(now) = cluster.linearizable().await
+            && let Ok((now, _)) = changes.context.read_served(Consistency::Linearizable).await
             && now.revision() > self.before.revision()
         {
-            // The checks run again on the state that the leader has confirmed.
-            self.before = ServedState::without_additions(now);
+            self.before = now;
             self.after = None;
             self.findings.clear();
             self.warning = None;

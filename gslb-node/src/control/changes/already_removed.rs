@@ -14,9 +14,7 @@ use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::Setting;
 use gslb_state::command::{ClearOverride, OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
-use gslb_state::{
-    Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, ServedState, State,
-};
+use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
 const SEARCH_LIMIT: usize = 100 * AUDIT_MAX;
@@ -109,9 +107,8 @@ pub(crate) async fn already_removed(
         (_, Err(_)) => None,
     };
     let (proposal, note) = found.ok_or(refusal)?;
-    // The notes describe the state in which the earlier removal was found.
-    let state = ServedState::without_additions(state);
-    let notes = [vec![note], notes(&state, None, &proposal.command)].concat();
+    let served = changes.context.cluster.served_state();
+    let notes = [vec![note], notes(&served, None, &proposal.command)].concat();
     Ok(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
 

@@ -16,7 +16,7 @@ pub(crate) async fn start(
     Body(request): Body<DrillRequest>,
 ) -> Result<Json<DrillStarted>> {
     let start = request.to_start_drill()?;
-    let before = changes.context.cluster.state();
+    let before = changes.context.cluster.served_state();
     let Json(Applied { id, revision, change, stays, harm, notes, .. }) =
         change(&changes, operator, &ChangeRequest::Drill(request)).await?;
     let after = with_region_out(&before, start.effect(&before));

@@ -23,8 +23,7 @@ impl Changes {
         case: &Case,
         revision: Revision,
     ) -> Option<ServedState> {
-        // The command was applied to the committed state.
-        let latest = ServedState::without_additions(self.context.cluster.state());
+        let latest = self.context.cluster.served_state();
         let prior = if latest.revision() < revision { latest } else { seen };
         if prior.history == revision.history && prior.index + 1 == revision.index {
             return Some(prior);
