@@ -176,6 +176,8 @@ generations! {
         PausedHeldFailures: "In a frozen pool, a failed endpoint stays known as failed while its probes are paused.",
         CompleteSchedule: "Failovers, slow starts and degradations follow at once when a node goes silent or returns, \
             or an endpoint gets another target.",
+        LastingFailures: "The brake stops holding a site that has kept failing while another one passed.",
+        GuardedSlowStarts: "Without a quorum, slow start also applies to a pool that a name with manual failback uses.",
     ]
 }
 

@@ -27,6 +27,7 @@
 mod accept;
 mod confirmed;
 mod held;
+mod lasting;
 
 pub use accept::AcceptBrake;
 pub use held::{HeldFailure, HeldFailures};
@@ -151,13 +152,25 @@ impl State {
 
         let is_mass_failure = extent != FailureExtent::Partial;
         if !is_braked {
-            return if is_mass_failure { self.engage_brake(pool, due, since_ms) } else { due };
+            if !is_mass_failure {
+                return due;
+            }
+            self.note_start_of_held_failures(&due);
+            return self.engage_brake(pool, due, since_ms);
         }
 
+        self.note_start_of_held_failures(&due);
         if is_mass_failure {
-            // The failures may have returned while a release was pending.
+            // The failures may have returned while a release was pending. The check has then passed in between, so it
+            // does not explain the failures that have lasted throughout.
+            let was_ending =
+                self.brakes.pools.get(&pool.id).is_some_and(|brake| brake.ends_ms.is_some());
+            if was_ending && due.iter().any(|change| self.is_new_failure(change)) {
+                self.commit_lasting_failures(pool);
+            }
             self.set_brake_release(&pool.id, None);
         } else if self.schedule_brake_release(pool) {
+            self.commit_lasting_failures(pool);
             self.brakes_mut().remove(&pool.id);
             return self.voted_changes(pool);
         }
