@@ -336,12 +336,12 @@ impl<'v> Rows<'v> {
         }
         let is_weighted = served.iter().any(|endpoint| endpoint.weight > 0);
         let weight = |endpoint: &Endpoint| if is_weighted { endpoint.weight.into() } else { 1.0 };
-        let mut weighted = Vec::from_iter(served.into_iter().map(|it| (it, weight(it))));
+        let mut weighted = Vec::from_iter(served.iter().map(|it| (*it, weight(it))));
         let on_trial = self.view.trial_endpoints(region, basis, kind);
         let (sum, share) =
             (weighted.iter().map(|it| it.1).sum::<f64>(), self.view.trial_share(&[region]));
         let each = sum * share / (1.0 - share) / on_trial.len() as f64;
-        weighted.extend(on_trial.into_iter().map(|endpoint| (endpoint, each)));
+        weighted.extend(on_trial.iter().map(|endpoint| (*endpoint, each)));
         let to_candidate = |(endpoint, weight): (&Endpoint, f64)| {
             let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
             let answers = match &endpoint.target {
@@ -357,7 +357,15 @@ impl<'v> Rows<'v> {
                     Answers::Addresses { a: None, aaaa }
                 }
             };
-            Ok(Candidate::new(endpoint.id.as_str(), weight, answers).at(&endpoint.target))
+            // The addresses of one alias have equal scores, so its addresses on trial would never win with their ID.
+            let is_beside_served =
+                on_trial.contains(&endpoint) && served.iter().any(|other| other.id == endpoint.id);
+            let candidate = if is_beside_served {
+                Candidate::new(&endpoint.target.to_string(), weight, answers)
+            } else {
+                Candidate::new(endpoint.id.as_str(), weight, answers)
+            };
+            Ok(candidate.at(&endpoint.target))
         };
         weighted.into_iter().map(to_candidate).collect()
     }
