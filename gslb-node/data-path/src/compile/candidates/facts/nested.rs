@@ -163,11 +163,18 @@ impl Facts<'_> {
 
     /// Turns a candidate of an inner name into one of the outer name. The worse of the two facts counts.
     pub(super) fn behind(self, alias: &Self) -> Self {
-        // The probes of the alias do not reach the fallback of the inner name.
-        let is_unprobed = self.role == Role::Fallback && alias.entry_state <= EndpointState::Sick;
-        let alias_state = if is_unprobed { EndpointState::Up } else { alias.entry_state };
-        let alias_failure = if is_unprobed { None } else { alias.unconfirmed };
+        // The probes of the alias do not reach the fallback of the inner name. With the same monitor, they only repeat a
+        // failure that an operator has overruled with `force up`.
+        let is_overruled = self.hides_failure && self.check == alias.check;
+        let ignores_probes = (self.role == Role::Fallback || is_overruled)
+            && alias.entry_state <= EndpointState::Sick;
+        let alias_state = if ignores_probes { EndpointState::Up } else { alias.entry_state };
+        let alias_failure = if ignores_probes { None } else { alias.unconfirmed };
         let is_alias_up = alias_state == EndpointState::Up;
+        let is_region_restored = is_overruled
+            && alias.entry_state == EndpointState::Sick
+            && alias.role == Role::BelowMinHealthy;
+        let alias_role = if is_region_restored { Role::Regular } else { alias.role };
 
         // For the outer name, an endpoint that is drained in the inner name has simply failed.
         let grade = Grade {
@@ -188,7 +195,7 @@ impl Facts<'_> {
             unconfirmed: self.unconfirmed.or(alias_failure),
             degraded: self.degraded.max(alias.degraded),
             severity: self.severity.max(alias.severity),
-            role: self.role.max(alias.role),
+            role: self.role.max(alias_role),
             is_canary: self.is_canary || alias.is_canary,
             has_weight_0: self.has_weight_0 || alias.has_weight_0,
             withdrawal: self.withdrawal.or(alias.withdrawal),
