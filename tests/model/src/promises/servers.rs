@@ -171,6 +171,7 @@ impl<'w> Truth<'w> {
             _ => {}
         }
         let is_fenced = self.client == Client::European && policy.is_some_and(Policy::has_fence);
+        let is_flattened_by_outer = is_flattened;
         let is_flattened = is_flattened || config.resolves_aliases(name);
         for pool in ids.into_iter().map(|id| &*config.pools[id]) {
             let is_fallback = !name.uses_pool(&pool.id);
@@ -191,6 +192,19 @@ impl<'w> Truth<'w> {
                     });
                 }
             }
+        }
+
+        // A fallback gives a name no further record type, and the host names have only IPv4 addresses. An outer
+        // name has its own types, and can use all servers of a fallback pool.
+        // A name without any address has both types.
+        let own: Vec<_> = config.pools_of(name).flat_map(|pool| &pool.endpoints).collect();
+        let has_address = own.iter().any(|endpoint| !self.world.deleted.contains(&endpoint.id));
+        if has_address
+            && own.iter().all(|endpoint| servers(endpoint).first().is_some_and(IpAddr::is_ipv4))
+        {
+            found.retain(|server| {
+                server.address.is_ipv4() || (is_flattened_by_outer && !server.path.is_empty())
+            });
         }
         found
     }

@@ -3,6 +3,7 @@
 //! In a resolved pool, such an endpoint has one entry for each address. The entries share the endpoint's ID and weight.
 
 use super::pool_view::PoolView;
+use gslb_model::pool::Families;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State};
 use std::collections::BTreeMap;
@@ -71,6 +72,17 @@ pub(super) fn address_weights(served: &[&Endpoint]) -> Vec<u16> {
         weights.extend(parts.map(|part| u16::try_from(part).unwrap_or(u16::MAX)));
     }
     weights
+}
+
+/// Returns the address families of a name with these pools, if its aliases are resolved. A fallback adds none. The name
+/// has both families while no address is known.
+pub(in crate::compile) fn resolved_families<'p>(
+    state: &State,
+    pools: impl Iterator<Item = &'p Arc<Pool>>,
+) -> Families {
+    let Families { v4, v6, .. } = pools.map(|pool| state.with_addresses(pool).families(None)).sum();
+    let is_unknown = !(v4 || v6);
+    Families { v4: v4 || is_unknown, v6: v6 || is_unknown, alias: false }
 }
 
 #[cfg(test)]

@@ -3,15 +3,16 @@
 use super::nested::{Nested, nested_groups};
 use super::pool::PoolOutlook;
 use super::{Answer, Shares};
+use crate::compile::pool::addresses::resolved_families;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
 use crate::steer::{Ranks, RegionStatus, pool_parts};
 use geo::Continent;
-use gslb_model::{Client, Endpoint, Filter, Policy, RegionId};
+use gslb_model::{AllDown, Client, Endpoint, Filter, Policy, PoolId, RegionId};
 use gslb_state::{Feature, State};
 use std::borrow::Cow;
 use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -23,6 +24,8 @@ pub struct Outlook {
     members: Vec<Member>,
     /// The fallback for A queries, while only IPv6 keeps a pool up.
     ipv4_fallback: Option<Member>,
+    /// The address family that only the fallback has. The names answer its queries with NODATA.
+    missing_family: Option<Kind>,
     /// The outlooks for the continents that cannot reach an endpoint.
     pub(crate) detours: BTreeMap<Continent, Self>,
     /// The steered names behind the CNAMEs, sorted by alias. Only [`Outlooks::following`] adds them.
@@ -93,10 +96,28 @@ fn with_only_fences(policy: &Policy) -> Policy {
     }
 }
 
+/// Returns the pools that the names of a group have, including those for other `sources`.
+fn pools_of_names<'s>(state: &'s State, group: Group<'s>) -> BTreeSet<&'s PoolId> {
+    if let Some(name) = group.split.and_then(|(name, _)| state.config.names.get(name)) {
+        return name.pool_ids().collect();
+    }
+
+    // The index links each pool of a name with its main pool, so two steps reach all of them.
+    let mut pools = BTreeSet::from([group.pool]);
+    for _ in 0..2 {
+        for pool in pools.clone() {
+            let links = state.config.names.index().links_of(pool);
+            let with_policy = links.filter(|(_, policy)| Some(policy) == group.policy);
+            pools.extend(with_policy.map(|(other, _)| other));
+        }
+    }
+    pools
+}
+
 impl Outlook {
     /// Predicts the answers of a group. Returns `None` if one of the group's pools does not exist.
     pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
-        Self::new(state, group, group.lineup(state)?)
+        Some(Self::new(state, group, group.lineup(state)?)?.with_types_of_names(state, group))
     }
 
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
@@ -109,7 +130,30 @@ impl Outlook {
                 *policy = Arc::new(with_only_fences(policy));
             }
         }
-        Self::new(state, group, lineup)
+        Some(Self::new(state, group, lineup)?.with_types_of_names(state, group))
+    }
+
+    /// Limits the answers to the record types that the names have. Only with resolved aliases can a fallback have others.
+    fn with_types_of_names(mut self, state: &State, group: Group<'_>) -> Self {
+        let all_down = self.source.policy.as_ref().map(|policy| &policy.all_down);
+        if !group.is_resolved || !matches!(all_down, Some(AllDown::Fallback(_))) {
+            return self;
+        }
+
+        let pools = pools_of_names(state, group);
+        let families =
+            resolved_families(state, pools.into_iter().filter_map(|id| state.config.pools.get(id)));
+        self.missing_family = if !families.v4 {
+            Some(Kind::V4)
+        } else if !families.v6 {
+            Some(Kind::V6)
+        } else {
+            None
+        };
+        for detour in self.detours.values_mut() {
+            detour.missing_family = self.missing_family;
+        }
+        self
     }
 
     /// Predicts the answers that follow from a lineup. Returns `None` if the lineup lacks the group's main pool.
@@ -124,7 +168,14 @@ impl Outlook {
         }
 
         let ipv4_fallback = lineup.ipv4_fallback.map(|fallback| Member::new(state, fallback));
-        Some(Self { source, members, ipv4_fallback, detours, nested: Vec::new() })
+        Some(Self {
+            source,
+            members,
+            ipv4_fallback,
+            missing_family: None,
+            detours,
+            nested: Vec::new(),
+        })
     }
 
     /// Returns the answer source of each pool.
@@ -168,6 +219,10 @@ impl Outlook {
 
     /// Returns the pools that answer the queries of a class for one kind of record.
     fn chosen_pools<'r>(&self, ranks: &'r Ranks, kind: Kind) -> Vec<ChosenPool<'_, 'r>> {
+        if self.missing_family == Some(kind) {
+            return Vec::new();
+        }
+
         let mut members = self.split_ranks(ranks);
         if let Some(fallback) = &self.ipv4_fallback {
             members.push((fallback, Cow::default()));
@@ -245,6 +300,9 @@ impl Outlook {
 
     /// Returns whether the pools and the IPv4 fallback have no other kind of record than `kind`.
     fn has_only(&self, kind: Kind) -> bool {
+        if let Some(missing) = self.missing_family {
+            return missing != kind;
+        }
         let members = self.members.iter().chain(&self.ipv4_fallback);
         members.flat_map(|member| &member.outlook.kinds).all(|other| *other == kind)
     }

@@ -6,6 +6,7 @@ use super::negative_ttl::{CAP_S, capped_zones};
 use super::steered_ids::{kind_of, kinds};
 use crate::compile::dnssec::name_hash;
 use crate::compile::dnssec::signing::{Cds, KEY_TYPES, Signing, ZoneKey, ZoneKeys};
+use crate::compile::pool::addresses::resolved_families;
 use crate::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
@@ -301,16 +302,10 @@ fn is_foreign_zsk(record: &RecordRef<'_>) -> bool {
     record.rtype == rtype::DNSKEY && record.rdata.get(1).is_some_and(|flags| flags & 1 == 0)
 }
 
-/// Returns the address families of each name whose aliases are resolved. A name gets both families while no address is
-/// known.
+/// Returns the address families of each name whose aliases are resolved.
 fn resolved(state: &State) -> BTreeMap<DnsName, Families> {
     let families_of = |name: &SteeredName| {
-        let pools =
-            state.config.pools_of(name).map(|pool| state.with_addresses(pool).families(None));
-        let Families { v4, v6, .. } = pools.sum();
-        let is_unknown = !(v4 || v6);
-        let families = Families { v4: v4 || is_unknown, v6: v6 || is_unknown, alias: false };
-        (name.name.clone(), families)
+        (name.name.clone(), resolved_families(state, state.config.pools_of(name)))
     };
     state.config.resolved_names().into_iter().map(families_of).collect()
 }
