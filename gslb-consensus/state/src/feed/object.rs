@@ -384,7 +384,8 @@ impl Object {
                 put(&mut state.awaiting_failback, (pool, region), since_ms);
             }
             Self::SlowStart(pool, region, keep) => {
-                put(&mut state.slow_starts, (pool, region), SlowStart { keep, ahead: Vec::new() });
+                let start = SlowStart { keep, ..SlowStart::default() };
+                put(&mut state.slow_starts, (pool, region), start);
             }
             Self::Disputed(id) => drop(Arc::make_mut(&mut state.disputed).insert(id)),
             Self::Dial(region, pool) => {

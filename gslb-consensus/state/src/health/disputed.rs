@@ -78,7 +78,7 @@ impl State {
         pool.regions().into_iter().find(|region| {
             let drill = self.drill_on(&pool.id, region);
             drill.is_some_and(|drill| partial_shares.contains(&drill.keep))
-                || partial_shares.contains(&self.slow_start_share(&pool.id, region))
+                || self.ramp(&pool.id, region).is_some()
                 || self.error_share(&pool.id, region).is_some()
         })
     }

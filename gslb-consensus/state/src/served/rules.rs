@@ -73,18 +73,24 @@ impl LocalChanges {
         let unguarded = self.copy_with(base, facts);
         let mut switching = unguarded.switching_endpoints(base, guarded);
         switching.append(&mut facts.silent_last_endpoints(base, &unguarded));
-        if switching.is_empty() {
-            return unguarded;
+
+        let mut copy = unguarded.clone();
+        if !switching.is_empty() {
+            // Apply the rules again, with the committed health of these endpoints.
+            let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
+            for id in &switching {
+                self.forget(id);
+            }
+            facts.results.retain(|subject, _| !switching.contains(&subject.endpoint));
+            copy = self.copy_with(base, facts);
+            copy.mark_guarded(&switching, &unguarded, &silent);
         }
 
-        // Apply the rules again, with the committed health of these endpoints.
-        let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
-        for id in &switching {
-            self.forget(id);
-        }
-        facts.results.retain(|subject, _| !switching.contains(&subject.endpoint));
-        let mut copy = self.copy_with(base, facts);
-        copy.mark_guarded(&switching, &unguarded, &silent);
+        // The other names of a pool leave these endpoints. They need the end of drills and of expired drains that this
+        // causes, and must return slowly.
+        copy.adopt_slow_starts(&unguarded);
+        copy.drills = unguarded.drills;
+        copy.rescued = unguarded.rescued;
         copy
     }
 

@@ -244,13 +244,26 @@ impl State {
         for pool in guarded.iter().filter_map(|id| base.config.pools.get(*id)) {
             let active = base.active_regions_in(pool);
             for region in pool.regions() {
-                if self.causes_switch(base, pool, region, &active) {
-                    let behind = base.endpoints_behind(pool, region);
-                    found.extend(behind.into_iter().map(|(_, endpoint)| endpoint.id.clone()));
+                if !self.causes_switch(base, pool, region, &active) {
+                    continue;
+                }
+                let has_gone_down = base.site(pool, region).is_up();
+                for (_, endpoint) in base.endpoints_behind(pool, region) {
+                    if !has_gone_down || self.may_take_site_down(base, &endpoint.id) {
+                        found.insert(endpoint.id.clone());
+                    }
                 }
             }
         }
         found
+    }
+
+    /// Returns `false` if an endpoint has recovered since `base`, or if the brake keeps it up as a possibly broken check.
+    /// The other names of its pool need both results.
+    fn may_take_site_down(&self, base: &Self, id: &EndpointId) -> bool {
+        let has_recovered = !base.health.is_up(id) && self.health.is_up(id);
+        let is_doubtful = self.held.get(id).is_some_and(|held| !held.is_confirmed);
+        !has_recovered && !is_doubtful
     }
 
     /// Returns whether a site has changed since `base` in a way that moves clients: it is `active` and has gone down,

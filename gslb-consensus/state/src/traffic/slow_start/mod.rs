@@ -26,8 +26,9 @@ mod tests;
 
 use crate::drill::PlannedStep;
 use crate::drill::plan::{FULL_SHARE, ramp};
+use crate::formats::optional;
 use crate::schedule::Scheduled;
-use crate::{EndpointState, State};
+use crate::{EndpointState, Feature, State};
 use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -48,6 +49,10 @@ pub struct SlowStart {
     pub keep: u16,
     /// The remaining steps of the ramp, earliest first.
     pub ahead: Vec<PlannedStep>,
+    /// Whether the names with manual failback have stayed at the region throughout, so that only other names ramp up.
+    /// Only a node without a quorum sets this; see [`State::is_guarded`].
+    #[serde(with = "optional")]
+    pub is_guarded: bool,
 }
 
 /// Whether a region is in service now, and whether it was at the last update.
@@ -59,14 +64,39 @@ struct RegionChange<'p> {
 }
 
 impl State {
-    /// Returns the share of its traffic that slow start allows a region in a pool, per mille.
+    /// Returns the share of its traffic that slow start allows a region in all names of a pool, per mille.
     pub fn slow_start_share(&self, pool: &PoolId, region: &RegionId) -> u16 {
-        if self.slow_starts.is_empty() {
-            return FULL_SHARE;
-        }
-        match self.slow_starts.get(&(pool.clone(), region.clone())) {
-            Some(start) if !start.is_out() => start.keep,
+        match self.ramp(pool, region) {
+            Some(start) if !start.is_guarded => start.keep,
             _ => FULL_SHARE,
+        }
+    }
+
+    /// Returns the share, per mille, of a ramp that applies only to the names without manual failback.
+    pub fn guarded_slow_start_share(&self, pool: &PoolId, region: &RegionId) -> Option<u16> {
+        self.ramp(pool, region).filter(|start| start.is_guarded).map(|start| start.keep)
+    }
+
+    /// Returns the slow start of a region, if it is ramping up.
+    pub(crate) fn ramp(&self, pool: &PoolId, region: &RegionId) -> Option<&SlowStart> {
+        if self.slow_starts.is_empty() {
+            return None;
+        }
+        self.slow_starts.get(&(pool.clone(), region.clone())).filter(|start| !start.is_out())
+    }
+
+    /// Takes over the slow starts of `unguarded`, in which all failures count. The regions that are out of service only
+    /// there are marked as guarded.
+    pub(crate) fn adopt_slow_starts(&mut self, unguarded: &Self) {
+        if !self.has(Feature::GuardedSlowStarts) {
+            return;
+        }
+        let mut starts = unguarded.slow_starts.0.clone();
+        for (key, start) in starts.iter_mut().filter(|(_, start)| start.is_out()) {
+            start.is_guarded = !self.slow_starts.get(key).is_some_and(SlowStart::is_out);
+        }
+        if starts != self.slow_starts.0 {
+            *self.slow_starts_mut() = starts;
         }
     }
 
@@ -138,8 +168,9 @@ impl State {
             if !is_in_service {
                 self.slow_starts_mut().insert(key, SlowStart::OUT);
             } else if can_ramp {
+                let is_guarded = self.slow_starts.get(&key).is_some_and(|out| out.is_guarded);
                 let start = SlowStart::begin(self.time_ms, pool.slow_start_ms);
-                self.slow_starts_mut().insert(key, start);
+                self.slow_starts_mut().insert(key, SlowStart { is_guarded, ..start });
             } else {
                 self.slow_starts_mut().remove(&key);
             }
@@ -194,11 +225,12 @@ impl State {
 
 impl SlowStart {
     /// The entry of a region that is out of service.
-    const OUT: Self = Self { keep: 0, ahead: Vec::new() };
+    const OUT: Self = Self { keep: 0, ahead: Vec::new(), is_guarded: false };
 
     /// Begins a slow start with a non-zero share, so that a region that is up is never excluded.
     fn begin(now_ms: u64, duration_ms: u64) -> Self {
-        Self { keep: INITIAL_SHARE, ahead: ramp(now_ms, duration_ms, INITIAL_SHARE, FULL_SHARE) }
+        let ahead = ramp(now_ms, duration_ms, INITIAL_SHARE, FULL_SHARE);
+        Self { keep: INITIAL_SHARE, ahead, is_guarded: false }
     }
 
     fn is_out(&self) -> bool {

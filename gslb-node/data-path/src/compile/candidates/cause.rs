@@ -173,7 +173,7 @@ fn first_reason_in_region(
         Some(Reason::FailedRequests)
     } else if state.load_shedding.contains_key(region) {
         Some(Reason::Capacity)
-    } else if (1..WHOLE).contains(&state.slow_start_share(&pool.id, region)) {
+    } else if facts.grade.kept.min(state.slow_start_share(&pool.id, region)) < WHOLE {
         Some(Reason::SlowStart)
     } else {
         None

@@ -293,7 +293,7 @@ mod tests {
             3 => _ = Arc::make_mut(&mut state.load_shedding).insert(region.clone(), target.into()),
             4 => copy_entry(&mut state.awaiting_failback, &pair, &1),
             5 => {
-                let start = SlowStart { keep: target.into(), ahead: Vec::new() };
+                let start = SlowStart { keep: target.into(), ..SlowStart::default() };
                 copy_entry(&mut state.slow_starts, &pair, &start);
             }
             6 => return tried(Command::SetWeight(weight(None))),

@@ -27,6 +27,7 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
         || state.degraded_addresses.contains_key(&endpoint.id)
         || unconfirmed_failure(state, endpoint).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
+        || state.guarded_slow_start_share(&pool.id, &endpoint.region).is_some()
         || withdrawal(state, pool, endpoint).is_some()
 }
 
@@ -121,7 +122,16 @@ impl<'s> PoolReader<'s> {
             has_weight_0: region.is_some_and(|region| region.dial == Dial::ZERO),
             withdrawal,
             setting: None,
-            grade: Grade { state: entry_state, avoidance, ..Grade::UP },
+            grade: Grade { state: entry_state, avoidance, kept: self.kept(entry), ..Grade::UP },
+        }
+    }
+
+    /// Returns the share of its traffic that an endpoint keeps in this name, apart from the reductions of its whole pool.
+    fn kept(&self, entry: &Endpoint) -> u16 {
+        let ramp = self.state.guarded_slow_start_share(&self.used.pool.id, &entry.region);
+        match ramp {
+            Some(share) if !self.has_manual_failback => share,
+            _ => Grade::UP.kept,
         }
     }
 
