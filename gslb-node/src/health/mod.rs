@@ -31,6 +31,7 @@ use crate::context::Context;
 use crate::probe::{Board, Heartbeats, Hints, Measured, Measures, Suspects};
 use gslb_api::{ProbeLine, Uplink};
 use gslb_model::{EndpointId, MonitorId};
+use gslb_state::served::Survivor;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -45,6 +46,8 @@ pub(crate) struct Probes {
     pub(crate) hints: Arc<Hints>,
     /// Whether this node reaches its references. `None` if it has none.
     pub(crate) uplink: watch::Sender<Option<Uplink>>,
+    /// The own results that apply while the node cannot commit its votes, for previews.
+    pub(crate) survivor: watch::Sender<Survivor>,
 }
 
 impl Probes {
@@ -56,6 +59,7 @@ impl Probes {
             pushed: Arc::default(),
             hints: Arc::new(Hints { suspects, ..Hints::default() }),
             uplink: watch::Sender::default(),
+            survivor: watch::Sender::default(),
         }
     }
 

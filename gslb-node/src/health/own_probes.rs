@@ -73,8 +73,8 @@ impl OwnProbes {
         }
     }
 
-    /// Keeps the node's local changes up to date, until the node stops.
-    pub async fn run(mut self, when_stale: WhenStale) {
+    /// Keeps the node's local changes up to date, until the node stops. Sends their latest state to `previews`.
+    pub async fn run(mut self, when_stale: WhenStale, previews: watch::Sender<Survivor>) {
         let (cluster, only_removes) = (self.cluster.clone(), when_stale == WhenStale::Subtract);
         if matches!(when_stale, WhenStale::Serve | WhenStale::Servfail) {
             return cluster.set_local_changes(Arc::default(), true);
@@ -89,6 +89,7 @@ impl OwnProbes {
             // Keep only the traffic state, or a waiting node would keep a replaced configuration in memory.
             let seen = State::default().with_traffic(cluster.emergency_view().state.traffic());
             let (began, poll_at) = (Instant::now(), self.update(&mut survivor, only_removes).await);
+            previews.send_replace(survivor.clone());
             let next =
                 self.uncommitted.values().copied().filter(|at| *at > began).chain(poll_at).min();
             let overlay =

@@ -430,7 +430,10 @@ impl RunningNode {
         self.tasks.spawn(reporter.run());
         let (names, network) =
             (Arc::clone(&self.features.host_names), Network::new(hosts.as_check(), tls));
-        self.tasks.spawn(OwnProbes::new(cluster, board, names, lost, network).run(when));
+        self.tasks.spawn(
+            OwnProbes::new(cluster, board, names, lost, network)
+                .run(when, self.features.probes.survivor.clone()),
+        );
         Ok(())
     }
 

@@ -38,7 +38,7 @@ async fn tasks(lab: &Arc<Lab>, id: u64, site: Site, cluster: Cluster) {
     let publication = Publication::new(Arc::new(compile(&State::default())));
     tokio::join!(
         probe(&lab.nodes[&id], cluster.clone(), board, checker(lab, site), references(lab, site)),
-        own_probes.run(when),
+        own_probes.run(when, watch::Sender::default()),
         mark_stale(cluster.clone(), publication, Duration::from_secs(60), when, lost),
         watch_uplink(cluster.clone(), Some(references(lab, site)), watch::Sender::default()),
         record_answers(lab, id, &cluster),

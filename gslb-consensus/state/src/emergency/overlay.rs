@@ -3,10 +3,10 @@
 use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
-use crate::State;
 use crate::schedule::Trigger;
-use crate::served::{LocalChanges, ServedState};
+use crate::served::{LocalChanges, ServedState, Survivor};
 use crate::traffic::LocalFailover;
+use crate::{Proposal, Sender, State};
 use gslb_model::PoolId;
 use std::sync::Arc;
 
@@ -130,6 +130,29 @@ impl EmergencyView {
             .chain(after.skipped_standbys(&before))
             .collect();
         self.served = ServedState(Arc::new(State { time_ms: before.time_ms, ..after }));
+    }
+
+    /// Returns the state that the node would serve after one more emergency change.
+    ///
+    /// The safeguards depend on the overrides, so the node's own facts are applied again, as they are after the real
+    /// change. Returns `None` if the node has no such facts, or if the change fits only its own health.
+    pub fn preview(
+        &self,
+        survivor: &Survivor,
+        by: Sender<'_>,
+        proposal: &Proposal,
+        now_ms: u64,
+    ) -> Option<ServedState> {
+        let (mut state, _) = self.state.rehearse(by, proposal, now_ms).ok()?;
+        let undecided = state.revert_switches(&self.state);
+        let changed = Self { undecided, ..Self::of(Arc::new(state)) };
+
+        // The switches that the change itself causes come first.
+        let failovers = changed.clone().with_local(&[], &survivor.changes).caused;
+        let base = changed.clone().with_local(&failovers, &survivor.changes).state;
+
+        let local = survivor.changes_on(&base)?;
+        Some(changed.with_local(&failovers, &local).served)
     }
 
     /// Adds the failovers that must outlast the emergency changes to those that a node remembers as its `own`.

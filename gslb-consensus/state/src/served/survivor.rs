@@ -96,6 +96,8 @@ pub struct Survivor {
     handover_ends_ms: Option<u64>,
     /// The results that were not applied because the node reached nothing at all.
     blackout: OwnResults,
+    /// The facts of the last call of [`Self::advance`], for previews.
+    last_facts: Option<Arc<Facts>>,
 }
 
 impl Survivor {
@@ -162,6 +164,7 @@ impl Survivor {
     /// Applies the node's own facts. Returns the time at which its clock alone changes the result, in ms since 1970.
     /// Returns `None` if there is no such time, or if the node's own network may be broken.
     pub fn advance(&mut self, base: &State, mut facts: Facts) -> Option<u64> {
+        self.last_facts = Some(Arc::new(facts.clone()));
         let is_blackout = !facts.results.values().any(OwnResult::passes);
 
         // The cluster may be removing the alternatives of an overdue failure because it cannot reach this site.
@@ -199,6 +202,14 @@ impl Survivor {
         }
         self.changes = Arc::new(changes);
         next_ms
+    }
+
+    /// Returns the changes that the node's last facts would give on another `base`, or `None` if it has no such facts.
+    pub(crate) fn changes_on(&self, base: &State) -> Option<Arc<LocalChanges>> {
+        let facts = Facts::clone(self.last_facts.as_ref()?);
+        let mut copy = self.clone();
+        copy.advance(base, facts);
+        Some(copy.changes)
     }
 
     /// Returns the pools that the cluster has frozen only because it learned of several failures at once. This node saw
@@ -272,10 +283,16 @@ fn is_elected(health: Option<&Health>) -> bool {
 }
 
 /// Returns whether the node finds an endpoint degraded, other than by a cooldown, while it is healthy for the cluster.
+/// A guarded failure is stored as a degradation too, and only a committed failure replaces it.
 fn lacks_degradation(committed: Option<&Health>, own: Option<&Health>) -> bool {
     let Some(degraded) = own.and_then(|health| health.degraded) else { return false };
-    let is_healthy = committed.is_none_or(|health| health.up && health.degraded.is_none());
-    is_healthy && degraded.cause != Degradation::Cooldown
+    match degraded.cause {
+        Degradation::Cooldown => false,
+        Degradation::Unreachable | Degradation::GuardedFailure => {
+            committed.is_none_or(|health| health.up)
+        }
+        _ => committed.is_none_or(|health| health.up && health.degraded.is_none()),
+    }
 }
 
 /// Returns whether an endpoint has live votes that all find it down, and no held failure.

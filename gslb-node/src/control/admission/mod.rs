@@ -359,20 +359,25 @@ impl Case {
         let (state, principal, may_change) =
             (self.before.clone(), self.operator.principal.clone(), self.forbidden.is_none());
         let proposal = Proposal { command: self.command.clone(), ..self.proposal.clone() };
-        let own_verdicts = self.is_emergency.then(|| changes.features.probes.board.verdicts());
+        let probes = &changes.features.probes;
+        let alone = self.is_emergency.then(|| {
+            let survivor = probes.survivor.borrow().clone();
+            (probes.board.verdicts(), survivor, changes.context.cluster.emergency_view())
+        });
+
         let work = move || {
             let by =
                 Sender { name: &principal.name, caller: may_change.then_some(&principal.caller) };
-            let mut violations = Vec::new();
-            let after = state.try_derive(|state| {
-                let (after, found) = match own_verdicts {
-                    Some(own) => state.rehearse_emergency(by, &proposal, now_ms(state), &own)?,
-                    None => state.rehearse(by, &proposal, now_ms(state))?,
-                };
-                violations = found;
-                Ok(after)
-            });
-            after.map(|after| (after, violations))
+            let now_ms = now_ms(&state);
+            let Some((own_verdicts, survivor, view)) = alone else {
+                let (after, violations) = state.rehearse(by, &proposal, now_ms)?;
+                return Ok((state.derive(|_| after), violations));
+            };
+
+            let (after, violations) =
+                state.rehearse_emergency(by, &proposal, now_ms, &own_verdicts)?;
+            let preview = view.preview(&survivor, by, &proposal, now_ms);
+            Ok((preview.unwrap_or_else(|| state.derive(|_| after)), violations))
         };
         self.compute(work).await
     }

@@ -427,12 +427,17 @@ impl Nodes {
         let (view, stamp_ms) = (self.view(), self.fixture.now_ms);
         let own_verdicts =
             &self.facts.results.iter().map(|(id, it)| (id.clone(), it.failure.is_none())).collect();
-        let preview = view.served.rehearse_emergency(
+        let rehearsal = view.served.rehearse_emergency(
             Sender { name: "ann", caller: None },
             &proposal,
             stamp_ms,
             own_verdicts,
         );
+        let by = Sender { name: "ann", caller: None };
+        let preview = match view.preview(&self.survivor, by, &proposal, stamp_ms) {
+            Some(served) => Some(State::clone(&served)),
+            None => rehearsal.ok().map(|(state, _)| state),
+        };
         let envelope = &Envelope {
             client: 0,
             seq: stamp_ms,
@@ -446,8 +451,8 @@ impl Nodes {
         let Ok(change) = view.accept(submission) else { return false };
         self.emergency.push(Arc::new(change));
         self.advance();
-        self.rehearsed = preview.as_ref().ok().map(|(state, _)| state.clone());
-        self.previewed = Some([preview.unwrap().0, State::clone(&self.view().served)]);
+        self.rehearsed.clone_from(&preview);
+        self.previewed = Some([preview.unwrap(), State::clone(&self.view().served)]);
         true
     }
 }
