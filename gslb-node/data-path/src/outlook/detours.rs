@@ -75,7 +75,8 @@ fn uses_any(state: &State, group: Group<'_>, pools: &BTreeSet<PoolId>) -> bool {
     group.pools(state).any(|id| pools.contains(id))
 }
 
-/// Adds the detours of a group and its `names` to `found`.
+/// Adds the detours of a group and its `names` to `found`. A path that affects no client is added only while it is
+/// broken, and only for its own pool.
 fn add_detours<'s>(
     state: &'s State,
     group: Group<'s>,
@@ -115,7 +116,8 @@ fn add_detours<'s>(
     }
 }
 
-/// Returns the effect on the clients of one pool and region, and the regions that gain clients.
+/// Returns the most urgent effect on the clients of one pool and region, and the regions that gain clients. If any of
+/// the `classes` is stuck, no regions are returned.
 fn effect_on(
     outlook: &Outlook,
     classes: &BTreeSet<ClientClass>,

@@ -44,7 +44,8 @@ pub fn diverted(state: &ServedState) -> BTreeMap<Diversion, BTreeSet<&DnsName>> 
     found
 }
 
-/// Returns the pools in which a setting moves clients away from a region of the active site.
+/// Returns the pools in which a setting moves clients away from a region of the active site. Skips the pools with
+/// `single_site`, whose clients no setting moves.
 fn pools_with_reduced_site(state: &State) -> BTreeSet<&PoolId> {
     let mut reduced = BTreeSet::new();
     for (id, site) in state.active_sites.iter() {

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 /// The runtime settings that end with a new configuration.
 #[derive(Debug, Default)]
 pub struct LostSettings {
-    /// The targets that would return to service, each with one of its names.
+    /// The targets that would return to service, or lose a lowered weight through a rename, each with one of its names.
     pub returning: BTreeMap<Target, DnsName>,
     /// The names with manual failback that would switch, each with its new region.
     pub switching: BTreeMap<DnsName, RegionId>,
@@ -34,7 +34,8 @@ pub fn lost_settings(old: &ServedState, new: &ServedState) -> LostSettings {
 }
 
 impl LostSettings {
-    /// Adds the returning targets and the switches that a comparison of the outlooks shows.
+    /// Adds the returning targets and the switches that a comparison of the outlooks shows. A name with manual failback
+    /// switches if a target no longer awaits failback, or if a sample client gets another site.
     fn add_changed_answers(&mut self, old: &State, new: &State) {
         for ((old_group, new_group), name) in group_pairs(old, new) {
             let Some(before) = Outlook::for_group(old, old_group) else { continue };
@@ -130,7 +131,8 @@ fn group_pairs<'s>(
 /// The runtime settings of an endpoint. A greater value gets more clients.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Settings<'o> {
-    /// Whether the endpoint is neither drained nor forced down.
+    /// Whether nothing has taken the endpoint out: no drain, `force down`, drill at its full effect, or runtime weight
+    /// 0 of its site. An endpoint that only fails its probes is in service.
     is_in_service: bool,
     /// Whether the region awaits no failback.
     is_active: bool,

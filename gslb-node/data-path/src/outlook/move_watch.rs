@@ -29,7 +29,7 @@ pub struct MoveWatch {
     started_ms: Option<u64>,
 }
 
-/// A problem of most endpoints of a region in a pool. A newer problem is greater.
+/// A problem that affects a region of a pool as a whole. A problem with a later start is greater, however mild it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Problem {
     since_ms: u64,
@@ -37,7 +37,7 @@ struct Problem {
     detection_ms: u64,
 }
 
-/// A region of a pool whose problem has just begun or grown.
+/// A region of a pool that has a new problem.
 struct TroubledRegion<'s> {
     pool: &'s Pool,
     region: &'s RegionId,
@@ -45,7 +45,11 @@ struct TroubledRegion<'s> {
 }
 
 impl MoveWatch {
-    /// Returns the moves to undo or to forget. It repeats a result until `state` has it.
+    /// Returns the moves to undo or to forget, or `None` if there are none. It repeats a result until `state` has it.
+    ///
+    /// A move is undone if a region that got its clients has a new problem since the previous call. An undone move is
+    /// forgotten once its region has not been slow for `SPELL_GAP_MS`. Each call also records which endpoints are
+    /// slow.
     pub fn decide(&mut self, state: &Arc<State>, now_ms: u64) -> Option<UndoMoves> {
         if !state.has(Feature::ReceivedMoves) {
             return None;
@@ -113,7 +117,8 @@ impl MoveWatch {
         }
     }
 
-    /// Undoes the moves whose clients a region had received before its problem.
+    /// Adds an undo to `moves` for each slow region whose clients left before the problem of `troubled`, and went
+    /// there. The search covers all pools that can exchange clients with the troubled one.
     fn undo_causes(
         &self,
         previous: &State,
@@ -149,7 +154,8 @@ impl MoveWatch {
         }
     }
 
-    /// Returns whether clients left a slow endpoint of `pool` at a time at which they can have caused `problem`.
+    /// Returns whether clients left a slow endpoint of `pool` at a time at which they can have caused `problem`. They
+    /// must have left more than its detection time before its start, and must still have been away at that start.
     fn was_left_before(
         &self,
         state: &State,
@@ -178,7 +184,8 @@ impl TroubledRegion<'_> {
 }
 
 /// Undoes the move from a region of `pool` to a troubled region. The undo applies to both pools and to the pools whose
-/// aliases depend on them, except where an earlier undo is still in effect.
+/// aliases depend on them, except where an earlier undo is still in effect. It lasts [`SPELL_GAP_MS`] from the start of
+/// the problem, or a day if the state still remembers an earlier undo of `pool`.
 fn undo_move(
     state: &State,
     pool: &PoolId,
@@ -223,7 +230,8 @@ fn longest_ttl_ms(state: &State, pool: &Pool) -> u64 {
     names.map(|name| u64::from(name.ttl) * 1_000).max().unwrap_or(0)
 }
 
-/// Returns the regions whose problem has begun or grown between two states.
+/// Returns the regions that have a problem in `state`, and had none in `previous` or one with an earlier start. A later
+/// start means that a further endpoint or cause is affected, and not that the problem is more severe.
 fn newly_troubled_regions<'s>(previous: &State, state: &'s State) -> Vec<TroubledRegion<'s>> {
     // Only a change of health or the start of shedding can bring a new problem.
     let mut changed: BTreeSet<(&PoolId, &RegionId)> = BTreeSet::new();
@@ -257,7 +265,9 @@ fn newest_problem(state: &State, pool: &Pool, region: &RegionId) -> Option<Probl
     probed_problem(state, pool, region).max(shedding)
 }
 
-/// Returns the newest problem that the probes of a region show, unless it concerns only a few of its endpoints.
+/// Returns the newest failure, or degradation that load can cause, among the endpoints of a region. Returns `None`
+/// unless most probed endpoints have such a problem, or fewer than `min_healthy` are free of one. Aliases to steered
+/// names, and endpoints whose state does not come from probes, do not count.
 fn probed_problem(state: &State, pool: &Pool, region: &RegionId) -> Option<Problem> {
     let mut newest = Problem::default();
     let mut declared = 0;

@@ -24,6 +24,7 @@ pub struct Moved<'s> {
 }
 
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
+/// Switchovers, shifts between pools and the server shares of load balancers stay.
 pub(crate) fn baseline_state(state: &State) -> State {
     State {
         active_sites: Arc::new(state.chosen_sites_before_failures()),
@@ -102,7 +103,8 @@ impl<'s> Loss<'s> {
     }
 }
 
-/// Returns the moves away from a region. Of each list of sample clients, only the first client that moves counts.
+/// Returns the moves away from a region that exceed [`SHARE_CHANGE_MIN`]. Of each list of sample clients, only the
+/// first client that moves counts. Broken paths are ignored.
 fn moves_from(region: &Region, normal: &Outlook, current: &Outlook) -> Vec<ClientMove> {
     let mut moves = Vec::new();
     for clients in SampleClient::of_region(current, region) {
@@ -122,7 +124,8 @@ fn moves_from(region: &Region, normal: &Outlook, current: &Outlook) -> Vec<Clien
 }
 
 /// Returns those `causes` of a group that explain why a region has lost clients. `pool_shares` has the usual share of
-/// each pool in the group.
+/// each pool in the group. If the region has no cause of its own, returns those of the other regions. Standby pools do
+/// not count.
 fn causes_of_loss<'s>(
     region: &RegionId,
     causes: &Causes<'s>,
@@ -160,7 +163,8 @@ fn reduced_regions(state: &State, group: Group<'_>) -> BTreeSet<RegionId> {
     reduced
 }
 
-/// Returns the regions of a pool that are out of service, or may keep only part of their traffic.
+/// Returns the regions of a pool that may have lost clients. They are down, await failback, keep only part of their
+/// traffic, have an avoided endpoint, or have the weight 0 only at runtime.
 fn reduced_regions_of_pool(state: &State, view: &PoolView) -> Vec<RegionId> {
     let avoided = view.pool.endpoints.iter().filter(|endpoint| view.avoids(endpoint));
     let degraded: BTreeSet<&RegionId> = avoided.map(|endpoint| &endpoint.region).collect();

@@ -41,7 +41,8 @@ fn changed_names<'s>(
     changed
 }
 
-/// Returns whether some client gets IPv6 addresses from `before`, but none from `after`.
+/// Returns whether some client gets IPv6 addresses from `before`, but none from `after`. Examines only the pools whose
+/// choice of regions is restricted for IPv6.
 fn loses_aaaa(before: &Outlook, after: &Outlook) -> bool {
     for source in before.sources() {
         if source.view.serving(Kind::V6).is_none() {

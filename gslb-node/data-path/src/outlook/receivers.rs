@@ -11,7 +11,8 @@ use std::sync::Arc;
 const GAIN_MIN: f64 = 0.005;
 
 /// Returns the endpoints that gain clients if `moved` replaces `stayed`, in the names that use `pool` directly or
-/// through aliases. Both states must have the same configuration.
+/// through aliases. Both states must have the same configuration. The result includes each gaining alias, and all
+/// endpoints that its steered name serves.
 pub fn receivers(stayed: &State, moved: &State, pool: &PoolId) -> BTreeSet<EndpointId> {
     let mut pools = BTreeSet::from([pool.clone()]);
     moved.add_outer_pools(&mut pools);
@@ -45,7 +46,8 @@ fn nested_name<'s>(state: &'s State, id: &EndpointId) -> Option<&'s SteeredName>
     state.config.names.get(target).map(Arc::as_ref)
 }
 
-/// Returns the endpoints of a name whose share grows for some client. Without `old`, all shares start at 0.
+/// Returns the endpoints of a name whose share grows by more than [`GAIN_MIN`] for some client. Without `old`, all
+/// shares start at 0.
 fn gaining_endpoints(name: &SteeredName, old: Option<&State>, new: &State) -> BTreeSet<EndpointId> {
     let mut found = BTreeSet::new();
     for group in Group::all_of(name, new.config.resolves_aliases(name)) {
@@ -81,7 +83,7 @@ pub fn receivers_while_slow(
 }
 
 /// Returns a copy of a state in which `endpoints` are degraded by `cause`, or not at all. The copy has no undone moves
-/// and no slow starts, because these would hide the move.
+/// and no slow starts, because these would hide the move. The degradations of their single addresses are dropped too.
 fn with_degradation(state: &State, endpoints: &[&EndpointId], cause: Option<Degradation>) -> State {
     let mut copy = State { undone_moves: Arc::default(), ..state.without_slow_starts() };
     for &id in endpoints {

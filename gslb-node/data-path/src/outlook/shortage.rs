@@ -36,7 +36,7 @@ pub struct FencedClients<'s> {
     pub answer: AllDownAnswer,
 }
 
-/// A failover tier that has some endpoints up, but fewer than it needs. It passes some or all of its traffic to the
+/// A failover tier that has some endpoints up, but fewer than it needs. It offers some or all of its traffic to the
 /// next tier.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShortTier<'s> {
@@ -44,14 +44,16 @@ pub struct ShortTier<'s> {
     pub pool: &'s PoolId,
     /// The regions of the tier that are in the pool.
     pub regions: Vec<RegionId>,
+    /// The number of the tier's endpoints that are up, in regions that are up and await no manual failback.
     pub up: usize,
     pub needs: usize,
-    /// The share of its traffic that the tier keeps, in per mille.
+    /// The nominal share of its traffic that `spill` leaves the tier, in per mille. The tier really keeps more if no
+    /// later tier takes the rest.
     pub kept: u16,
 }
 
-/// Returns the names whose pools have no region up. Skips a pool whose only region was taken out by an operator but is
-/// healthy and still served.
+/// Returns the names whose pools have no region up. Skips a group that fails open if each of its pools has only one
+/// region, which an operator has taken out but which is healthy and still served.
 pub fn all_down_names(state: &ServedState) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
     groups.filter_map(|(group, names)| all_down_group(state, group, names)).collect()
@@ -182,7 +184,8 @@ pub fn short_tiers(state: &ServedState) -> Vec<ShortTier<'_>> {
     short
 }
 
-/// Returns the short tiers of one policy in one pool. With `is_resolved`, aliases are replaced by their addresses.
+/// Returns the short tiers of one policy in one pool. With `is_resolved`, aliases are replaced by their addresses. The
+/// pool is judged by itself, without the other pools of its names.
 fn short_tiers_of_pool<'s>(
     state: &State,
     policy_id: &'s PolicyId,
@@ -217,7 +220,7 @@ fn short_tiers_of_pool<'s>(
     short
 }
 
-/// A pool whose failure other pools of its groups make up for.
+/// A pool that is down or an impaired standby, while other pools of its groups serve the clients.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BypassedPool<'s> {
     pub names: BTreeSet<&'s DnsName>,
@@ -232,7 +235,7 @@ pub struct BypassedPool<'s> {
 struct PoolHealth {
     /// Whether any region is up.
     is_up: bool,
-    /// Whether all regions are up, without the help of the mass-failure brake.
+    /// Whether all regions are up, and the mass-failure brake has not frozen the pool.
     is_whole: bool,
 }
 
@@ -248,7 +251,8 @@ impl PoolHealth {
     }
 }
 
-/// Returns the pools that are down while another pool of their group is up, and the idle standbys with a region down.
+/// Returns the pools that are down while another pool of their group is up. Also returns the pools that are frozen or
+/// have a region down, if every group that uses them keeps them as an idle standby.
 pub fn bypassed_pools(state: &ServedState) -> BTreeMap<&PoolId, BypassedPool<'_>> {
     if state.config.names.values().all(|name| name.pools.is_empty()) {
         return BTreeMap::new();
@@ -301,7 +305,7 @@ pub fn bypassed_pools(state: &ServedState) -> BTreeMap<&PoolId, BypassedPool<'_>
     found
 }
 
-/// Returns the pools that have a region down, but that all their names keep only as a standby.
+/// Returns the pools that are frozen or have a region down, but that all their names keep only as an idle standby.
 pub fn stopped_standbys(state: &ServedState) -> BTreeSet<&PoolId> {
     let bypassed = bypassed_pools(state).into_iter();
     bypassed.filter(|(_, pool)| pool.is_standby).map(|(id, _)| id).collect()

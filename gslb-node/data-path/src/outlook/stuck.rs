@@ -24,7 +24,9 @@ struct Stay {
     is_single_site: bool,
 }
 
-/// Returns the names whose clients cannot leave a region that was taken out, grouped by region, pool and answer.
+/// Returns the names whose clients cannot leave a region that was taken out, grouped by region, pool and answer. A
+/// drill counts with its full effect. A name with `single_site` or an election is also listed if a weight or load
+/// shedding only reduces its site.
 pub fn stuck_names(state: &ServedState) -> Vec<StayingNames> {
     if !has_reducing_setting(state) {
         return Vec::new();
@@ -180,7 +182,8 @@ fn has_endpoint_taken_out(state: &State, pool: &Pool) -> bool {
     pool.endpoints.iter().any(|endpoint| taken_out(state, pool, endpoint).is_some())
 }
 
-/// Returns the regions that were taken out but that a class cannot leave, each with the answer that the class gets.
+/// Returns the regions that were taken out but that a class cannot leave, each with the answer that the class gets. A
+/// class that gets the fallback has left, but one that gets NODATA or SERVFAIL is stuck.
 fn stuck_regions<'o>(
     state: &State,
     outlook: &'o Outlook,
@@ -292,7 +295,9 @@ fn is_server_out(state: &State, pool: &Pool, endpoint: &Endpoint, region: &Regio
     nested_name(state, endpoint).is_none() && taken_out(state, pool, endpoint) == Some(region)
 }
 
-/// Returns the site or region that an operator or a drill has taken out together with this endpoint.
+/// Returns the site or region that an operator or a drill has taken out together with this endpoint, or `None` if it is
+/// in service. A drill counts at any step, and the runtime weight 0 counts if the endpoint is up. For an override of
+/// the endpoint alone, returns its physical region.
 fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&'e RegionId> {
     let (effective, source) = state.endpoint_state(pool, endpoint);
 
@@ -306,7 +311,7 @@ fn taken_out<'e>(state: &State, pool: &Pool, endpoint: &'e Endpoint) -> Option<&
         }
     }
 
-    // Only an override remains, which drains the endpoint or forces it down.
+    // What remains is an override, or the weight 0 of the endpoint's site, which makes the endpoint `Drained`.
     if effective <= EndpointState::Sick {
         return None;
     }

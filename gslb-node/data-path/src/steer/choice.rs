@@ -13,8 +13,11 @@ pub struct RegionStatus {
     pub up: bool,
     /// Whether the region has a working endpoint, even if it has too few.
     pub passes: bool,
-    /// Whether the region has an endpoint that is neither drained nor forced down. That endpoint may be failing its
-    /// probes.
+    /// Whether clients fail open to the region before the drained regions. That needs an endpoint that is up or has
+    /// only failed, and is not taken out by an override, a drill or the weight 0 of its site.
+    ///
+    /// It is also `false` for a region that failed long before the others. With `single_site`, it is `true` exactly for
+    /// the active site.
     pub servable: bool,
     /// The number of the region's endpoints that are up, and their total number.
     pub endpoints: (usize, usize),
@@ -106,6 +109,7 @@ pub(super) struct Health<'s> {
     /// The status of each region. Its `up` and `servable` flags are superseded by the sets below.
     pub(super) status: &'s [RegionStatus],
     pub(super) up: RegionSet,
+    /// The regions that are servable by their status, and are not treated as out of service for these answers.
     servable: RegionSet,
 }
 
@@ -152,8 +156,7 @@ impl<'s> Health<'s> {
 }
 
 /// Selects the regions that are up in the first tier that has any. If no region is up, selects from the first tier with
-/// a working endpoint, or else with a region that operators have not taken out.
-/// If there is no such region either, selects the whole first tier.
+/// a working endpoint, or else with a servable region. If there is no such region either, selects the whole first tier.
 pub(super) fn choose(tiers: &Tiers, health: Health<'_>) -> Selection {
     let pick = |basis, wanted: RegionSet| {
         let mut groups = tiers.groups().map(|tier| tier.intersection(wanted));

@@ -12,7 +12,13 @@ pub type PerPool<T> = SmallVec<[T; NAME_POOLS_MAX + 1]>;
 
 /// The ranks of preference in `docs/concepts.md`, from best to worst. A client gets the first rank that has endpoints.
 ///
-/// `PoolView::offer` gives each region its rank. [`pool_parts`] chooses among pools by it, and `choice` within a pool.
+/// `PoolView::offer` in `compile/pool/families.rs` gives each region its rank, and [`pool_parts`] chooses among pools
+/// by it. The choice within a pool has the same order, but does not use this type:
+///
+/// - Ranks 1, 5 and 6: `choose` in `steer/choice.rs` takes the best `Basis`, and the first tier that has it.
+/// - Rank 2: `Health::avoiding` in that file hides the degraded regions while others can take their clients.
+/// - Standbys and rank 3: `Tiers::finish` in `steer/tiers.rs` moves them to the last tiers.
+/// - Rank 4: a pool without a region that is up returns its `all_down` answer, in `AnswerSource::outcome`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Preference {
     /// Rank 1. A standby has this rank too, but no weight.
@@ -140,6 +146,9 @@ impl RegionOffers {
 }
 
 /// Returns the fraction of the answers that each pool gets, given its offer and its usual share. A standby has share 0.
+///
+/// The pools with the best rank share the answers. Degraded pools then pass their part to refuges. Finally, a pool with
+/// a partial move passes traffic to the pools that accept the most, but never to a pool with a worse rank.
 pub fn pool_parts(pools: &[(Offer, f64)]) -> PerPool<f64> {
     // A degraded pool starts with its usual share, and loses it below if there is a refuge.
     let rank =

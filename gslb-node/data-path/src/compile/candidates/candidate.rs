@@ -20,7 +20,7 @@ pub(super) struct Treatment {
     pub(super) path: Option<PathEffect>,
     /// Whether the candidate takes the clients of worse ones, although it is degraded.
     pub(super) stands_in: bool,
-    /// Whether the candidate's degradation counts, because healthy candidates can take its clients.
+    /// Whether a degradation of the candidate counts, because healthy candidates can take its clients in some audience.
     pub(super) has_refuge: bool,
     /// Whether the candidate counts as failed while the active site may recover.
     pub(super) waits_for_active_site: bool,
@@ -177,7 +177,8 @@ impl<'s> Candidate<'s> {
         self.treatment.stands_in || self.degraded() == Avoidance::None
     }
 
-    /// Returns how much of its traffic the candidate really loses.
+    /// Returns how much of its traffic the candidate really loses. Without a refuge in the name, the avoidance within
+    /// its own pool still applies.
     pub(super) fn avoidance(&self) -> Avoidance {
         if self.treatment.stands_in {
             Avoidance::None

@@ -181,7 +181,8 @@ fn first_reason_in_region(
 }
 
 /// Collects the causes of judged candidates. While a region has usable candidates, their causes explain its loss of
-/// clients better than those of the removed candidates. `from` is the continent for which they were judged.
+/// clients better than those of the removed candidates. `from` is the continent for which they were judged. The
+/// fallback is omitted.
 pub(super) fn by_region<'s>(
     state: &State,
     candidates: &[Candidate<'s>],
@@ -204,7 +205,8 @@ pub(super) fn by_region<'s>(
     of_removed
 }
 
-/// Returns the failure or degradation of a judged candidate, or `None` if its health costs it no clients.
+/// Returns the failure or degradation of a judged candidate. Returns `None` if its health costs it no clients, or if a
+/// setting or a nested name explains why it is not up. `from` is the continent for which it was judged.
 fn of_health<'s>(
     state: &State,
     candidate: &Candidate<'s>,

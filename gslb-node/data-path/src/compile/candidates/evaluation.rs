@@ -53,7 +53,7 @@ pub(super) struct Evaluation<'s, 'v> {
     pub(super) needs_causes: bool,
     /// The continent of the clients for which the name is decided.
     pub(super) continent: Option<Continent>,
-    /// The continents that cannot reach a candidate.
+    /// The continents with a broken or recovering path to a working candidate. Each call of `decide` adds to them.
     pub(super) detours: BTreeSet<Continent>,
 }
 
@@ -77,8 +77,11 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         }
     }
 
-    /// Decides how a group uses its pools. Returns `None` if a pool does not exist. `flattens` is set if the client gets
-    /// addresses, from this name or from an outer one.
+    /// Decides how a group uses its pools. Returns `None` if a pool does not exist. `flattens` is set if the client
+    /// gets addresses, from this name or from an outer one.
+    ///
+    /// The result is for the clients in `self.continent`, and its lineup has no detours yet. The continents that need
+    /// one are added to `self.detours`, and new views to `self.views`.
     pub(super) fn decide(&mut self, group: Group<'s>, flattens: bool) -> Option<Decided<'s>> {
         let state = self.state;
         let policy = group.policy.and_then(|id| state.config.policies.get(id));
@@ -124,8 +127,8 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         Some(Decided { lineup: Lineup::new(sources), candidates })
     }
 
-    /// Collects and judges the candidates of a name's pools. Returns none if there is nothing to decide, which is the
-    /// usual case.
+    /// Collects and judges the candidates of a name's pools. The list is empty if there is nothing to decide, which is
+    /// the usual case. With `single_site`, the standbys come last and are not judged.
     pub(super) fn candidates(
         &mut self,
         pools: &[UsedPool<'s>],

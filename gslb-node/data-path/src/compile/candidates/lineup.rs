@@ -145,6 +145,8 @@ impl Contender {
         (0..self.source.view.regions.len()).collect()
     }
 
+    /// Returns the offers of the `allowed` regions, for A queries and for other queries. The fallback offers only A
+    /// records.
     fn offers_within(&self, allowed: RegionSet) -> [Offer; 2] {
         let Some(offers) = &self.offers else {
             return [Preference::AllDownAnswer, Preference::Absent].map(Offer::new);
@@ -172,7 +174,8 @@ fn ipv4_fallback(pools: &[Contender]) -> Option<Contender> {
 }
 
 /// Returns whether the fallback of `source` has a working IPv4 address, and some clients get none from the regions that
-/// are up in `pools`.
+/// are up in `pools`. Fallback addresses have no check, so they count as working. A fallback pool is needed only if no
+/// region has IPv4, even under a fence.
 fn needs_ipv4_fallback(pools: &[Contender], source: &AnswerSource) -> bool {
     let Some(policy) = source.policy.as_deref() else { return false };
     let AllDown::Fallback(fallback) = &policy.all_down else { return false };

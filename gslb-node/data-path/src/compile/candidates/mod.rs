@@ -9,9 +9,10 @@
 //! `evaluation` runs these stages. The facts never change, and the judge reads nothing else. The decision is repeated
 //! for each continent that cannot reach a candidate. Such a decision is a *detour*.
 //!
-//! The view of a pool gives each region a rank of the manual ([`crate::steer::Preference`]). For each client, `steer`
-//! then only takes the best rank that the client may get. The compiler, `explain` and all predictions start from
-//! [`Group::lineup`]. Reports read [`Group::causes`].
+//! For each client, `steer` then chooses among the pools by the ranks of the manual ([`crate::steer::Preference`]),
+//! which `PoolView::offer` in `compile/pool/families.rs` assigns. Within a pool, it chooses by the status of the
+//! regions and the tiers of the policy. The compiler, `explain` and all predictions start from [`Group::lineup`].
+//! Reports read [`Group::causes`].
 
 mod candidate;
 mod cause;
@@ -40,7 +41,8 @@ impl<'s> Group<'s> {
         self.lineup_with(state, &mut Views::default())
     }
 
-    /// Like [`Self::lineup`], but shares equal views with other groups.
+    /// Like [`Self::lineup`], but shares equal views with other groups. The result includes a detour for each continent
+    /// with a broken or recovering path.
     pub(in crate::compile) fn lineup_with(
         self,
         state: &'s State,

@@ -43,7 +43,8 @@ fn is_served_over_ipv4(candidate: &Candidate<'_>) -> bool {
     candidate.is_up() && candidate.facts().is_offered && !candidate.facts().is_ipv6()
 }
 
-/// Returns the grade of an endpoint as a whole, from the candidates `behind` it.
+/// Returns the grade of an endpoint as a whole, from the candidates `behind` it. Only offered candidates count, and for
+/// a CNAME usually only those of IPv4 ([`exceptions::alias`]).
 fn grade_of_endpoint(behind: &[Candidate<'_>], is_resolved: bool, name_has_ipv4: bool) -> Grade {
     let ignores_ipv6 = exceptions::alias(behind, !is_resolved, name_has_ipv4);
     let mut grades = Vec::new();
@@ -81,7 +82,8 @@ fn grades_of_addresses(behind: &[Candidate<'_>], is_nested: bool) -> BTreeMap<Ip
     grades
 }
 
-/// Returns the grade of a candidate in the form that the view of a pool needs.
+/// Returns the grade of a candidate in the form that the view of a pool needs. Only a healthy, monitored candidate that
+/// may gain clients is a refuge.
 fn final_grade(candidate: &Candidate<'_>) -> Grade {
     let grade = candidate.grade();
 
@@ -121,7 +123,8 @@ fn service(candidate: &Candidate<'_>) -> Service {
 }
 
 /// Joins the grades of an endpoint's candidates. Only those with the best state count. Without any candidate, the
-/// endpoint is down.
+/// endpoint is down. The worst avoidance and service among them apply, but a flattened endpoint is not avoided while
+/// one of its addresses is a refuge.
 fn joined(grades: &[Grade], is_resolved: bool) -> Grade {
     let Some(best) = grades.iter().min_by_key(|grade| (grade.state, !grade.is_reserve)) else {
         let cause = Some(StateSource::SteeredName);

@@ -123,8 +123,8 @@ impl<K: Ord + Clone> Sites<K> {
         site.advance_move(terms, may_shed_more);
     }
 
-    /// Returns whether one of the `alternatives` has room, and would fail clearly fewer requests than `source`. A site
-    /// that is not measured counts as free of errors.
+    /// Returns whether one of the `alternatives` has room, sheds no traffic itself, and has a steady, current error rate
+    /// that would be at most half that of `source`. A site that is not measured needs only room.
     fn any_can_take_traffic(
         &self,
         alternatives: &[K],

@@ -11,6 +11,9 @@ use std::net::IpAddr;
 impl<'s> Evaluation<'s, '_> {
     /// Returns the candidates behind the endpoint of `own`. The list is never empty. `flattens` is set if the client
     /// gets addresses instead of a CNAME.
+    ///
+    /// An alias to a steered name yields the candidates of that name, even if the client gets a CNAME. If no candidate
+    /// is offered, the first entry is the endpoint itself, which is then not up. Also adds to `self.detours`.
     pub(in crate::compile::candidates) fn addresses(
         &mut self,
         own: Facts<'s>,
@@ -62,8 +65,8 @@ impl<'s> Evaluation<'s, '_> {
         found
     }
 
-    /// Adds the path from the clients' continent to a working candidate. Also notes the continents that need a decision
-    /// of their own for it.
+    /// Adds the path from the clients' continent to a candidate that works and is not forced up. Also adds the
+    /// continents that avoid its endpoint to `self.detours`, because these need a decision of their own.
     fn with_path(&mut self, facts: Facts<'s>) -> Facts<'s> {
         let state = self.state;
         if !facts.works() || state.is_forced_up(facts.pool, facts.entry) {
@@ -98,7 +101,8 @@ impl Facts<'_> {
         Self { grade: Grade { state: EndpointState::Sick, ..self.grade }, ..self }
     }
 
-    /// Adds the degradation of the candidate's single address, unless its endpoint is forced up.
+    /// Adds the degradation of the candidate's single address, unless its endpoint is forced up. A cause that cannot be
+    /// load makes clients avoid the address at once.
     fn with_degraded_address(self, state: &State) -> Self {
         let Some(address) = self.address else { return self };
         let of_endpoint = state.degraded_addresses.get(&self.entry.id);

@@ -17,6 +17,8 @@ pub(in crate::compile::candidates) fn needs_judging(state: &State, pool: &Pool) 
     pool.expects_one() || pool.endpoints.iter().any(|endpoint| is_in_doubt(state, pool, endpoint))
 }
 
+/// Returns whether an endpoint has a fact whose effect depends on the name, such as a degradation, a nested name, an
+/// unconfirmed failure or a withdrawal.
 fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
     let is_impaired =
         state.health.agreed.get(&endpoint.id).is_some_and(|health| {
@@ -46,7 +48,7 @@ pub(in crate::compile::candidates) fn endpoints<'s>(
         avoided: state.avoided(pool),
     };
     let endpoints = pool.endpoints.iter().zip(state.endpoint_states(pool));
-    endpoints.map(|(entry, with_nesting)| reader.facts(entry, with_nesting)).collect()
+    endpoints.map(|(entry, last_resort_state)| reader.facts(entry, last_resort_state)).collect()
 }
 
 /// The values that all endpoints of a pool share.
@@ -59,8 +61,11 @@ struct PoolReader<'s> {
 }
 
 impl<'s> PoolReader<'s> {
-    /// Collects the facts about an endpoint. `with_nesting` is its state if the steered name behind it counts too.
-    fn facts(&self, entry: &'s Endpoint, with_nesting: EndpointState) -> Facts<'s> {
+    /// Collects the facts about an endpoint, without its addresses and without the steered name behind it.
+    ///
+    /// `last_resort_state` is used only if the endpoint is taken out. If its whole pool is taken out, that state ranks
+    /// the working endpoints (`Drained`) before the others (`ForcedDown`).
+    fn facts(&self, entry: &'s Endpoint, last_resort_state: EndpointState) -> Facts<'s> {
         let state = self.state;
         let pool = self.used.pool;
 
@@ -70,7 +75,7 @@ impl<'s> PoolReader<'s> {
         let entry_state = if source == StateSource::SiteWeight && withdrawal.is_some() {
             EndpointState::Up
         } else if own_state > EndpointState::Sick {
-            with_nesting
+            last_resort_state
         } else {
             own_state
         };
@@ -126,7 +131,9 @@ impl<'s> PoolReader<'s> {
         }
     }
 
-    /// Returns the share of its traffic that an endpoint keeps in this name, apart from the reductions of its whole pool.
+    /// Returns the share of its traffic that an endpoint keeps in the slow start after a guarded failure, in per mille.
+    /// Names with manual failback never left the endpoint, so they skip that slow start. All other ramps apply to every
+    /// name, and are in the status of the region.
     fn kept(&self, entry: &Endpoint) -> u16 {
         let ramp = self.state.guarded_slow_start_share(&self.used.pool.id, &entry.region);
         match ramp {
@@ -161,6 +168,8 @@ pub(super) fn avoidance(state: &State, pool: &Pool, cause: Degradation) -> Avoid
     }
 }
 
+/// Returns the failure that leaves the decision to each name, or `None` if the endpoint has none. A lost uplink takes
+/// precedence over the brake, and the brake over a guard.
 fn unconfirmed_failure(state: &State, endpoint: &Endpoint) -> Option<UnconfirmedFailure> {
     let id = &endpoint.id;
     if state.is_offline(endpoint) {
@@ -176,7 +185,9 @@ fn unconfirmed_failure(state: &State, endpoint: &Endpoint) -> Option<Unconfirmed
     Some(UnconfirmedFailure::Guarded(if has_replied { Guard::Failure } else { Guard::Silence }))
 }
 
-/// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none.
+/// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none. The possible causes are
+/// a drill that the state has skipped in this pool, the runtime weight 0 of its site, and the deletion of all its
+/// addresses. Older format generations have no withdrawals.
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdrawal> {
     if !state.steers_with(Feature::WholeNames) {
         return None;
@@ -202,7 +213,10 @@ fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdra
 }
 
 impl Facts<'_> {
-    /// Returns the facts for the active site of a name with `single_site`, where drains, drills and weights do not count.
+    /// Returns the facts for the active site of a name with `single_site`, whose clients must not leave that site.
+    ///
+    /// A drained or drilled endpoint stays out only if the site can do without it. The weight of the region does not
+    /// count. Failures, `force down` and deleted addresses still do.
     pub(in crate::compile::candidates) fn at_single_site(self, state: &State) -> Self {
         let Self { pool, entry, .. } = self;
         let entry_state = state.state_at_single_site(pool, entry);
@@ -229,7 +243,8 @@ impl Facts<'_> {
     }
 
     /// Returns the facts for a pool with `expect = "one"`. Only its `leader` is up, whatever the drains, drills and
-    /// weights are.
+    /// weights are. A leader that no longer passes stays up with a guarded failure, so that each name decides whether
+    /// to keep it.
     pub(in crate::compile::candidates) fn in_election(
         self,
         state: &State,

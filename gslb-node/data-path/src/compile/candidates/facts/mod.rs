@@ -102,7 +102,7 @@ pub(super) struct Facts<'s> {
 
     // The results of its check.
     pub(super) check: Option<&'s MonitorId>,
-    /// Whether the committed votes show that `check` passes.
+    /// Whether the committed votes show that `check` passes, and the brake holds no failure of the endpoint.
     pub(super) passes: bool,
     /// The time of the failure, while the committed health is down.
     pub(super) failed_ms: Option<u64>,
@@ -111,7 +111,7 @@ pub(super) struct Facts<'s> {
     /// A failure that the brake of the pool does not hold, but that a broken check could explain.
     pub(super) unbraked_failure: Option<&'s Health>,
     pub(super) unconfirmed: Option<UnconfirmedFailure>,
-    /// The avoidance that the endpoint's degradation calls for.
+    /// The avoidance that the endpoint's degradation calls for. `grade` has the avoidance that already applies.
     pub(super) degraded: Avoidance,
     pub(super) severity: Option<Severity>,
     /// The state of the network path from the clients' continent. `None` if the path works.
@@ -140,7 +140,8 @@ impl Facts<'_> {
         self.grade.state == EndpointState::Up && self.unconfirmed.is_none()
     }
 
-    /// Returns whether the candidate can take the clients of another one.
+    /// Returns whether the candidate can take the clients of another one. Ignores its degradation, weight and
+    /// withdrawal.
     pub(super) fn can_take_over(&self) -> bool {
         self.works() && self.is_offered && self.role == Role::Regular
     }

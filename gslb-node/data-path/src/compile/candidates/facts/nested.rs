@@ -16,8 +16,11 @@ use std::collections::BTreeSet;
 const TRIAL_SHARE_LIMIT: f64 = (TRIAL_PER_MILLE + 1) as f64 / 1e3;
 
 impl<'s> Evaluation<'s, '_> {
-    /// Decides the steered name behind `alias`, and returns its candidates, followed by its fallback addresses. Returns
-    /// `None` for a loop, and if the alias must not reveal any address of the name.
+    /// Decides the public pools of the steered name behind `alias`. Returns their candidates, followed by the fallback
+    /// addresses that clients get. A candidate is offered if any client gets it, under any fence.
+    ///
+    /// Returns `None` for a loop, and if the alias must not reveal any address of the name. That is so if the name has
+    /// only pools with `sources`, or if flattening would bypass its fence.
     pub(super) fn nested_candidates(
         &mut self,
         name: &'s DnsName,
@@ -118,8 +121,11 @@ impl<'s> InnerName<'s> {
         }
     }
 
-    /// Adds what the inner name's policy does with a candidate in `region`. `share` is the largest share of any client's
-    /// answers that contain the candidate, or `None` if no client gets it.
+    /// Adds what the inner name's policy does with a candidate in `region`. `share` is the largest share of any
+    /// client's answers that contain the candidate, or `None` if no client gets it.
+    ///
+    /// The candidate takes over the `min_healthy`, ramps and dial of its region. It stays offered only if some client
+    /// gets it. Behind a CNAME, that must be more than a trial share.
     fn offer(&self, mut facts: Facts<'s>, region: &RegionStatus, share: Option<f64>) -> Facts<'s> {
         if !region.up {
             facts.role = facts.role.max(Role::BelowMinHealthy);
@@ -161,7 +167,9 @@ impl Facts<'_> {
         }
     }
 
-    /// Turns a candidate of an inner name into one of the outer name. The worse of the two facts counts.
+    /// Turns a candidate of an inner name into one of the outer name. The worse of the two facts counts, with two
+    /// exceptions. A failure of the alias's own probes counts neither against the inner fallback, nor against an
+    /// endpoint that is forced up under the same monitor. A drain in the inner name counts only as a failure.
     pub(super) fn behind(self, alias: &Self) -> Self {
         // The probes of the alias do not reach the fallback of the inner name. With the same monitor, they only repeat a
         // failure that an operator has overruled with `force up`.

@@ -3,8 +3,8 @@
 //! The brake of a pool compares the pool's regions, so it cannot judge a pool with one region, or failures in several
 //! pools. If nothing else of a name works, the name holds back two further kinds of failures:
 //!
-//! - those that came together with the failures of a frozen pool, and have the same monitor;
-//! - those that took all remaining pools down at once, in several regions.
+//! - those that have the monitor of a frozen pool, and began in or after the time window of that pool's failures;
+//! - if no pool is frozen, those that took all remaining pools down at once, in several regions.
 
 use crate::compile::candidates::candidate::Candidate;
 use crate::compile::candidates::facts::{Facts, Role, UnconfirmedFailure};
@@ -24,7 +24,8 @@ pub(super) struct BrokenCheck<'s> {
 }
 
 impl<'s> BrokenCheck<'s> {
-    /// Collects the evidence. Returns `None` if a candidate works. A fallback counts only if it passes a check.
+    /// Collects the evidence, which may cover no failure. Returns `None` if clients can get a working candidate. A
+    /// fallback counts only if it passes a check.
     pub(super) fn suspect(candidates: &[Candidate<'s>]) -> Option<Self> {
         if candidates.iter().any(is_proven_to_work) {
             return None;
@@ -57,7 +58,8 @@ impl<'s> BrokenCheck<'s> {
         Some(Self { frozen, last_failure_ms, is_everywhere })
     }
 
-    /// Returns the committed failure of a candidate as a held one, or `None` if the evidence does not cover it.
+    /// Returns the committed failure of a candidate as a held one, or `None` if the evidence does not cover it. The
+    /// name then counts the candidate as up again. A fallback is never held.
     pub(super) fn held_failure(&self, facts: &Facts<'s>) -> Option<HeldFailure> {
         if facts.role == Role::Fallback || facts.unconfirmed.is_some() {
             return None;

@@ -36,7 +36,8 @@ impl BrokenPaths {
         (worst > tolerated).then_some(Self { best })
     }
 
-    /// Returns the effect of a candidate's path, or `None` if it works or is as good as the best one.
+    /// Returns the effect of a candidate's path. A doubtful path always has one. Any other path has none if it is as
+    /// good as the best one. Otherwise a recovering path ranks like frequent errors, and a broken one ranks last.
     pub(super) fn effect_on(&self, candidate: &Candidate<'_>) -> Option<PathEffect> {
         match candidate.facts().path? {
             PathState::Doubtful => Some(PathEffect::Doubtful),
@@ -58,8 +59,9 @@ fn is_reached(candidate: &Candidate<'_>) -> bool {
         && !candidate.must_not_gain_clients()
 }
 
-/// Returns the severity of the least degraded candidates, which then take the clients of worse ones. Returns `None` if a
-/// healthy candidate can do that, or if all candidates are equally degraded.
+/// Returns the severity of the least degraded candidates, which then take the clients of worse ones. Returns `None` if
+/// a healthy candidate can do that, or if all candidates are equally degraded. Only offered, working candidates in rank
+/// 1 or 2 count, and none with a doubtful path.
 pub(super) fn severity_of_stand_ins(group: &[&mut Candidate<'_>]) -> Option<Severity> {
     let mut severities = BTreeSet::new();
     for candidate in group {
@@ -82,8 +84,12 @@ pub(super) fn severity_of_stand_ins(group: &[&mut Candidate<'_>]) -> Option<Seve
 /// The healthy candidates to which the clients of one audience could move.
 pub(in crate::compile::candidates) struct Refuges<'p, 's> {
     audience: Audience<'p>,
-    /// The number of working candidates that serve clients now. Unreachable ones and those without a result do not count.
+    /// The number of candidates that work, have a monitor and are within the audience's fence, whether or not they have
+    /// clients now. It includes degraded ones, standbys, and regions below `min_healthy` or with the runtime weight 0.
+    /// It excludes those with the severity `Unknown` or `Unreachable`.
     pub(in crate::compile::candidates) working: usize,
+    /// The number of monitored, working candidates within the fence that count as healthy and may gain clients. That
+    /// excludes regions below `min_healthy` or with the runtime weight 0, frozen pools and doubtful paths.
     pub(in crate::compile::candidates) healthy: usize,
     /// Whether clients can get a healthy candidate that is not in a canary pool.
     pub(in crate::compile::candidates) has_regular_pool: bool,
@@ -113,6 +119,7 @@ impl<'p, 's> Refuges<'p, 's> {
         candidate.works() && candidate.facts().check.is_some() && permits(self.audience, candidate)
     }
 
+    /// Counts a candidate. A healthy one makes its pool a refuge only if some client can get it.
     fn add(&mut self, candidate: &Candidate<'s>) {
         if candidate.severity().is_none_or(|severity| severity < Severity::Unknown) {
             self.working += 1;

@@ -19,6 +19,8 @@ pub(in crate::compile::candidates) struct Alternatives<'s> {
 }
 
 impl<'s> Alternatives<'s> {
+    /// Surveys the candidates that work without any doubt. Ignores fences, weights and withdrawals. A region below its
+    /// `min_healthy` is an alternative only with `all_down = "all"`.
     pub(super) fn new(family: &[&mut Candidate<'s>], rules: &NameRules<'_>) -> Self {
         let mut alternatives = Self {
             has_candidate: false,
@@ -58,7 +60,10 @@ impl<'s> Alternatives<'s> {
             && !self.passing_homes.contains(&failed.home)
     }
 
-    /// Returns the source of a candidate's failure if that failure counts. [`Remainder`] decides the guarded failures.
+    /// Returns the source of a candidate's unconfirmed failure if that failure counts, and otherwise `None`.
+    ///
+    /// A lost uplink counts if an alternative exists. A held failure counts unless the exception *brake* applies, or
+    /// `must_not_switch` is set for manual failback. [`Remainder`] decides the guarded failures.
     pub(super) fn removal(
         &self,
         candidate: &Candidate<'s>,
@@ -118,7 +123,9 @@ impl<'r> Remainder<'r> {
             && self.stranded.iter().any(|audience| permits(*audience, candidate))
     }
 
-    /// Returns the source of a candidate's guarded failure if that failure counts.
+    /// Returns the source of a candidate's guarded failure if that failure counts. It counts unless the exception
+    /// *likely majority* or the rule for the last leader applies. A nested name without a working candidate leaves the
+    /// failures of an isolated node to the outer name.
     pub(super) fn removal(&self, candidate: &Candidate<'_>) -> Option<StateSource> {
         let stays = match guard_of(candidate)? {
             Guard::LastLeader => exceptions::last_leader(candidate, self),

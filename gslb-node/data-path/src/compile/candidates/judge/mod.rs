@@ -98,6 +98,7 @@ pub(super) fn judge<'s>(facts: Vec<Facts<'s>>, rules: &NameRules<'_>) -> Vec<Can
     candidates
 }
 
+/// Sets the treatment of the candidates in one address family: failures first, then planned moves, then degradations.
 fn judge_family(family: &mut [&mut Candidate<'_>], rules: &NameRules<'_>, ipv4: Ipv4Result) {
     // Failures come first. The guarded ones are last among them, because their rules depend on what is left.
     let alternatives = Alternatives::new(family, rules);
@@ -154,7 +155,8 @@ fn compare_severities(group: &mut [&mut Candidate<'_>]) {
     }
 }
 
-/// Marks the candidates whose clients in one audience have healthy candidates to move to.
+/// Marks the candidates whose clients in one audience have healthy candidates to move to. The mark applies to all
+/// audiences, and stays once it is set.
 fn avoid_degraded(group: &mut [&mut Candidate<'_>], audience: Audience<'_>) {
     let refuges = Refuges::new(group, audience);
     for candidate in group.iter_mut() {

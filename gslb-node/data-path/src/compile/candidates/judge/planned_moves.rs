@@ -16,6 +16,7 @@ pub(super) struct Destinations<'p> {
 }
 
 impl<'p> Destinations<'p> {
+    /// Surveys the candidates that have survived the failures, and that neither a withdrawal nor a weight 0 removes.
     pub(super) fn new(
         family: &[&mut Candidate<'_>],
         rules: &NameRules<'p>,
@@ -41,6 +42,10 @@ impl<'p> Destinations<'p> {
     }
 
     /// Returns the effect of a candidate's withdrawal. Returns `None` if it has none, is not up, or is needed.
+    ///
+    /// A ramp applies if a candidate without a withdrawal can take over. A complete withdrawal applies if all clients
+    /// of the candidate have an alternative, which for a drill can be a monitored fallback. If only fenced clients lack
+    /// one, the candidate becomes their last resort.
     pub(super) fn planned_move(&self, candidate: &Candidate<'_>) -> Option<PlannedMove> {
         let withdrawal = candidate.facts().withdrawal?;
         if !candidate.is_up() {
@@ -68,7 +73,8 @@ fn stays_in_service(candidate: &Candidate<'_>) -> bool {
     !facts.has_weight_0 && facts.withdrawal.is_none_or(|withdrawal| withdrawal.kept > 0)
 }
 
-/// Returns whether a candidate belongs to the name's own fallback pool, and passes its check.
+/// Returns whether a candidate belongs to the name's own fallback pool, and passes its check. The fallback of a nested
+/// name does not count.
 fn is_monitored_fallback(candidate: &Candidate<'_>) -> bool {
     let facts = candidate.facts();
     candidate.is_fallback() && candidate.works() && facts.passes && !facts.is_nested
