@@ -8,7 +8,8 @@ use gslb_state::drill::{AbortDrill, Drill, Phase};
 use gslb_state::{Command, State};
 use std::sync::Arc;
 
-/// Proposes to abort each drill that overloads a region. Returns whether there was such a drill.
+/// Proposes to abort each abortable drill that overloads a region at its full effect. Returns whether there was such a
+/// drill, even if the proposal has failed.
 pub(super) async fn abort_overloading_drills(
     capacity: &Capacity,
     cells: &Cells,

@@ -82,7 +82,8 @@ impl Steps {
         Self { shares, pending }
     }
 
-    /// Adjusts the share of each region whose previous step has taken effect.
+    /// Adjusts the share of each region whose previous step has taken effect. A region whose share changes then waits
+    /// for its longest TTL plus `SETTLE_TIME`.
     pub(super) fn step_due_regions(
         &mut self,
         state: &State,
@@ -124,7 +125,8 @@ impl Steps {
     }
 }
 
-/// Returns the regions that can shed load. A region can do so if another region in one of its pools has headroom.
+/// Returns the regions that can shed load. A region can do so if another region in one of its pools has headroom. An
+/// enabled region without limits always has headroom.
 fn regions_able_to_shed<'s>(
     state: &'s State,
     utilizations: &BTreeMap<RegionId, Utilization>,
@@ -149,6 +151,10 @@ fn regions_able_to_shed<'s>(
 
 /// Computes the shares after the next step of the regions in `utilizations`. A region only sheds load if `can_shed`
 /// finds headroom in another region, because the overload would otherwise just move between regions.
+///
+/// A region above its limit sheds its excess, but at most a fifth of its share. A region with headroom gets back what
+/// fits, between `INCREASE_MIN` and `INCREASE_MAX`. With an unknown utilization, it gets `INCREASE_MAX`. All other
+/// shares stay.
 fn step(
     kept: &KeptShares,
     utilizations: &BTreeMap<RegionId, Utilization>,

@@ -31,7 +31,7 @@ pub(crate) struct LoadLimiter {
     /// The shares that `errors` sets in ordinary pools.
     by_errors: KeptShares,
     last_report_at: BTreeMap<RegionId, Instant>,
-    /// Description of the limits that were exceeded at the last adjustment of the traffic shares.
+    /// Description of the limits that were exceeded at the last change of a share. It is cleared after a commit.
     pub(crate) exceeded_limits: Option<String>,
 }
 
@@ -54,7 +54,7 @@ impl LoadLimiter {
     }
 
     /// Collects the probe results, and takes the steps that are due. Returns whether failed requests have changed a
-    /// share.
+    /// share. Forgets everything if no region has limits.
     pub(crate) async fn update(&mut self, capacity: &Capacity, state: &State) -> bool {
         if state.config.regions.values().all(|region| region.limits.is_none()) {
             *self = Self::default();
@@ -67,7 +67,8 @@ impl LoadLimiter {
         before != self.by_errors
     }
 
-    /// Takes the steps that are due.
+    /// Takes the steps that are due: those for failed requests, and then the small steps of both kinds of pools. Drops
+    /// the shares of regions whose limits were removed. If a share changes, also updates `exceeded_limits`.
     pub(super) fn adjust(&mut self, state: &State, probes: &[ProbeResult], now: Instant) {
         let before = self.shares();
         let loads = by_region(state, probes);

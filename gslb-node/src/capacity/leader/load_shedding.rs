@@ -22,7 +22,9 @@ const CHANGE_INTERVAL_MIN: Duration = Duration::from_secs(60);
 /// Ratio of demand to capacity above which a region sheds load immediately.
 const URGENT_LOAD_RATIO: f64 = 1.02;
 
-/// Keeps the committed shares within the capacities and limits, for as long as this node is the leader.
+/// Keeps the committed shares within the capacities and limits, for as long as this node is the leader. Each round
+/// takes the steps of the limits, and then aborts the drills that overload a region. It proposes new shares only if
+/// there is no such drill.
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut states = capacity.context.cluster.watch();
     let mut last_change: Option<Instant> = None;
@@ -123,7 +125,11 @@ struct Plan {
 }
 
 impl Plan {
-    /// Computes the shares that fit both the capacities and `by_limits`. This is too slow for an async task.
+    /// Computes the shares with which the demand fits the capacities, and which do not exceed `by_limits`. This is too
+    /// slow for an async task.
+    ///
+    /// If the demand cannot fit, the shares overload the regions by the same factor. While the demand is incomplete, no
+    /// region with a capacity gets traffic back.
     fn new(state: &State, demand: &Demand, by_limits: &Shares) -> Self {
         let largest = demand.cells.largest();
         let [ordinary_caps, manual_caps] = by_limits;
@@ -146,7 +152,8 @@ impl Plan {
     }
 }
 
-/// Returns the shares with which the demand in `cells` fits the capacities, and which do not exceed `caps`.
+/// Returns the shares with which the demand in `cells` fits the capacities, or else overloads the regions evenly. They
+/// do not exceed `caps`. Without complete demand, regions with a capacity keep at most their committed share.
 fn fitting_shares(
     state: &State,
     cells: &Cells,

@@ -44,8 +44,11 @@ fn uses_server_shares(state: &State) -> bool {
         .any(|monitor| matches!(monitor.check, Check::Balancer(_) | Check::Agent(_)))
 }
 
-/// Returns the endpoints whose percentage of working servers has changed, each with the median of the nodes'
-/// measurements. A value of `None` means that all servers are up.
+/// Returns the endpoints whose percentage of working servers must be committed, each with the median of the nodes'
+/// measurements. A change counts if it reaches `CHANGE_MIN_PERCENT`, or is a full recovery.
+///
+/// A value of `None` restores the full weight. It means that all servers are up, or that no node measures the endpoint
+/// any longer.
 fn changed_shares(
     committed: &BTreeMap<EndpointId, u8>,
     probes: &[ProbeResult],

@@ -99,8 +99,8 @@ impl Shedder {
         capacity.probes.measures.highest_error_rate(tasks)
     }
 
-    /// Returns whether there is nothing to decide, given the highest error rate that this node has read. If so, drops
-    /// the measurements, which would have a gap.
+    /// Returns whether no site sheds traffic or remembers a move, and the `highest` error rate that this node has read
+    /// is known and within the default limit. If so, drops the measurements, which would have a gap.
     pub(crate) fn is_idle(&mut self, state: &State, highest: Option<u16>) -> bool {
         let is_idle = state.error_shares.is_empty()
             && self.sites.is_idle()
@@ -153,7 +153,8 @@ impl Shedder {
         all_facts
     }
 
-    /// Returns a step for each site whose share differs from the committed one.
+    /// Returns a step for each site whose share differs from the committed one. A change of the error rate alone is no
+    /// step.
     fn uncommitted_steps(&self, state: &State) -> Vec<ErrorStep> {
         // A site with a committed share gets all traffic back, unless it still sheds.
         let mut wanted = BTreeMap::new();
@@ -172,7 +173,9 @@ impl Shedder {
     }
 }
 
-/// Returns the load balancers whose errors count, by site. A site in which they are all down has an empty list.
+/// Returns the load balancers whose errors count, by site. A site in which they are all down has an empty list. Skips
+/// the endpoints whose state does not come from probes, that are already avoided for failed requests, that are under
+/// manual failback, or that are aliases to steered names.
 fn judged_balancers(state: &State) -> BTreeMap<Key, Vec<(EndpointId, MonitorId)>> {
     let config = &state.config;
     let mut balancers = BTreeMap::<Key, Vec<_>>::new();
@@ -222,7 +225,8 @@ fn limit_of(state: &State, key: &Key) -> Option<u16> {
 }
 
 impl Routes<Key> for State {
-    /// Returns the working regions in all pools of the site's names.
+    /// Returns the other sites in all pools of the site's names that have enough working endpoints, and no runtime
+    /// weight of 0.
     fn alternatives(&self, site: &Key) -> Vec<Key> {
         let (own_pool, _) = site;
         let mut found = Vec::new();

@@ -53,6 +53,10 @@ impl<K: Ord + Clone> Receivers<K> {
 
     /// Reads the meters of the alternatives, and returns the harm that the move does there, if any. `is_affected`
     /// selects the sites whose failures are an effect of the move. It is called only if the failures have risen.
+    ///
+    /// A move is harmful if the additional failures are at least half of what the moved requests would have had at the
+    /// source's peak error rate. Each call also records new alternatives, and advances the marks from which requests
+    /// count.
     pub(super) fn find_harm<'m>(
         &mut self,
         shedding: &Shedding,

@@ -29,7 +29,8 @@ impl ErrorLimits {
         self.sites.shares().map(|(region, share)| (region.clone(), share.kept)).collect()
     }
 
-    /// Takes the steps that are due.
+    /// Takes the steps that are due. All regions are measured, but only those with an error limit shed traffic. The
+    /// first call adopts their committed shares as moves.
     pub(in crate::capacity::leader) fn adjust(
         &mut self,
         state: &State,
@@ -61,7 +62,8 @@ impl ErrorLimits {
         self.has_started = true;
     }
 
-    /// Returns a region's committed share until the first adjustment is done. The state has no error rate for it.
+    /// Returns a region's committed share until the first adjustment is done. The state has no error rate for it. It
+    /// has no cause either, so a share that another limit or a capacity has set is adopted too.
     fn share_to_adopt(&self, state: &State, region: &RegionId) -> Option<Share> {
         if self.has_started {
             return None;

@@ -123,7 +123,9 @@ impl Shedding {
         shedding
     }
 
-    /// Continues a move that another leader has started.
+    /// Creates a move at the share `kept` and the error `rate`, without taking a step. It continues the move of another
+    /// leader, or is the start of a new move with a share of 1. Its timers start now, and its rate is at least 1.5
+    /// times the limit.
     pub(super) fn continuing(kept: f64, rate: f64, meter: &Meter, terms: Terms) -> Self {
         let rate = terms.assumed_rate(rate);
         Self {
@@ -200,6 +202,8 @@ impl Shedding {
     }
 
     /// Takes back part of a move that harms the receivers. `served_part` is the part of the move that they can serve.
+    /// At least half of the moved traffic returns, and all of it in a second retreat in a row. The caller must end the
+    /// move if `kept` is then 1.
     pub(super) fn retreat(&mut self, served_part: f64, meter: &mut Meter, terms: Terms) {
         // If half of the move does harm too, all of it ends.
         let still_away = if self.has_retreated {
@@ -318,7 +322,8 @@ impl Shedding {
             && !settled.fails_more_than(earlier)
     }
 
-    /// Returns whether the successful requests have halved or doubled, while the failures neither fell nor rose.
+    /// Returns whether the successful requests have halved or doubled, while the failures neither fell nor rose and
+    /// still exceed the limit. A factor of 1.4 is enough for the second such step, at the trial share and in a trial.
     fn failures_stay_behind(&self, earlier: Flow, settled: Flow, terms: Terms) -> bool {
         let expected = earlier.over(settled.seconds);
         let has_too_few_successes =
@@ -365,7 +370,8 @@ impl Shedding {
         None
     }
 
-    /// Returns whether the requests in `calm` would have shown the errors, if these had continued.
+    /// Returns whether the requests in `calm` would have shown the errors, if these had continued. `QUIET_S` without
+    /// any error is enough too.
     fn has_recovered(&self, calm: Flow, terms: Terms) -> bool {
         let missing_errors = -calm.excess(terms.limit) / terms.limit * self.rate;
         let has_evidence = calm.seconds >= EVIDENCE_MIN_S && missing_errors >= LOG_ODDS;
@@ -374,7 +380,8 @@ impl Shedding {
     }
 
     /// Gives traffic back in growing steps, and returns the end of the move instead of the last one. After a relapse,
-    /// the steps are smaller and the waits longer.
+    /// the steps are smaller and the waits longer. After a short burst, all traffic returns at once, unless there were
+    /// several relapses. Returns `None` while the move continues, whether or not a step was due.
     fn step_back(&mut self, meter: &mut Meter, terms: Terms, relapses: u32) -> Option<End> {
         if relapses < 2 && self.was_short_burst(meter.calm, terms) {
             return Some(End::Recovered);
@@ -417,7 +424,11 @@ impl Shedding {
         calm.per_second().requests >= capacity.midpoint(full)
     }
 
-    /// Sheds more traffic while the errors continue. `settled` has the requests since the last step took effect.
+    /// Reacts to errors that continue. `settled` has the requests since the last step took effect.
+    ///
+    /// If `may_shed_more` is set, enlarges a step that was too small, or else takes the next one once `settled` exceeds
+    /// the limit. At the trial share, it instead gives some traffic back as a trial, every `PERIODS_BETWEEN_TRIALS`
+    /// periods.
     fn step_away(
         &mut self,
         settled: Option<Flow>,
@@ -452,7 +463,8 @@ impl Shedding {
     }
 
     /// Returns the share to which the last step should have led at the `present` error rate, or `None` if the step was
-    /// large enough. The first error rate after a failure includes earlier requests, so it can be too low.
+    /// large enough. The first error rate after a failure includes earlier requests, so it can be too low. Only a first
+    /// step that has not settled is corrected, or a step after which the error rate has more than doubled.
     fn corrected_share(&self, present: Flow, has_settled: bool, terms: Terms) -> Option<f64> {
         let rate = present.error_rate();
         let is_clear = present.excess(terms.limit) >= CLEAR_ERRORS;
@@ -467,7 +479,8 @@ impl Shedding {
         (is_clear && (is_early || has_doubled) && is_worth_a_change).then_some(corrected)
     }
 
-    /// Takes another step away, because the `settled` requests of the last step still exceed the limit.
+    /// Takes another step away, because the `settled` requests of the last step still exceed the limit. The step is
+    /// usually twice the last one, and stops at the trial share. Also updates `reference` and `rate`.
     fn take_next_step_away(&mut self, settled: Flow, meter: &mut Meter, terms: Terms) {
         // Rising errors must not look like errors that stay behind, so the highest period counts.
         let since_step = meter.total - self.total_at_step;

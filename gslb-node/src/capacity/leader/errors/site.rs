@@ -114,13 +114,15 @@ impl<K> Site<K> {
         self.failing_since.is_some_and(|since| now - since >= CONFIRM_TIME)
     }
 
-    /// Returns whether no more traffic may leave, because an earlier move did harm.
+    /// Returns whether no more traffic may leave, because an earlier move did harm. The wait does not apply while the
+    /// error rate is far above that of the harmful move.
     pub(super) fn is_waiting(&self, now: Instant) -> bool {
         let Some(wait) = self.memory.wait else { return false };
         now < wait.until && self.meter.present.error_rate() <= wait.rate_max
     }
 
-    /// Reads the current facts. A site that `is_new` to this leader continues from its committed share.
+    /// Updates the meter, and records whether the site fails. A site that `is_new` to this leader continues from its
+    /// committed share. A site without a limit drops its move, and never counts as failing.
     pub(super) fn read(&mut self, facts: &Facts<'_>, is_new: bool, now: Instant) {
         let terms = facts.terms(now);
         self.meter.read(&facts.balancers, terms.limit);
@@ -151,6 +153,8 @@ impl<K> Site<K> {
     }
 
     /// Returns whether the site would fail the requests of `source` at most half as often. `terms` are the source's.
+    /// Returns `false` while the site sheds traffic itself, or while its error rate is changing, outdated or too
+    /// uncertain.
     pub(super) fn can_take_traffic_from(&self, source: &Meter, terms: Terms) -> bool {
         let Meter { latest, present, failing, .. } = &self.meter;
         let is_steady = latest.changed_ms_ago.is_none();
@@ -179,7 +183,8 @@ impl<K> Site<K> {
         is_sure && expected_rate <= rate_max && are_newest_errors_few
     }
 
-    /// Forgets background failures that have stopped, and all other lessons after a long time without a move.
+    /// Forgets background failures that have stopped, and all other lessons after a long time without a move. These
+    /// lessons stay as long as the background failures do.
     pub(super) fn forget_old_lessons(&mut self, terms: Terms) {
         if self.meter.calm.seconds >= BACKGROUND_S {
             self.memory.background = None;

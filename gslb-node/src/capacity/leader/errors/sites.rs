@@ -48,7 +48,10 @@ impl<K: Ord + Clone> Sites<K> {
         self.by_key.iter().filter_map(|(key, site)| Some((key, site.share()?)))
     }
 
-    /// Takes the steps that are due. Sites without facts are forgotten.
+    /// Reads the facts of all sites, and then starts, advances or ends their moves. Sites without facts are forgotten.
+    ///
+    /// Reading can change a move too. A site that is new to this leader adopts its committed move, and a site without a
+    /// limit drops its move.
     pub(super) fn adjust(
         &mut self,
         all_facts: &BTreeMap<K, Facts<'_>>,
@@ -85,7 +88,8 @@ impl<K: Ord + Clone> Sites<K> {
         self.by_key.remove(key)
     }
 
-    /// Starts a move if a site keeps failing, and another site would serve its clients better.
+    /// Starts a move if a site keeps failing, and another site would serve its clients better. No move starts during
+    /// the wait after a harmful one. Also forgets the outdated lessons of the site.
     fn start_move_if_due(
         &self,
         key: &K,
@@ -105,7 +109,8 @@ impl<K: Ord + Clone> Sites<K> {
         }
     }
 
-    /// Ends, takes back or advances the current move of a site.
+    /// Ends the current move of a site if no alternative is left, and takes it back if it harms the receivers.
+    /// Otherwise advances it. More traffic can leave only if the site is not waiting, and an alternative can take it.
     fn steer_move(&self, key: &K, site: &mut Site<K>, routes: &impl Routes<K>, terms: Terms) {
         let alternatives = routes.alternatives(key);
         if alternatives.is_empty() {
@@ -138,7 +143,9 @@ impl<K: Ord + Clone> Sites<K> {
         })
     }
 
-    /// Returns the harm that a site's move does to its receivers, if any.
+    /// Returns the harm that a site's move does to its receivers, if any. Also updates the site's measurements of them.
+    /// Failures do not count while a retreat takes effect, at a site that gets none of the traffic, or at one that may
+    /// pass it on.
     fn find_harm(
         &self,
         key: &K,
@@ -161,6 +168,9 @@ impl<K: Ord + Clone> Sites<K> {
 
     /// Returns whether a failing `receiver` may first pass the traffic of `source` on to a third site. `shedding` and
     /// `terms` are the source's.
+    ///
+    /// It may if its own move can still have an effect, or if it has no move yet and a third site can take traffic. It
+    /// may not while it waits, or fails over twice as often as the source did. An unmeasured receiver always may.
     fn may_pass_on(
         &self,
         receiver: &K,
