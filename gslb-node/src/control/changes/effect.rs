@@ -76,15 +76,20 @@ impl Changes {
         let region = affected_region(&before, &proposal.command);
         let (now, command) =
             (before.derive(|state| state.without_slow_starts()), proposal.command.clone());
+        // Only the admission of an emergency change has applied the node's safeguards to the result.
+        let previewed = case.after.clone().filter(|_| case.is_emergency);
         let find_stays = {
             let (now, region) = (now.clone(), region.clone());
             move || {
-                let rehearsed = now.try_derive(|state| {
-                    state
-                        .rehearse(principal.sender(), &proposal, now_ms(state))
-                        .map(|(after, _)| after)
-                });
-                let [_, after] = settled(&now, &rehearsed.ok()?, &proposal.command);
+                let after = match previewed {
+                    Some(after) => after.derive(|state| state.without_slow_starts()),
+                    None => {
+                        let by = principal.sender();
+                        let (after, _) = now.rehearse(by, &proposal, now_ms(&now)).ok()?;
+                        now.derive(|_| after)
+                    }
+                };
+                let [_, after] = settled(&now, &after, &proposal.command);
                 Some((staying_after(&now, &after, region.as_ref()), after))
             }
         };

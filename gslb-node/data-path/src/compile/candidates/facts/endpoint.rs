@@ -101,6 +101,7 @@ impl<'s> PoolReader<'s> {
         let is_avoided_in_pool = self.avoided.contains_key(&entry.id);
         let avoidance = if is_avoided_in_pool { degraded } else { Avoidance::None };
 
+        let is_held = state.held.contains_key(&entry.id);
         let has_passed = health.is_some_and(|health| health.up && health.has_verdict());
         let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
         Facts {
@@ -114,9 +115,9 @@ impl<'s> PoolReader<'s> {
             is_nested: false,
             is_offered: true,
             check: pool.monitor_of(entry),
-            passes: has_passed && !state.held.contains_key(&entry.id),
+            passes: has_passed && !is_held,
             failed_ms,
-            hides_failure: is_forced_up && failed_ms.is_some(),
+            hides_failure: is_forced_up && (failed_ms.is_some() || is_held),
             unbraked_failure: health.filter(|health| self.may_be_broken_check(health, source)),
             unconfirmed,
             degraded,
