@@ -14,10 +14,14 @@
 //!
 //! A standby counts as up, so it causes no incident. The decision for a name then offers only the leader.
 
-use super::{Degradation, Health, Vote};
+mod assumed;
+mod changes;
+mod leadership;
+
+use super::{Degradation, Vote};
 use crate::schedule::Scheduled;
 use crate::{OverrideKind, OverrideTarget, State};
-use gslb_model::{Config, Endpoint, EndpointId, Pool, RegionId, differing};
+use gslb_model::{Endpoint, EndpointId, Pool};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -44,11 +48,6 @@ impl Election {
     pub fn since_ms(self) -> u64 {
         self.since_ms
     }
-}
-
-/// Returns whether an endpoint is outside the `lost` region, or no region is lost.
-fn survives_loss(endpoint: &Endpoint, lost: Option<&RegionId>) -> bool {
-    lost.is_none_or(|region| !endpoint.is_in(region))
 }
 
 /// Returns whether a node finds that an endpoint passes the check. A standby is voted up, but does not pass.
@@ -146,41 +145,6 @@ impl State {
             }
         }
         failed_leader
-    }
-
-    /// Chooses a leader for each pool that has none outside the `lost` region: its first endpoint outside that region
-    /// whose health is up. A pool without such an endpoint stays unchanged. This is for forecasts.
-    pub fn assume_leaders(&mut self, lost: Option<&RegionId>) {
-        let config = Arc::clone(&self.config);
-        for pool in config.pools.values().filter(|pool| pool.expects_one()) {
-            if self.leader(pool).is_some_and(|leader| survives_loss(leader, lost)) {
-                continue;
-            }
-            let successor = pool
-                .endpoints
-                .iter()
-                .find(|endpoint| survives_loss(endpoint, lost) && self.health.is_up(&endpoint.id));
-            let Some(successor) = successor else { continue };
-
-            self.clear_election(pool);
-            let election = Election { passes: true, is_leader: true, since_ms: self.time_ms };
-            let health = Health { election, ..Health::new(true, self.time_ms) };
-            Arc::make_mut(&mut self.health).agreed.insert(successor.id.clone(), health);
-        }
-    }
-
-    /// Starts or ends the elections of the pools that differ from those of the configuration `old`.
-    pub(crate) fn reconcile_elections(&mut self, old: &Config) {
-        let config = Arc::clone(&self.config);
-        for id in differing(&old.pools, &config.pools) {
-            let Some(pool) = config.pools.get(id) else { continue };
-            if pool.expects_one() {
-                let endpoints = pool.endpoints.iter().map(|endpoint| endpoint.id.clone()).collect();
-                self.recompute_health(&endpoints);
-            } else {
-                self.clear_election(pool);
-            }
-        }
     }
 
     fn clear_election(&mut self, pool: &Pool) {

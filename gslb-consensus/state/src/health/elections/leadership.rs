@@ -1,0 +1,1 @@
+//! Whether a pool has exactly one leader, and since when it has not.
