@@ -1,6 +1,6 @@
 //! Collects the failed cells of a day, and compares them with the cells that wait for a repair.
 
-use crate::rows::{ROWS, Row, Service};
+use crate::rows::ROWS;
 use gslb_tests::tree;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,17 +46,11 @@ struct Waiting {
     day: Day,
     rows: Rows,
     aspect: Aspect,
-    /// Whether the fault shows only in some runs.
-    is_race: bool,
     fault: &'static str,
 }
 
 #[derive(Clone, Copy)]
 enum Rows {
-    /// The rows with an elected leader.
-    Leaders,
-    PublicLeaders,
-    PrivateLeaders,
     /// The rows whose servers every node can probe.
     Public,
     WholeCluster,
@@ -64,52 +58,19 @@ enum Rows {
 
 impl Rows {
     fn ids(self) -> Vec<&'static str> {
-        let is_included = |row: &&Row| {
-            let has_leader = row.service == Service::ElectedLeader;
-            match self {
-                Self::Leaders => has_leader,
-                Self::PublicLeaders => has_leader && row.is_public(),
-                Self::PrivateLeaders => has_leader && !row.is_public(),
-                Self::Public => row.is_public(),
-                Self::WholeCluster => false,
-            }
-        };
         match self {
+            Self::Public => ROWS.iter().filter(|row| row.is_public()).map(|row| row.id).collect(),
             Self::WholeCluster => vec![WHOLE_CLUSTER],
-            _ => ROWS.iter().filter(is_included).map(|row| row.id).collect(),
         }
     }
 }
 
 const fn waiting(day: Day, rows: Rows, aspect: Aspect, fault: &'static str) -> Waiting {
-    Waiting { day, rows, aspect, is_race: false, fault }
+    Waiting { day, rows, aspect, fault }
 }
 
-const fn race(day: Day, rows: Rows, aspect: Aspect, fault: &'static str) -> Waiting {
-    Waiting { is_race: true, ..waiting(day, rows, aspect, fault) }
-}
-
-const LOST_LEADER_STAYS: &str = "the last pass of a lost site outweighs the new leader";
-const REPLICA_AFTER_REPAIR: &str = "a node that rejoins the others can return a replica";
-
-/// The cells that wait for a repair. Each must still fail, unless it is a race. A release has none.
+/// The cells that wait for a repair. Each must still fail. A release has none.
 const WAITING: &[Waiting] = &[
-    waiting(Day::Calm, Rows::Leaders, Aspect::Warning, "a standby looks like a pending verdict"),
-    waiting(Day::Calm, Rows::Leaders, Aspect::Forecast, "the forecast expects no election"),
-    waiting(Day::Calm, Rows::Leaders, Aspect::Alert, "the forecast expects no election"),
-    waiting(
-        Day::Edits,
-        Rows::Leaders,
-        Aspect::Refusal,
-        "the probes before a change find no leader",
-    ),
-    waiting(Day::Secondary, Rows::Leaders, Aspect::Copy, "the copy lacks the name"),
-    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Answers, LOST_LEADER_STAYS),
-    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Screen, LOST_LEADER_STAYS),
-    waiting(Day::DeadSite, Rows::PrivateLeaders, Aspect::Events, LOST_LEADER_STAYS),
-    race(Day::DeadSite, Rows::PublicLeaders, Aspect::Answers, REPLICA_AFTER_REPAIR),
-    waiting(Day::BrokenLinks, Rows::PrivateLeaders, Aspect::Answers, LOST_LEADER_STAYS),
-    race(Day::BrokenLinks, Rows::PublicLeaders, Aspect::Answers, REPLICA_AFTER_REPAIR),
     waiting(Day::Maintenance, Rows::Public, Aspect::Alert, "a drained region pages when it stops"),
     waiting(
         Day::Maintenance,
@@ -137,7 +98,6 @@ impl Verdict {
             for row in cells.rows.ids() {
                 match failed.remove(&(row, *aspect)) {
                     Some(description) => println!("row {row}, day {day:?} waits, because {fault}: {description}"),
-                    None if cells.is_race => {}
                     None => problems.push(format!(
                         "row {row}, day {day:?}, {aspect:?}: it no longer fails; remove it from WAITING if this fault is repaired: {fault}"
                     )),

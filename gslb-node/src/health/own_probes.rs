@@ -4,7 +4,8 @@ use gslb_consensus::raft::{Cluster, Origin};
 use gslb_data_path::outlook::MoveWatch;
 use gslb_model::EndpointId;
 use gslb_state::command::AcceptBrake;
-use gslb_state::served::{Connectivity, Contact, Facts, OwnResult, OwnResults, Survivor};
+use gslb_state::health::CheckOutcome;
+use gslb_state::served::{Connectivity, Contact, Facts, OwnResults, Survivor};
 use gslb_state::{Command, State, Subject, UndoMoves};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -112,7 +113,7 @@ impl OwnProbes {
         let is_lost = self.contact_if_alone(survivor, only_removes)?.is_lost;
         let served = self.cluster.served_state();
         let mut results =
-            if self.board.is_outdated(&served) { [].into() } else { self.board.results() };
+            if self.board.is_outdated(&served) { [].into() } else { self.board.results(&served) };
         let connectivity = match only_removes {
             true => Connectivity::Working,
             false => self.network.check(&served, &results).await,
@@ -145,7 +146,7 @@ impl OwnProbes {
     async fn drop_outvoted(&self, results: &mut OwnResults, survivor: &Survivor) {
         let state = self.cluster.state();
         let vote = |subject: &Subject, node| state.vote_on(subject, node).filter(|it| !it.is_old);
-        let failed = results.iter().filter(|(_, it)| it.failure.is_some()).map(|(it, _)| it);
+        let failed = results.iter().filter(|(_, it)| it.failure().is_some()).map(|(it, _)| it);
         let mut outvoted = Vec::from_iter(failed.cloned());
         outvoted.retain(|it| {
             vote(it, self.node).is_some_and(|own| !own.up)
@@ -158,13 +159,18 @@ impl OwnProbes {
         let others = self.cluster.local_changes_of_others().await;
         let others = Vec::from_iter(others.iter().map(|(id, it)| (*id, it.verdicts(&state))));
         for subject in outvoted {
-            let is_served = others.iter().any(|(id, verdicts)| {
-                vote(&subject, *id).is_some_and(|it| it.up && !it.abstains())
-                    && verdicts.get(&subject) != Some(&false)
-            });
-            if is_served && survivor.changes.removes(&subject.endpoint) {
-                results.insert(subject, OwnResult::default());
-            } else if is_served {
+            let serving = others.iter().filter(|(_, verdicts)| verdicts.get(&subject) != Some(&false));
+            let mut votes = serving.filter_map(|(id, _)| vote(&subject, *id));
+            let Some(other) = votes.find(|vote| vote.up && !vote.abstains()) else { continue };
+
+            // The node's own removal ends with the other node's result, which alone can say whether the endpoint leads.
+            if survivor.changes.removes(&subject.endpoint) {
+                let outcome = match state.outcome_if_up(&subject.endpoint, other.degraded) {
+                    CheckOutcome::Works(_) => CheckOutcome::Works(None),
+                    in_election => in_election,
+                };
+                results.insert(subject, outcome.into());
+            } else {
                 results.remove(&subject);
             }
         }

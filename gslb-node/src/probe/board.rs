@@ -3,7 +3,7 @@
 use super::schedule::TaskId;
 use gslb_model::monitor::{Monitor, Need};
 use gslb_model::{Check, EndpointId, MonitorId, PoolId, RegionId};
-use gslb_state::health::Relearned;
+use gslb_state::health::{CheckOutcome, Relearned};
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::served::{Failure, OwnResult, OwnResults};
 use gslb_state::{Degradation, Revision, State, Subject};
@@ -279,15 +279,22 @@ impl Board {
         })
     }
 
-    pub(crate) fn results(&self) -> OwnResults {
-        let result = |(subject, OwnVerdict { up, reason, evidence, degraded })| {
+    /// Returns the verdicts as results. They must refer to the targets of `state`.
+    pub(crate) fn results(&self, state: &State) -> OwnResults {
+        let result = |(subject, verdict): (Subject, OwnVerdict)| {
+            let OwnVerdict { up, reason, evidence, degraded } = verdict;
             let failure = match evidence {
                 Evidence::ServerError => Failure::ServerError,
                 Evidence::Refusal => Failure::Refusal,
                 Evidence::Silence => Failure::Timeout,
                 _ => Failure::Doubtful,
             };
-            (subject, OwnResult { failure: (!up).then_some(failure), degraded, reason })
+            let outcome = if up {
+                state.outcome_if_up(&subject.endpoint, degraded)
+            } else {
+                CheckOutcome::Fails(failure, degraded)
+            };
+            (subject, OwnResult { outcome, reason })
         };
         self.with(|all| all.iter().flat_map(|(id, entry)| entry.verdicts(id)).map(result).collect())
     }

@@ -42,10 +42,10 @@ impl Network {
         }
         let (mut failures, mut passing) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
         for (subject, result) in results {
-            if result.failure.is_some() {
+            if result.failure().is_some() {
                 let is_known = served.is_committed_down(subject)
                     || served.held.contains_key(&subject.endpoint);
-                failures.extend(result.failure.filter(|_| !is_known));
+                failures.extend(result.failure().filter(|_| !is_known));
             } else if result.passes()
                 && let Some((_, endpoint)) = served.config.endpoint(&subject.endpoint)
             {
@@ -92,6 +92,7 @@ mod tests {
     use super::*;
     use crate::probe::ReferenceHosts;
     use crate::probe::parse_config;
+    use gslb_state::health::CheckOutcome;
     use gslb_state::served::OwnResult;
     use gslb_test_traffic::TrafficFile;
     use std::net::TcpListener;
@@ -133,10 +134,11 @@ mod tests {
             (&without, &[("gone", timeout), ("beats", None)], Connectivity::Working),
         ] {
             let result = |&(id, failure): &(&str, _)| {
-                (
-                    id.parse::<EndpointId>().unwrap().into(),
-                    OwnResult { failure, ..OwnResult::default() },
-                )
+                let outcome = match failure {
+                    Some(failure) => CheckOutcome::Fails(failure, None),
+                    None => CheckOutcome::Works(None),
+                };
+                (id.parse::<EndpointId>().unwrap().into(), OwnResult::from(outcome))
             };
             assert_eq!(
                 network.check(&state, &results.iter().map(result).collect()).await,

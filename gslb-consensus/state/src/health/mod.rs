@@ -47,6 +47,7 @@ mod path_tests;
 #[cfg(test)]
 pub(crate) mod verdict_tests;
 
+pub use elections::CheckOutcome;
 pub use brake::{
     AcceptBrake, Brake, BrakedPools, Brakes, HeldFailure, HeldFailures, RecentFailures,
 };

@@ -431,14 +431,10 @@ impl State {
             return;
         }
 
-        // Of the previous entry, only the part in the election stays.
-        let mut health = Health::new(up, self.time_ms);
+        let mut health = self.health_keeping_election(endpoint, up, self.time_ms);
         if up {
             let was_down = was_up == Some(false);
             health.degraded = self.voted_degradation(endpoint, monitor, was_down);
-        }
-        if let Some(previous) = self.health.agreed.get(endpoint) {
-            health.election = previous.election;
         }
         Arc::make_mut(&mut self.health).agreed.insert(endpoint.clone(), health);
 

@@ -4,7 +4,7 @@ use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult, OwnResults};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
-use crate::{Health, ProbingNode, State, Subject, Vote};
+use crate::{ProbingNode, State, Subject, Vote};
 use gslb_model::{EndpointId, PoolId};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -54,9 +54,10 @@ impl LocalChanges {
             let Some(since_ms) = served.guarded_since_ms(id) else { continue };
 
             changes.forget(id);
-            if result.failure.is_some() {
+            if result.failure().is_some() {
                 // The rules must see the true age of the failure, or the brake would count it with each later one.
-                changes.health.insert(id.clone(), Some(Health::new(false, since_ms)));
+                let failed = served.health_keeping_election(id, false, since_ms);
+                changes.health.insert(id.clone(), Some(failed));
             }
         }
         changes
@@ -162,27 +163,25 @@ impl LocalChanges {
     }
 }
 
-impl OwnResult {
-    /// Returns the result as a vote. A refusal or a server error confirms a failure, and a timeout does so only on a
-    /// node that reaches a reference.
-    fn to_vote(&self, connectivity: Connectivity, since_ms: u64) -> Vote {
-        let is_confirmed = match self.failure {
+impl State {
+    /// Returns a node's own result as its vote. A refusal or a server error confirms a failure, and a timeout does so
+    /// only on a node that reaches a reference.
+    fn own_vote(&self, id: &EndpointId, result: &OwnResult, connectivity: Connectivity) -> Vote {
+        let is_confirmed = match result.failure() {
             Some(Failure::Refusal | Failure::ServerError) => true,
             Some(Failure::Timeout) => connectivity == Connectivity::ReachesReference,
             Some(Failure::Doubtful) | None => false,
         };
         Vote {
-            up: self.failure.is_none(),
-            since_ms,
-            reason: self.reason.clone(),
+            up: result.failure().is_none(),
+            since_ms: self.time_ms,
+            reason: result.reason.clone(),
             is_confirmed,
             is_old: false,
-            degraded: self.degraded,
+            degraded: self.degradation_in_vote(id, result.outcome),
         }
     }
-}
 
-impl State {
     /// Returns the next time at which an override or a probe pause expires, or the health or a drill takes a step.
     fn next_local_step_ms(&self) -> Option<u64> {
         let expiries = self.overrides.values().map(|entry| entry.expires_ms);
@@ -200,7 +199,7 @@ impl State {
                 reports.extend(self.needed_address_report(endpoint, address, result));
                 continue;
             }
-            let vote = result.to_vote(facts.connectivity, self.time_ms);
+            let vote = self.own_vote(endpoint, result, facts.connectivity);
             if self.put_lone_vote(endpoint, facts.node, vote) {
                 touched.insert(endpoint.clone());
             }
@@ -218,10 +217,11 @@ impl State {
         address: IpAddr,
         result: &OwnResult,
     ) -> Option<AddressReport> {
-        let up = result.failure.is_none();
+        let up = result.failure().is_none();
+        let degraded = self.degradation_in_vote(endpoint, result.outcome);
         let is_unchanged = self
             .health_of_address(endpoint, address)
-            .is_some_and(|health| health.is_unanimous(up, result.degraded));
+            .is_some_and(|health| health.is_unanimous(up, degraded));
         if is_unchanged && !self.excluded_addresses.contains_key(endpoint) {
             return None;
         }
@@ -231,7 +231,7 @@ impl State {
             address,
             up,
             reason: result.reason.clone(),
-            degraded: result.degraded,
+            degraded,
         })
     }
 
@@ -256,8 +256,10 @@ impl State {
     fn put_lone_vote(&mut self, id: &EndpointId, node: u64, vote: Vote) -> bool {
         let health_matches = self.health.agreed.get(id).is_some_and(|health| health.up == vote.up);
 
-        // An old vote, or that of another node, is equivalent only if the endpoint is healthy and already up.
-        let any_voter_counts = health_matches && vote.is_healthy();
+        // An old vote, or that of another node, is equivalent only if the endpoint is healthy and already up. A
+        // leader needs the node's own vote, which shows that its pass is still renewed.
+        let any_voter_counts = 
+            health_matches && vote.is_healthy() && !self.takes_part_in_election(id);
         let equivalent = self.votes_and_abstentions(id).map(|(voter, known)| {
             let is_own_and_current = voter == node && !known.is_old;
             known.up == vote.up

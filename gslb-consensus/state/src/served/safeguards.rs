@@ -11,6 +11,7 @@
 
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
+use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
 use crate::{Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, State};
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
@@ -28,11 +29,13 @@ impl Facts {
     /// Drops everything that could add an endpoint to the committed answers.
     pub(super) fn keep_only_removals(&mut self, base: &State) {
         self.results.retain(|subject, result| {
-            // Apart from these two causes, a passing result takes the committed degradation.
-            if !matches!(result.degraded, Some(Degradation::Standby | Degradation::NeverReached)) {
-                result.degraded =
-                    if result.failure.is_none() { base.degradation_of(subject) } else { None };
-            }
+            result.outcome = match result.outcome {
+                CheckOutcome::Works(_) => CheckOutcome::Works(base.degradation_of(subject)),
+                CheckOutcome::Fails(failure, Some(Degradation::Unreachable)) => {
+                    CheckOutcome::Fails(failure, None)
+                }
+                other => other,
+            };
             !base.is_committed_down(subject)
         });
     }
@@ -44,7 +47,7 @@ impl Facts {
 
     /// Returns the endpoints that have this failure, themselves or at one of their addresses.
     pub(super) fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
-        let failed = self.results.iter().filter(|(_, result)| result.failure == Some(failure));
+        let failed = self.results.iter().filter(|(_, result)| result.failure() == Some(failure));
         failed.map(|(subject, _)| &subject.endpoint).collect()
     }
 

@@ -9,6 +9,7 @@
 use super::LocalChanges;
 use super::safeguards;
 use crate::addresses::AddressVerdict;
+use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
 use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
@@ -29,16 +30,25 @@ pub enum Failure {
 }
 
 /// A node's own verdict on an endpoint or address.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnResult {
-    pub failure: Option<Failure>,
-    pub degraded: Option<Degradation>,
+    pub outcome: CheckOutcome,
     pub reason: String,
 }
 
 impl OwnResult {
+    pub fn failure(&self) -> Option<Failure> {
+        self.outcome.failure()
+    }
+
     pub fn passes(&self) -> bool {
-        self.failure.is_none() && self.degraded != Some(Degradation::NoVerdict)
+        self.failure().is_none() && self.outcome != CheckOutcome::Works(Some(Degradation::NoVerdict))
+    }
+}
+
+impl From<CheckOutcome> for OwnResult {
+    fn from(outcome: CheckOutcome) -> Self {
+        Self { outcome, reason: String::new() }
     }
 }
 

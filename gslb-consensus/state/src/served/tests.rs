@@ -1,6 +1,7 @@
 //! Tests the timing and the safeguards that the steering examples in `tests/model` cannot express.
 
 use super::*;
+use crate::health::CheckOutcome;
 use crate::Replica;
 use crate::bench::{Bench, drain, region};
 use crate::health::PauseProbes;
@@ -36,7 +37,7 @@ impl Node {
             let failure = failing.contains(id).then_some(self.failure);
             (
                 id.parse::<EndpointId>().unwrap().into(),
-                OwnResult { failure, ..OwnResult::default() },
+                result_with(failure),
             )
         };
         (self.facts.results, self.facts.now_ms) =
@@ -54,6 +55,10 @@ impl Node {
         self.facts.contact =
             Contact { overdue, settled_term: Some(term), hears_leader: true, ..Contact::default() };
     }
+}
+
+fn result_with(failure: Option<Failure>) -> OwnResult {
+    failure.map_or(CheckOutcome::Works(None), |failure| CheckOutcome::Fails(failure, None)).into()
 }
 
 #[test]
@@ -156,11 +161,11 @@ fn lookup_replaces_the_last_passing_address_only_with_a_passing_one() {
     bench.done(Command::PutHosts(PutHosts {
         hosts: [(host.clone(), Some(vec![old]))].into_iter().collect(),
     }));
-    facts.results.insert(Subject::at(&id, old), OwnResult::default());
+    facts.results.insert(Subject::at(&id, old), result_with(None));
     survivor.advance(&bench.state, facts.clone());
     facts.hosts.insert(host.clone(), vec![new]);
     for (failure, expected) in [(Some(Failure::Refusal), vec![old, new]), (None, vec![new])] {
-        facts.results.insert(Subject::at(&id, new), OwnResult { failure, ..OwnResult::default() });
+        facts.results.insert(Subject::at(&id, new), result_with(failure));
         for _ in 0..3 {
             facts.now_ms += 600_000;
             survivor.advance(&bench.state, facts.clone());

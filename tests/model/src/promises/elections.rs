@@ -130,3 +130,42 @@ fn leader_that_is_forced_down_loses_its_clients() {
     assert_eq!(gets_after(&["force-down endpoint=e1"]), (None, vec![Some(address(9))]));
     assert_eq!(gets_after(&["healthy endpoint=e3"]), led_by(3));
 }
+
+/// Each server is probed only from its own site. The queried node is in iad, and node 2 is in fra.
+const PRIVATE_FILE: &str = r#"
+names = [{ name = "db.z.example", pool = "a" }]
+monitors = [
+    { id = "in-fra", kind = "http", sites = ["fra"] },
+    { id = "in-iad", kind = "http", sites = ["iad"] },
+]
+[[pools]]
+id = "a"
+monitor = "in-fra"
+expect = "one"
+endpoints = [
+    { id = "e1", region = "fra", address = "192.0.2.1" },
+    { id = "e3", region = "iad", address = "192.0.2.3", monitor = "in-iad" },
+]
+"#;
+
+#[test]
+fn pass_that_no_node_renews_yields_only_to_a_fresh_one() {
+    for loss in ["kill-node", "lose-quorum"] {
+        let text = format!("== elections{PRIVATE_FILE}-- three-sites\n");
+        let (_, plan) = read(&text).unwrap().remove(0);
+        let mut run = Run::new(&plan).unwrap();
+        let mut gets_after = |event: &str| {
+            run.world.play(&event.parse().unwrap());
+            let question = ("db.z.example".parse().unwrap(), Client::European, true);
+            let state = run.world.served();
+            let passing = state.passing_as_leader(&state.config.pools["a"]).len();
+            (passing, Vec::from_iter(run.answers_in(&state)[&question].keys().copied()))
+        };
+        let only = |server| (1, vec![Some(address(server))]);
+
+        assert_eq!(gets_after("missing endpoint=e3"), only(1));
+        assert_eq!(gets_after(loss), only(1), "the server may outlive its node: {loss}");
+        assert_eq!(gets_after("wait"), only(1), "{loss}");
+        assert_eq!(gets_after("healthy endpoint=e3"), only(3), "{loss}");
+    }
+}

@@ -10,9 +10,9 @@ use gslb_state::command::{
     AcceptBrake, ExpireProbingNode, PassTime, PutConfig, ReportProbes, SetSite,
 };
 use gslb_state::emergency::{CommitEmergency, EmergencyChange, EmergencyView, Submission};
-use gslb_state::health::{FirstProbes, FirstVerdict, FirstVotes, RoughTime};
+use gslb_state::health::{CheckOutcome, FirstProbes, FirstVerdict, FirstVotes, RoughTime};
 use gslb_state::hosts::PutHosts;
-use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, Survivor};
+use gslb_state::served::{Connectivity, Contact, Facts, Failure, OwnResult, OwnResults, Survivor};
 use gslb_state::sites::SetContinent;
 use gslb_state::sites::{MarkSilent, ReportUplink};
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
@@ -54,7 +54,13 @@ fn reason() -> String {
 }
 
 impl Mode {
-    fn result(self) -> OwnResult {
+    /// Returns the outcome of a check. In an election, a server that is `Missing` replies as a standby.
+    fn outcome(self, is_election: bool) -> CheckOutcome {
+        match self {
+            Self::Healthy if is_election => return CheckOutcome::Leads,
+            Self::Missing if is_election => return CheckOutcome::Standby,
+            _ => {}
+        }
         let (failure, degraded) = match self {
             Self::Healthy => (None, None),
             Self::Slow => (
@@ -74,7 +80,10 @@ impl Mode {
             Self::Silent => (Some(Failure::Timeout), None),
             Self::Refusing => (Some(Failure::Refusal), None),
         };
-        OwnResult { failure, degraded, reason: String::new() }
+        match failure {
+            Some(failure) => CheckOutcome::Fails(failure, degraded),
+            None => CheckOutcome::Works(degraded),
+        }
     }
 }
 
@@ -268,25 +277,30 @@ impl Nodes {
         let can_degrade_addresses = self.fixture.state.has(gslb_state::Feature::DegradedAddresses);
         let (is_outvoted, config) = (self.can_outvote(), Arc::clone(&self.fixture.state.config));
         for node in self.probing.clone() {
-            let results =
-                if node == 2 { in_europe } else { probes }.iter().map(|(subject, mode)| {
-                    let is_hidden = node == 2 && is_outvoted && hidden.contains(&subject.endpoint);
-                    let mut result =
-                        if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode }
-                            .result();
-                    result
-                        .degraded
-                        .take_if(|_| subject.address.is_some() && !can_degrade_addresses);
-                    let pool = config.endpoint(&subject.endpoint).map(|(pool, _)| pool);
-                    if *mode == Mode::Missing && pool.is_some_and(|it| it.expects_one()) {
-                        (result.failure, result.degraded) = (None, Some(Degradation::Standby));
-                    }
-                    (subject.clone(), result)
-                });
-            if node == 1 {
-                self.facts.results = results.clone().collect();
+            let mut results = OwnResults::new();
+            for (subject, mode) in if node == 2 { in_europe } else { probes } {
+                let id = &subject.endpoint;
+                let Some((pool, endpoint)) = config.endpoint(id) else { continue };
+                let site = &self.fixture.state.sites[&node];
+                if config.monitor_of(pool, endpoint).is_some_and(|it| !it.probes_from(site)) {
+                    continue;
+                }
+
+                let is_hidden = node == 2 && is_outvoted && hidden.contains(id);
+                let mode = if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode };
+                let mut outcome = mode.outcome(pool.expects_one());
+                if subject.address.is_some()
+                    && !can_degrade_addresses
+                    && let CheckOutcome::Works(cause) | CheckOutcome::Fails(_, cause) = &mut outcome
+                {
+                    *cause = None;
+                }
+                results.insert(subject.clone(), outcome.into());
             }
-            self.send_report(node, results);
+            if node == 1 {
+                self.facts.results.clone_from(&results);
+            }
+            self.send_report(node, results.into_iter());
         }
         self.advance();
         if !self.is_alone() && self.starting.is_empty() && !self.failovers.is_empty() {
@@ -304,15 +318,16 @@ impl Nodes {
         let (mut changes, mut addresses) = (Vec::new(), Vec::new());
         let (mut confirmed, mut degraded) = (BTreeSet::new(), BTreeMap::new());
         for (Subject { endpoint, address }, result) in results.take_while(|_| !self.is_alone()) {
-            let up = result.failure.is_none();
-            let is_confirmed = result.failure.is_some_and(|it| it != Failure::Doubtful);
+            let up = result.failure().is_none();
+            let cause = self.fixture.state.degradation_in_vote(&endpoint, result.outcome);
+            let is_confirmed = result.failure().is_some_and(|it| it != Failure::Doubtful);
             if let Some(address) = address {
                 addresses.push(AddressReport {
                     endpoint,
                     address,
                     up,
                     reason: reason(),
-                    degraded: result.degraded,
+                    degraded: cause,
                 });
                 continue;
             }
@@ -323,11 +338,11 @@ impl Nodes {
                 .votes_and_abstentions(&endpoint)
                 .find(|(id, it)| *id == node && !it.is_old);
             if vote.is_some_and(|(_, it)| {
-                (it.up, it.degraded, it.is_confirmed) == (up, result.degraded, is_confirmed)
+                (it.up, it.degraded, it.is_confirmed) == (up, cause, is_confirmed)
             }) {
                 continue;
             }
-            degraded.extend(result.degraded.map(|cause| (endpoint.clone(), cause)));
+            degraded.extend(cause.map(|cause| (endpoint.clone(), cause)));
             confirmed.extend(is_confirmed.then(|| endpoint.clone()));
             changes.push((endpoint, up, reason()));
         }
@@ -426,7 +441,7 @@ impl Nodes {
         }
         let (view, stamp_ms) = (self.view(), self.fixture.now_ms);
         let own_verdicts =
-            &self.facts.results.iter().map(|(id, it)| (id.clone(), it.failure.is_none())).collect();
+            &self.facts.results.iter().map(|(id, it)| (id.clone(), it.failure().is_none())).collect();
         let rehearsal = view.served.rehearse_emergency(
             Sender { name: "ann", caller: None },
             &proposal,

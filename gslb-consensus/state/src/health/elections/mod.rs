@@ -17,11 +17,15 @@
 mod assumed;
 mod changes;
 mod leadership;
+mod outcome;
 
-use super::{Degradation, Vote};
+pub use outcome::CheckOutcome;
+
+use super::Health;
 use crate::schedule::Scheduled;
-use crate::{OverrideKind, OverrideTarget, State};
+use crate::{Feature, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, EndpointId, Pool};
+use outcome::is_passing_vote;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -50,11 +54,6 @@ impl Election {
     }
 }
 
-/// Returns whether a node finds that an endpoint passes the check. A standby is voted up, but does not pass.
-fn is_passing_vote(vote: &Vote) -> bool {
-    vote.up && vote.degraded != Some(Degradation::Standby)
-}
-
 impl State {
     /// Returns an endpoint's part in the election. Without committed health, it neither passes nor leads.
     pub fn election(&self, endpoint: &Endpoint) -> Election {
@@ -62,7 +61,7 @@ impl State {
     }
 
     /// Returns whether an endpoint belongs to a pool with `expect = "one"`.
-    pub(super) fn takes_part_in_election(&self, id: &EndpointId) -> bool {
+    pub(crate) fn takes_part_in_election(&self, id: &EndpointId) -> bool {
         self.config.endpoint(id).is_some_and(|(pool, _)| pool.expects_one())
     }
 
@@ -125,16 +124,19 @@ impl State {
 
     /// Records which endpoints of a pool pass the check. Returns the leader if it has stopped passing in this call.
     fn count_election_votes<'p>(&mut self, pool: &'p Pool) -> Option<&'p EndpointId> {
+        let results = Vec::from_iter(pool.endpoints.iter().map(|endpoint| self.passes_by_votes(endpoint)));
+
+        // The last pass of a lost site would otherwise never end. It stays until there is a better one, because the
+        // server may have outlived its site's node.
+        let mut passing = pool.endpoints.iter().zip(&results).filter(|(_, passes)| **passes);
+        let needs_renewal = self.has(Feature::RenewedLeaders)
+            && passing.any(|(endpoint, _)| self.can_renew_pass(&endpoint.id));
+
         let mut failed_leader = None;
-        for endpoint in &pool.endpoints {
+        for (endpoint, has_passed) in pool.endpoints.iter().zip(results) {
             let id = &endpoint.id;
             let previous = self.election(endpoint);
-            let voted = self.monitor_of(id).and_then(|monitor| {
-                self.decide_by(id, monitor, self.live_votes(id), is_passing_vote)
-            });
-
-            // Votes that decide nothing leave the previous result in place.
-            let passes = self.health.is_up(id) && voted.unwrap_or(previous.passes);
+            let passes = has_passed && (!needs_renewal || self.can_renew_pass(id));
             if passes == previous.passes {
                 continue;
             }
@@ -145,6 +147,29 @@ impl State {
             }
         }
         failed_leader
+    }
+
+    /// Returns whether an endpoint passes as the leader. Votes that decide nothing leave the previous result in place.
+    fn passes_by_votes(&self, endpoint: &Endpoint) -> bool {
+        let id = &endpoint.id;
+        let voted = self
+            .monitor_of(id)
+            .and_then(|monitor| self.decide_by(id, monitor, self.live_votes(id), is_passing_vote));
+        self.health.is_up(id) && voted.unwrap_or(self.election(endpoint).passes)
+    }
+
+    /// Returns whether a node still probes an endpoint, and its results arrive. A lone voter gets only its own.
+    fn can_renew_pass(&self, id: &EndpointId) -> bool {
+        self.live_votes(id).any(|(node, vote)| match self.lone_voter {
+            Some(own) => node == own,
+            None => !vote.is_old,
+        })
+    }
+
+    /// Returns a new entry of committed health that keeps the endpoint's part in the election.
+    pub(crate) fn health_keeping_election(&self, id: &EndpointId, up: bool, since_ms: u64) -> Health {
+        let election = self.health.agreed.get(id).map(|health| health.election);
+        Health { election: election.unwrap_or_default(), ..Health::new(up, since_ms) }
     }
 
     fn clear_election(&mut self, pool: &Pool) {

@@ -455,7 +455,7 @@ fn loss_of_the_ipv4_address_of_an_alias_awaits_failback() {
     bench.done(resume("fra", None));
 
     // Without a quorum, a node's own verdict on the address has the same effect.
-    let failed = OwnResult { failure: Some(Failure::Refusal), ..OwnResult::default() };
+    let failed = OwnResult::from(crate::health::CheckOutcome::Fails(Failure::Refusal, None));
     let results = [(Subject::at(&"fa".parse().unwrap(), v4), failed)].into();
     let (mut survivor, contact) =
         (Survivor::default(), Contact { is_lost: true, ..Contact::default() });
