@@ -17,7 +17,7 @@ pub use raise_serials::{AnswerKey, FailoverAnswers, RaiseSerials, TransferDigest
 pub use set_secondary::SetSecondary;
 
 use crate::formats::optional;
-use crate::{Drills, State, Traffic};
+use crate::{Drills, Feature, State, Traffic};
 use geo::{Country, Prefix};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
@@ -69,15 +69,22 @@ impl Secondary {
 
 impl State {
     /// Returns a copy of the state in which every endpoint is healthy, no region is overloaded and no drill runs. Only
-    /// the settings of operators and the sites of names with `single_site` affect its answers.
+    /// the settings of operators, the sites of names with `single_site` and the elected leaders affect its answers.
     pub fn if_all_healthy(&self) -> Self {
         let (Self { weights, shifts, overrides, .. }, none) = (self, Self::default());
         let active_sites = &Arc::new(self.chosen_sites());
+        // Members of all versions must transfer the same records under one serial.
+        let health = if self.has(Feature::LeadersInCopies) {
+            Arc::new(self.health_without_failures())
+        } else {
+            Arc::default()
+        };
         self.clone().with_traffic(Traffic {
             weights,
             shifts,
             overrides,
             active_sites,
+            health: &health,
             ..none.traffic()
         })
     }

@@ -35,6 +35,9 @@ pub(super) fn wanted_answers(
                 all.get(&client).and_then(|it| it.get(zone)).map(by_owner).unwrap_or_default()
             });
             for (name, usual) in by_owner(records) {
+                if keeps_last_leader(state, &name) {
+                    continue;
+                }
                 let [current, open] =
                     [&mut current, &mut open].map(|all| all.remove(&name).unwrap_or_default());
                 let answer = failing_open(current, open);
@@ -45,6 +48,12 @@ pub(super) fn wanted_answers(
         }
     }
     Ok(wanted)
+}
+
+/// Returns whether a name waits for an election. Its copy then keeps the usual answer, which is the last leader.
+fn keeps_last_leader(state: &State, name: &DnsName) -> bool {
+    let Some(steered) = state.config.names.get(name) else { return false };
+    state.config.pools.get(&steered.pool).is_some_and(|pool| state.awaits_next_leader(pool))
 }
 
 /// Fills the types that health has removed from a name with the `open` records, because a secondary's denial would be

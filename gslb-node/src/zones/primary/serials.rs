@@ -120,7 +120,7 @@ impl Checker {
     }
 }
 
-/// Returns whether an apply, a runtime setting, a drill or a failback happened between two states.
+/// Returns whether an apply, a runtime setting, a drill, a failback or a change of leader happened between two states.
 fn has_operator_acted(old: &State, new: &State) -> bool {
     let settings =
         |it: &State| State { drills: it.without_gradual_moves().drills, ..it.if_all_healthy() };

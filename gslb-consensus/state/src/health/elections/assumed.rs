@@ -1,8 +1,8 @@
-//! The leaders in states that are not committed: forecasts and the copies for secondary servers.
+//! The leaders in states that are not committed: baselines, forecasts and the copies for secondary servers.
 
 use super::Election;
-use crate::{Health, State};
-use gslb_model::{Endpoint, RegionId};
+use crate::{Health, HealthTable, State};
+use gslb_model::{Endpoint, Pool, RegionId};
 use std::sync::Arc;
 
 /// Returns whether an endpoint is outside the `lost` region, or no region is lost.
@@ -10,25 +10,100 @@ fn survives_loss(endpoint: &Endpoint, lost: Option<&RegionId>) -> bool {
     lost.is_none_or(|region| !endpoint.is_in(region))
 }
 
+/// Returns the health of a leader that has passed its check since a time.
+fn passing_leader(since_ms: u64) -> Health {
+    let election = Election { passes: true, is_leader: true, since_ms };
+    Health { election, ..Health::new(true, since_ms) }
+}
+
 impl State {
+    /// Returns the health without any failure, in which the present or last leader of each pool passes. It has no
+    /// times, so it changes only when a leader does.
+    pub fn health_without_failures(&self) -> HealthTable {
+        let pools = self.config.pools.values().filter(|pool| pool.expects_one());
+        let leaders = pools.filter_map(|pool| self.leader(pool));
+        let agreed = leaders.map(|leader| (leader.id.clone(), passing_leader(0))).collect();
+        HealthTable { agreed, ..HealthTable::default() }
+    }
+
+    /// Returns whether the leader of a pool has stopped passing, and has no successor yet.
+    pub fn awaits_next_leader(&self, pool: &Pool) -> bool {
+        pool.expects_one()
+            && self.leader(pool).is_some_and(|leader| !self.election(leader).passes())
+    }
+
+    /// Returns whether an endpoint works, and would get the clients if it won its pool's election.
+    pub fn can_lead(&self, endpoint: &Endpoint) -> bool {
+        self.health.is_up(&endpoint.id) && !self.is_offline(endpoint) && !self.is_excluded(endpoint)
+    }
+
     /// Chooses a leader for each pool that has none outside the `lost` region: its first endpoint outside that region
-    /// whose health is up. A pool without such an endpoint stays unchanged. This is for forecasts.
+    /// that can lead. A pool without such an endpoint has no leader afterwards. This is for forecasts.
     pub fn assume_leaders(&mut self, lost: Option<&RegionId>) {
         let config = Arc::clone(&self.config);
         for pool in config.pools.values().filter(|pool| pool.expects_one()) {
             if self.leader(pool).is_some_and(|leader| survives_loss(leader, lost)) {
                 continue;
             }
+            self.clear_election(pool);
+
             let successor = pool
                 .endpoints
                 .iter()
-                .find(|endpoint| survives_loss(endpoint, lost) && self.health.is_up(&endpoint.id));
-            let Some(successor) = successor else { continue };
-
-            self.clear_election(pool);
-            let election = Election { passes: true, is_leader: true, since_ms: self.time_ms };
-            let health = Health { election, ..Health::new(true, self.time_ms) };
-            Arc::make_mut(&mut self.health).agreed.insert(successor.id.clone(), health);
+                .find(|endpoint| survives_loss(endpoint, lost) && self.can_lead(endpoint));
+            if let Some(successor) = successor {
+                let health = passing_leader(self.time_ms);
+                Arc::make_mut(&mut self.health).agreed.insert(successor.id.clone(), health);
+            }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::bench::Bench;
+    use crate::{Generation, State};
+
+    const FILE: &str = r#"
+zones = [{ name = "z.example", records = "@ 60 SOA ns.example. h 1 7200 900 86400 60\n@ 60 NS ns.example." }]
+regions = [{ id = "fra" }, { id = "iad" }]
+monitors = [{ id = "m", kind = "http" }]
+[[pools]]
+id = "db"
+monitor = "m"
+expect = "one"
+endpoints = [{ id = "f", region = "fra", address = "192.0.2.1" }, { id = "i", region = "iad", address = "192.0.2.2" }]
+"#;
+
+    fn passing(state: &State) -> Vec<String> {
+        let passing = state.passing_as_leader(&state.config.pools["db"]);
+        passing.iter().map(|endpoint| endpoint.id.to_string()).collect()
+    }
+
+    #[test]
+    fn copy_changes_only_with_the_leader() {
+        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        bench.tick_ms = 1_000;
+        assert!(passing(&bench.state.if_all_healthy()).is_empty());
+
+        bench.vote(1, true, &["i"]);
+        let copy = bench.state.if_all_healthy();
+        assert_eq!(passing(&copy), ["i"]);
+
+        bench.vote(1, false, &["i"]);
+        assert!(bench.state.awaits_next_leader(&bench.state.config.pools["db"]));
+        assert!(bench.state.if_all_healthy().has_same_traffic(&copy));
+
+        bench.vote(1, true, &["f"]);
+        assert_eq!(passing(&bench.state.if_all_healthy()), ["f"]);
+        assert!(!bench.state.if_all_healthy().has_same_traffic(&copy));
+    }
+
+    #[test]
+    fn copy_has_no_leader_before_the_upgrade_is_finished() {
+        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        bench.vote(1, true, &["i"]);
+        let old = State { generation: Generation::FIFTEENTH, ..bench.state.clone() };
+        assert!(passing(&old.if_all_healthy()).is_empty());
     }
 }
