@@ -25,9 +25,11 @@ pub struct Moved<'s> {
 
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
 /// Switchovers, shifts between pools and the server shares of load balancers stay.
+/// Elected leaders stay, because any server may lead while all is well.
 pub(crate) fn baseline_state(state: &State) -> State {
     State {
         active_sites: Arc::new(state.chosen_sites_before_failures()),
+        health: Arc::new(state.health_without_failures()),
         server_shares: Arc::clone(&state.server_shares),
         disputed: Arc::clone(&state.disputed),
         shifts: Arc::clone(&state.shifts),
@@ -166,6 +168,11 @@ fn reduced_regions(state: &State, group: Group<'_>) -> BTreeSet<RegionId> {
 /// Returns the regions of a pool that may have lost clients. They are down, await failback, keep only part of their
 /// traffic, have an avoided endpoint, or have the weight 0 only at runtime.
 fn reduced_regions_of_pool(state: &State, view: &PoolView) -> Vec<RegionId> {
+    // An elected leader has no normal region, and its standbys have lost no clients.
+    if view.pool.expects_one() {
+        return Vec::new();
+    }
+
     let avoided = view.pool.endpoints.iter().filter(|endpoint| view.avoids(endpoint));
     let degraded: BTreeSet<&RegionId> = avoided.map(|endpoint| &endpoint.region).collect();
 

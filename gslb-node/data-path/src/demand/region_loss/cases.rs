@@ -25,7 +25,7 @@ pub(super) type LoadsByHome = BTreeMap<Home, Vec<f64>>;
 /// The effect of losing one region at the current demand.
 #[derive(Default)]
 pub(super) struct Case {
-    /// Whether the region has an endpoint that is up.
+    /// Whether the region has an endpoint that is up, or a standby that can become the leader.
     pub(super) is_in_service: bool,
     /// The load that each region gains or loses.
     pub(super) moved: LoadsByHome,
@@ -91,6 +91,7 @@ impl<'s> Cases<'s> {
                     shares: cases.indexed(&outlook.shares(ranks)),
                 }));
             }
+            cases.register_standbys(state, outlook);
             cases.add(&Service { group, names, outlook, classes }, &mut after);
         }
         cases.single_region_pools.sort_by(|a, b| a.pool.cmp(&b.pool));
@@ -151,6 +152,19 @@ impl<'s> Cases<'s> {
             }
         }
         serving
+    }
+
+    /// Marks the regions that have a working standby of an elected leader. Their loss moves no clients.
+    fn register_standbys(&mut self, state: &State, outlook: &Outlook) {
+        let pool = &outlook.source.view.pool;
+        if !pool.expects_one() {
+            return;
+        }
+        for endpoint in pool.endpoints.iter().filter(|endpoint| state.can_lead(endpoint)) {
+            if let Some(region) = self.index(endpoint.physical_region()) {
+                self.by_region.entry(region).or_default().is_in_service = true;
+            }
+        }
     }
 
     /// Adds a service to one case by evaluating its pool in `after`, the state without the region. `family` is an
@@ -258,6 +272,11 @@ fn only_region<'e>(endpoints: impl Iterator<Item = &'e Endpoint>) -> Option<&'e 
 
 /// Returns the region that has all of a pool's healthy endpoints for one address family, if there is one.
 fn last_region_of<'v>(outlook: &'v Outlook, family: &AddressFamily) -> Option<&'v RegionId> {
+    // Only an elected leader is up, but its standbys have the same address family.
+    if outlook.source.view.pool.expects_one() {
+        return None;
+    }
+
     let serves = |endpoint: &Endpoint| match &endpoint.target {
         Target::Address(address) => address.is_ipv4() == (*family == AddressFamily::Ipv4),
         Target::Alias(_) => true,

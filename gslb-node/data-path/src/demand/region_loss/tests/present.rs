@@ -201,3 +201,21 @@ fn last_region_of_an_address_family_cannot_be_lost() {
     assert_eq!(reply.summary.cause, cause);
     assert_eq!(case(&reply, "fra").verdict, LossVerdict::Yes);
 }
+
+#[test]
+fn region_of_an_elected_leader_can_be_lost_while_a_standby_works() {
+    let mut file = world([900; 3]);
+    file.region("standby");
+    file.pool("db").monitor("tcp").string("expect", "one");
+    file.endpoint("db-1", "fra").address("198.51.100.1");
+    file.endpoint("db-2", "standby").address("198.51.100.2");
+    file.name("db.g.example", "db");
+    let mut state = state(&file.finish());
+    state.assume_leaders(None);
+    let reply = losses(&state);
+    assert_eq!((&reply.summary.verdict, reply.regions.len()), (&LossVerdict::Yes, 4));
+
+    set_health(&mut state, &["db-2"], false);
+    let cause = "without fra, db.g.example would have no healthy endpoint";
+    assert_eq!(losses(&state).summary.cause, cause);
+}
