@@ -6,9 +6,7 @@ use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
 use crate::Sender;
 use crate::command::{AddressAction, AfterExpiry};
 use crate::safety::{Risk, Violation};
-use crate::{
-    Command, Envelope, Feature, Health, OverrideTarget, Proof, Proposal, Reply, State, Subject,
-};
+use crate::{Command, Envelope, Feature, OverrideTarget, Proof, Proposal, Reply, State, Subject};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -207,7 +205,7 @@ impl State {
     fn with_failures(mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Self {
         let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
         for (subject, _) in down {
-            let health = Health::new(false, self.time_ms);
+            let health = self.health_keeping_election(&subject.endpoint, false, self.time_ms);
             Arc::make_mut(&mut self.health).agreed.insert(subject.endpoint.clone(), health);
         }
         self
