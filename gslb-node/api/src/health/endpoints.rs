@@ -97,6 +97,9 @@ pub struct EndpointHealth {
     /// the nodes probe them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub addresses: Vec<AddressHealthLine>,
+    /// The endpoint's part in the election. Absent unless its pool has `expect = "one"`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub election: Option<ElectionLine>,
 }
 
 impl EndpointHealth {
@@ -108,6 +111,49 @@ impl EndpointHealth {
             self.state
         };
         state.or_degraded(self.degraded.is_some())
+    }
+
+    /// Returns whether a node finds that the endpoint replies, but does not pass as the leader.
+    pub fn is_standby_for(&self, node: u64) -> bool {
+        self.election.as_ref().is_some_and(|election| election.standby_votes.contains(&node))
+    }
+
+    /// Describes the part in the election, such as `standby: HTTP 503`. Returns `None` if the endpoint has none.
+    pub fn role_with_reply(&self) -> Option<String> {
+        let election = self.election.as_ref()?;
+        let role = match election.role.as_ref()? {
+            ElectionRole::Leader => return Some("leader".to_owned()),
+            ElectionRole::LastLeader => "last leader",
+            ElectionRole::Contender => "passes as the leader, but gets no clients",
+            other => other.as_str(),
+        };
+        Some(match election.reply.as_str() {
+            "" => role.to_owned(),
+            reply => format!("{role}: {reply}"),
+        })
+    }
+}
+
+/// The part of an endpoint in the election of its pool.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct ElectionLine {
+    /// The role: `leader`, `last_leader` (no longer passes, and has no successor), `contender` (passes, but is forced
+    /// down or another endpoint leads) or `standby`; null if any other endpoint is down or has no result.
+    pub role: Option<ElectionRole>,
+    /// The latest replies that did not pass the check, such as `HTTP 503`. Empty if `standby_votes` is empty.
+    pub reply: String,
+    /// The IDs of the nodes that vote the endpoint up because it replies, although it does not pass the check.
+    pub standby_votes: Vec<u64>,
+}
+
+string_enum! {
+    /// The role of an endpoint in a pool with `expect = "one"`.
+    pub enum ElectionRole {
+        Leader = "leader",
+        LastLeader = "last_leader",
+        Contender = "contender",
+        Standby = "standby",
     }
 }
 
@@ -379,6 +425,12 @@ impl From<StateSource> for EndpointCause {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn election_roles_keep_their_strings() {
+        let roles = Vec::from_iter(ElectionRole::KNOWN.iter().map(ElectionRole::as_str));
+        assert_eq!(roles, ["leader", "last_leader", "contender", "standby"]);
+    }
 
     #[test]
     fn recovery_needs_every_probe_to_succeed() {

@@ -100,7 +100,7 @@ impl<'r> HealthView<'r> {
                 endpoint.id.as_str().into(),
                 state(endpoint.condition()),
                 since.unwrap_or_else(|| "-".to_owned()).into(),
-                self.cause_cell(endpoint),
+                self.why_cell(endpoint),
                 self.slowest(endpoint).map_or_else(|| "-".to_owned(), ms).into(),
                 endpoint.region.as_str().into(),
                 endpoint.pool.as_str().into(),
@@ -109,6 +109,13 @@ impl<'r> HealthView<'r> {
             let votes: BTreeMap<u64, &VoteLine> =
                 endpoint.votes.iter().map(|vote| (vote.node, vote)).collect();
             row.extend(self.reply.vantages.iter().map(|line| match votes.get(&line.node) {
+                Some(vote) if endpoint.is_standby_for(vote.node) => {
+                    if self.is_outdated(endpoint, vote) {
+                        Cell::new(Tone::Warn, "standby, probe: up")
+                    } else {
+                        Cell::new(Tone::Good, "standby")
+                    }
+                }
                 Some(vote) if self.is_outdated(endpoint, vote) => Cell::new(
                     Tone::Warn,
                     if vote.up { "up, probe: down" } else { "down, probe: up" },
@@ -125,6 +132,17 @@ impl<'r> HealthView<'r> {
             table.cells(row);
         }
         table
+    }
+
+    /// Builds the cell with an endpoint's part in an election, followed by the cause of its state.
+    fn why_cell(&self, endpoint: &'r EndpointHealth) -> Cell {
+        let cause = self.cause_cell(endpoint);
+        let Some(role) = endpoint.role_with_reply() else { return cause };
+        if cause.text().is_empty() {
+            return role.into();
+        }
+        let text = format!("{role}; {}", cause.text());
+        Cell::new(cause.tone(), text)
     }
 
     /// Builds the cell that explains an endpoint's state. The cell is empty if all nodes see the endpoint as up.
@@ -200,9 +218,10 @@ impl<'r> HealthView<'r> {
     }
 
     /// Returns the highest average response time among the nodes that vote up, in µs. `None` if no such node has a
-    /// measurement.
+    /// measurement. Only probes that pass are measured, so a standby has none.
     fn slowest(&self, endpoint: &'r EndpointHealth) -> Option<u32> {
-        let ups = endpoint.votes.iter().filter(|vote| vote.up);
+        let ups =
+            endpoint.votes.iter().filter(|vote| vote.up && !endpoint.is_standby_for(vote.node));
         ups.filter_map(|vote| slowest(self.probes_of(&endpoint.id, vote.node))).max()
     }
 
@@ -212,8 +231,10 @@ impl<'r> HealthView<'r> {
         // Compare the probe with the vote only if the node has exactly one probe for the endpoint. A calculated monitor
         // has several probes, and no single probe determines the vote.
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
+        // A standby is voted up although it fails the probe.
+        let has_passed = vote.up && !endpoint.is_standby_for(vote.node);
         matches!(
-            (vote.up, &probe.phase),
+            (has_passed, &probe.phase),
             (true, ProbePhase::Down | ProbePhase::Held) | (false, ProbePhase::Up)
         )
     }
@@ -313,7 +334,7 @@ pub(super) fn state(state: HealthState) -> Cell {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_api::{Consistency, FrozenPool, ReadLabel, VantageLine};
+    use gslb_api::{Consistency, ElectionLine, ElectionRole, FrozenPool, ReadLabel, VantageLine};
 
     fn probe(endpoint: &str, node: u64, phase: &str) -> ProbeLine {
         ProbeLine {
@@ -352,6 +373,7 @@ mod tests {
             reason: reason.into(),
             votes: (1..=3).map(vote).collect(),
             addresses: Vec::new(),
+            election: None,
         }
     }
 
@@ -431,6 +453,27 @@ web-1     up       1m ago                                   1.2ms    fra     web
             assert_eq!(whole.lines().count(), count + 3);
             assert!(whole.contains(&format!("web-fra-{} ", count - 1)));
         }
+    }
+
+    #[test]
+    fn leader_is_marked_and_standby_shows_its_reply() {
+        let elected = |id: &str, role, reply: &str, standby_votes| EndpointHealth {
+            election: Some(ElectionLine { role: Some(role), reply: reply.into(), standby_votes }),
+            ..endpoint(id, HealthState::Up, "by probes", "")
+        };
+        let mut reply = reply(vec![
+            elected("db-1", ElectionRole::Leader, "", Vec::new()),
+            elected("db-2", ElectionRole::Standby, "HTTP 429", vec![1, 2, 3]),
+        ]);
+        let warning = "have not taken effect";
+        assert!(printed(&reply, None).contains(warning), "the standby's probes pass");
+
+        for probe in reply.probes.iter_mut().filter(|probe| probe.endpoint == "db-2") {
+            probe.phase = ProbePhase::Down;
+        }
+        let text = printed(&reply, None);
+        assert!(!text.contains(warning), "{text}");
+        assert!(text.contains(" leader ") && text.contains(" standby: HTTP 429 "), "{text}");
     }
 
     #[test]

@@ -8,13 +8,14 @@ use crate::health::routes::{all_measurements, frozen};
 use crate::health::{Probes, addresses, degraded};
 use axum::Json;
 use gslb_api::{
-    DisabledEndpoint, DownEndpoint, EndpointCause, EndpointHealth, HealthParams, HealthReply,
-    HealthState, OverrideLine, OverrideScope, ProbeLine, ProbePhase, Recovery, SettingsParams,
-    StackedOverride, VantageLine,
+    DisabledEndpoint, DownEndpoint, ElectionLine, ElectionRole, EndpointCause, EndpointHealth,
+    HealthParams, HealthReply, HealthState, OverrideLine, OverrideScope, ProbeLine, ProbePhase,
+    Recovery, SettingsParams, StackedOverride, VantageLine, VoteLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::{Endpoint, EndpointId, Pool};
-use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource};
+use gslb_state::health::CheckOutcome;
+use gslb_state::{CheckResult, EndpointState, Override, OverrideTarget, State, StateSource, Vote};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -47,7 +48,7 @@ pub(crate) async fn health(
     for (pool, declared) in
         state.config.endpoints().filter(|(pool, declared)| filter.matches(pool, declared))
     {
-        let mut line = endpoint_health(&answers, pool, declared);
+        let mut line = endpoint_health(&answers, &remarks, pool, declared);
 
         line.degraded = degraded::line(state, pool, declared, &lineups);
         if held.contains(line.id.as_str()) {
@@ -123,7 +124,12 @@ fn health_state(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> H
     }
 }
 
-fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -> EndpointHealth {
+fn endpoint_health(
+    answers: &CurrentAnswers,
+    remarks: &Remarks<'_>,
+    pool: &Pool,
+    endpoint: &Endpoint,
+) -> EndpointHealth {
     let state = &answers.state;
     let reason = state.endpoint_state(pool, endpoint).1;
     let committed = state.health.agreed.get(&endpoint.id);
@@ -147,8 +153,74 @@ fn endpoint_health(answers: &CurrentAnswers, pool: &Pool, endpoint: &Endpoint) -
         agreed_up: committed.map(|h| h.up),
         since_ms: forced_since.or(committed.map(|health| health.since_ms)),
         reason: failure_reason(state, &endpoint.id),
-        votes: votes.filter_map(addresses::vote_line).collect(),
+        votes: votes
+            .filter_map(|(node, vote)| vote_line(state, &endpoint.id, *node, vote))
+            .collect(),
         addresses: addresses::lines(state, pool, endpoint),
+        election: pool.expects_one().then(|| election_line(answers, remarks, pool, endpoint)),
+    }
+}
+
+fn is_standby_vote(state: &State, id: &EndpointId, vote: &Vote) -> bool {
+    vote.up && state.outcome_if_up(id, vote.degraded) == CheckOutcome::Standby
+}
+
+/// Returns a node's vote on an endpoint, or `None` if the node abstains. A standby is not degraded.
+fn vote_line(state: &State, id: &EndpointId, node: u64, vote: &Vote) -> Option<VoteLine> {
+    let mut line = addresses::vote_line((&node, vote))?;
+    if is_standby_vote(state, id, vote) {
+        line.degraded = None;
+    }
+    Some(line)
+}
+
+fn election_line(
+    answers: &CurrentAnswers,
+    remarks: &Remarks<'_>,
+    pool: &Pool,
+    endpoint: &Endpoint,
+) -> ElectionLine {
+    let state = &answers.state;
+    let mut standby_votes: BTreeMap<u64, &Vote> = BTreeMap::new();
+    for (node, vote) in state.health.votes.get(&endpoint.id).into_iter().flatten() {
+        if is_standby_vote(state, &endpoint.id, vote) {
+            standby_votes.insert(*node, vote);
+        }
+    }
+
+    // A vote keeps the first reply, but a standby can change from HTTP 429 to 503 without a new vote.
+    let mut replies = BTreeSet::new();
+    for probe in remarks.probes(&endpoint.id) {
+        if probe.phase == ProbePhase::Down && standby_votes.contains_key(&probe.node) {
+            replies.insert(probe.reason.as_str());
+        }
+    }
+    if replies.is_empty() {
+        replies.extend(standby_votes.values().map(|vote| vote.reason.as_str()));
+    }
+
+    ElectionLine {
+        role: election_role(answers, pool, endpoint),
+        reply: Vec::from_iter(replies).join("; "),
+        standby_votes: standby_votes.keys().copied().collect(),
+    }
+}
+
+fn election_role(
+    answers: &CurrentAnswers,
+    pool: &Pool,
+    endpoint: &Endpoint,
+) -> Option<ElectionRole> {
+    let state = &answers.state;
+    let passes = state.election(endpoint).passes();
+    if state.leader(pool).is_some_and(|leader| leader.id == endpoint.id) {
+        Some(if passes { ElectionRole::Leader } else { ElectionRole::LastLeader })
+    } else if passes {
+        Some(ElectionRole::Contender)
+    } else if answers.checks.result(pool, endpoint) == CheckResult::Passing {
+        Some(ElectionRole::Standby)
+    } else {
+        None
     }
 }
 

@@ -158,6 +158,7 @@ mod tests {
             reason: String::new(),
             votes,
             addresses: Vec::new(),
+            election: None,
         }];
         let paths = checks_by_path(&probers, &endpoints, &probes);
         let cell = cell(paths.get(&("fra", "ams")).map_or(&[][..], Vec::as_slice));

@@ -142,13 +142,19 @@ fn facts(region: &RegionStatus) -> String {
     facts.join(" \u{b7} ")
 }
 
-/// Builds the table cell for one node's view of an endpoint: the probe RTT, or the reason for the failure.
+/// Builds the table cell for one node's view of an endpoint: the probe RTT, a standby's reply, or the reason for the
+/// failure.
 fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
     let Some(vote) = endpoint.votes.iter().find(|vote| vote.node == node.node) else {
         let (short, whole) = ("\u{2013}".to_owned(), "no result yet".to_owned());
         return Cell { tone: Mark::Unknown, short, whole };
     };
     let probe = probes.iter().find(|line| line.node == node.node && line.endpoint == endpoint.id);
+    if endpoint.is_standby_for(node.node) {
+        let reply = probe.map_or(&vote.reason, |line| &line.reason);
+        let short = reply.chars().take(CELL_CHARS_MAX).collect();
+        return Cell { tone: Mark::Up, short, whole: format!("standby: {reply}") };
+    }
     let time = probe.map(|line| line.rtt_us_ewma).filter(|us| *us > 0);
     let short = match (vote.up, time) {
         (true, Some(us)) => response_time(us),
