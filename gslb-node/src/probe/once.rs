@@ -1,6 +1,5 @@
 //! Probes endpoints once, outside the schedule, for a configuration that is not committed yet.
 
-use super::target::Purpose;
 use futures::future::join_all;
 use gslb_model::{Monitor, MonitorId};
 use parking_lot::Mutex;
@@ -146,9 +145,7 @@ fn combine(job: &Job, observations: Vec<Observation>) -> Outcome {
     let mut inconclusive = String::new();
     for (target, observation) in job.targets.iter().zip(observations) {
         let Observation { ok, reason, evidence, .. } = observation;
-        if !ok && target.purpose == Purpose::Election && evidence.is_reply() {
-            inconclusive = format!("is a standby ({reason})");
-        } else if ok || evidence >= weakest {
+        if ok || evidence >= weakest {
             verdicts.insert(
                 target.monitor.id.clone(),
                 OwnVerdict { up: ok, reason, evidence, degraded: None },

@@ -137,7 +137,10 @@ pub(super) fn changed_endpoints(
         let own = pool.endpoints.iter().filter(|it| !next.previous_targets.contains_key(&it.id));
         let subjects = own.filter_map(|endpoint| Subject::for_endpoint(next, pool, endpoint));
         changed.extend(subjects.filter(|new| {
-            committed_job(before, &new.endpoint.id).is_none_or(|old| !covers(&old, &new.job))
+            // With `expect = "one"`, a server is up without passing, and the first server that passes leads.
+            let old = before.config.endpoint(&new.endpoint.id);
+            old.is_some_and(|(old_pool, _)| old_pool.expects_one() != pool.expects_one())
+                || committed_job(before, &new.endpoint.id).is_none_or(|old| !covers(&old, &new.job))
         }));
     }
     changed

@@ -4,6 +4,7 @@ use super::ProbeFirst;
 use super::changed::{Subject, changed_endpoints, fallback_subjects, new_fallbacks, touched_pools};
 use super::findings::Findings;
 use super::judge::{FailingName, Observed, Service, failing_names};
+use super::leaders::Served;
 use super::names::{Dependent, dependents};
 use super::round::Round;
 use super::routes::count_missing_routes;
@@ -80,6 +81,7 @@ impl Plan {
         let mut next =
             before.with_config_put_by(&put, &grant).with_health_reconciled(&before.config);
         lookups.details().apply(&before, &mut next);
+        next.inherit_elections(&before);
         let mut subjects = changed_endpoints(&before, &next, &touched);
         subjects.extend(fallback_subjects(&next, &fallbacks));
         let in_use: BTreeSet<&PoolId> =
@@ -131,7 +133,20 @@ impl Plan {
         failing_names(&self.before, &self.next, observed, &self.dependents)
     }
 
-    /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does.
+    /// Returns the endpoints of pools with `expect = "one"` whose servers the clients get before the change.
+    pub(super) fn served_in_elections(&self) -> BTreeSet<&EndpointId> {
+        let before = Observed::default().applied_to(&self.before);
+        let mut served = BTreeSet::new();
+        for dependent in &self.dependents {
+            let Some(pool) = dependent.new.electing_pool(&self.next) else { continue };
+            let endpoints = Served::new(&before, dependent).in_pool(pool);
+            served.extend(endpoints.into_iter().map(|endpoint| &endpoint.id));
+        }
+        served
+    }
+
+    /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does. A pool
+    /// with `expect = "one"` never counts, because its standbys do not pass.
     pub(super) fn lost_regions(&self, observed: &Observed) -> Vec<String> {
         let (before, config) = (&self.before, &self.next.config);
         // A new or renamed pool is compared with the removed pools that its names used before.
@@ -150,6 +165,9 @@ impl Plan {
         for (id, olds) in in_use {
             let Some(pool) = config.pools.get(id) else { continue };
             let olds = || olds.iter().filter_map(|id| before.config.pools.get(*id));
+            if pool.expects_one() || olds().any(|old| old.expects_one()) {
+                continue;
+            }
             for region in pool
                 .regions()
                 .into_iter()

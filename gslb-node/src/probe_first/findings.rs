@@ -1,13 +1,15 @@
 //! The outcome of the probes of a change: the first verdicts to commit, and the report for the operator.
 
+use super::changed::Subject;
 use super::examine::Plan;
 use super::judge::{FailingName, Observed};
 use super::names::Source;
 use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
 use gslb_model::text::abbreviated_list;
-use gslb_model::{DnsName, Endpoint, PoolId};
-use gslb_state::health::{FirstProbes, FirstVerdict};
+use gslb_model::{DnsName, Endpoint, EndpointId, PoolId};
+use gslb_state::Feature;
+use gslb_state::health::{FirstProbes, FirstVerdict, FirstVotes};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of endpoints that a report lists.
@@ -41,18 +43,23 @@ impl Findings {
             0 => FirstProbes::NotNeeded,
             _ => FirstProbes::Done(first_verdicts(plan, &round, observed)),
         };
+        let standbys = standbys(plan, &round, observed, &failing);
+        let attention = Vec::from_iter(round.probed.iter().filter(|probed| {
+            let Subject { endpoint, is_fallback, .. } = &probed.subject;
+            let is_standby = !is_fallback && standbys.contains(&endpoint.id);
+            !is_standby && probed.verdict(&plan.next) != Some(true)
+        }));
+        let passed = round.probed.len() - attention.len();
+        let failed = attention.iter().filter(|probed| probed.verdict(&plan.next).is_some()).count();
+
         if plan.is_first_apply {
             // The results only keep `status` from warning until the first regular probes. Servers may still be
             // starting, so anything but a complete success is left to those probes.
-            let passed = round.probed.iter().filter(|it| it.verdict(&plan.next) == Some(true));
             let first_probes =
-                if passed.count() == changed { first_probes } else { FirstProbes::NotNeeded };
+                if passed == changed { first_probes } else { FirstProbes::NotNeeded };
             return Self { first_probes, ..Self::default() };
         }
-        let count =
-            |up| round.probed.iter().filter(|it| it.verdict(&plan.next) == Some(up)).count();
-        let (passed, failed) = (count(true), count(false));
-        let mut results = results(plan, &round, observed, &failing);
+        let mut results = results(plan, &attention, observed, &failing);
         let unlisted = results.len().saturating_sub(RESULTS_LISTED_MAX);
         results.truncate(RESULTS_LISTED_MAX);
         let Round { probed, nodes, missing_nodes } = round;
@@ -75,6 +82,35 @@ impl Findings {
         });
         Self { first_probes, report: Some(report), violation: describe(&failing), lost_regions }
     }
+}
+
+/// Returns the probed endpoints that are expected not to pass, because another server of their pool leads. A new
+/// server of an existing election is not among them, because its address may be mistyped.
+fn standbys(
+    plan: &Plan,
+    round: &Round,
+    observed: &Observed,
+    failing: &[FailingName],
+) -> BTreeSet<EndpointId> {
+    let next = observed.applied_to(&plan.next);
+    let mut standbys = BTreeSet::new();
+    for Probed { subject, votes } in &round.probed {
+        let Some(pool) = next.config.pools.get(&subject.pool) else { continue };
+        if !pool.expects_one() || subject.is_fallback || votes.is_unroutable {
+            continue;
+        }
+
+        let is_refused = failing.iter().any(|name| name.pools.contains(&pool.id));
+        let passing = next.passing_as_leader(pool);
+        let is_led_by_other = passing.iter().any(|leader| leader.id != subject.endpoint.id);
+        let old_pool = plan.before.config.pools.get(&pool.id);
+        let is_new_server = old_pool.is_some_and(|old| old.expects_one())
+            && next.predecessor(&plan.before, pool, &subject.endpoint).is_none();
+        if is_led_by_other && !is_refused && !is_new_server {
+            standbys.insert(subject.endpoint.id.clone());
+        }
+    }
+    standbys
 }
 
 /// Returns the verdicts to commit.
@@ -100,19 +136,43 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
         let has_votes = votes.passed.nodes.len() + votes.failed.nodes.len() > 0;
         has_votes && !subject.is_fallback && !is_left_out
     };
-    let verdict = |Probed { subject, votes }: &Probed| FirstVerdict {
+    let counted = round.probed.iter().filter(counts);
+    let mut verdicts = Vec::from_iter(counted.filter_map(|probed| first_verdict(plan, probed)));
+
+    // Of several servers that pass in a new election, the first one leads.
+    let served = plan.served_in_elections();
+    verdicts.sort_by_key(|verdict| !served.contains(&verdict.endpoint));
+    verdicts
+}
+
+/// Returns the results of one endpoint for the log, or `None` if they would commit a standby as a failed server.
+fn first_verdict(plan: &Plan, probed: &Probed) -> Option<FirstVerdict> {
+    let Probed { subject, votes } = probed;
+    let verdict = FirstVerdict {
         endpoint: subject.endpoint.id.clone(),
         passed: votes.passed.clone(),
         failed: votes.failed.clone(),
         is_unroutable: votes.is_unroutable,
     };
-    round.probed.iter().filter(counts).map(verdict).collect()
+    let is_elected = plan.next.config.pools.get(&subject.pool)?.expects_one();
+    if !is_elected || votes.is_unroutable || plan.before.has(Feature::FirstLeaders) {
+        return Some(verdict);
+    }
+
+    // Older formats commit every failure as such. That is still better than the votes on the check of an ordinary pool,
+    // which could elect a standby.
+    let old = plan.before.config.endpoint(&subject.endpoint.id);
+    if old.is_some_and(|(old_pool, _)| !old_pool.expects_one()) {
+        return Some(verdict);
+    }
+    let passes = probed.verdict(&plan.next) == Some(true);
+    passes.then(|| FirstVerdict { failed: FirstVotes::default(), ..verdict })
 }
 
 /// Returns the results that need attention. Those of the failing names come first, and failures before missing results.
 fn results(
     plan: &Plan,
-    round: &Round,
+    attention: &[&Probed],
     observed: &Observed,
     failing: &[FailingName],
 ) -> Vec<ProbeResult> {
@@ -124,7 +184,7 @@ fn results(
         reason,
     };
     let mut results = Vec::new();
-    for probed in round.probed.iter().filter(|it| it.verdict(&plan.next) != Some(true)) {
+    for &probed in attention {
         let Probed { subject, votes } = probed;
         let mut result = result(&subject.pool, &subject.endpoint, reason(votes));
         result.failed = probed.verdict(&plan.next).is_some();

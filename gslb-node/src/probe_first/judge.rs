@@ -1,5 +1,6 @@
 //! Decides, for each name and address family, whether a change leaves a working name with only failing endpoints.
 
+use super::leaders::Served;
 use super::names::{Dependent, Source};
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::compile::pool_view::Kind;
@@ -73,6 +74,12 @@ impl Observed {
         for (id, service) in
             held.map(|id| (id, &Service::Failing)).chain(waiting).chain(&self.endpoints)
         {
+            if state.config.endpoint(id).is_some_and(|(pool, _)| pool.expects_one()) {
+                if *service != Service::Unknown {
+                    next.record_first_result(id, service.may_work());
+                }
+                continue;
+            }
             let agreed = &mut Arc::make_mut(&mut next.health).agreed;
             match service {
                 Service::Unknown => agreed.remove(id),
@@ -89,6 +96,11 @@ impl Observed {
         outlook: &Outlook,
         client: &SampleClient<'_>,
     ) -> ByFamily<Service> {
+        let own_pool = &outlook.source.view.pool;
+        if own_pool.expects_one() {
+            return in_families(state, own_pool, self.rate_election(state, own_pool));
+        }
+
         let of = |pool: &Pool, endpoint: &Endpoint| match state.health.agreed.get(&endpoint.id) {
             Some(health) if !health.up => Service::Failing,
             None if state.is_probed(pool, endpoint) && !state.is_probe_paused(&endpoint.id) => {
@@ -142,6 +154,15 @@ impl Observed {
     }
 }
 
+/// Returns `service` for the address families of a pool, or for both if they are unknown.
+fn in_families(state: &State, pool: &Pool, service: Service) -> ByFamily<Service> {
+    let has = state.with_addresses(pool).families(None);
+    if !has.v4 && !has.v6 {
+        return [service; 2];
+    }
+    [has.v4, has.v6].map(|has| if has { service } else { Service::Absent })
+}
+
 /// Returns the names that work for some clients in `before`, and that give these clients only failing endpoints in an
 /// address family in `next`.
 pub(super) fn failing_names(
@@ -152,13 +173,21 @@ pub(super) fn failing_names(
 ) -> Vec<FailingName> {
     let (nothing, mut failing) = (Observed::default(), Vec::new());
     let (before, next) = (nothing.applied_to(before), observed.applied_to(next));
-    for Dependent { names, old, new } in dependents {
+    for dependent in dependents {
+        let Dependent { names, old, new } = dependent;
         let Some(later) = new.outlook(&next) else { continue };
         let earlier = old.outlook(&before);
+        // A check that rejects today's server would move the writers, whichever other server passes it.
+        let rejecting_pool = new
+            .electing_pool(&next)
+            .filter(|pool| observed.rejects(&Served::new(&before, dependent), pool));
         let (mut fails, mut is_proven, mut fenced) = ([false; 2], false, None);
         for client in [&later].into_iter().chain(&earlier).flat_map(SampleClient::by_fence) {
             let old = old.service(|| earlier.as_ref().map(|it| nothing.rate(&before, it, &client)));
-            let new = observed.rate(&next, &later, &client);
+            let new = match rejecting_pool {
+                Some(pool) => in_families(&next, pool, Service::Failing),
+                None => observed.rate(&next, &later, &client),
+            };
             for ((was, now), fails) in old.into_iter().zip(new).zip(&mut fails) {
                 if now.is_worse_than(was) && old.into_iter().any(Service::may_work) {
                     *fails = true;

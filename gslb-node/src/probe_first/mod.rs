@@ -7,12 +7,14 @@
 //!                                  first verdicts, names that would fail <-- findings
 //! ```
 //!
-//! `examine` runs these steps. No lock is held during a round, so other changes do not wait for it.
+//! `examine` runs these steps. No lock is held during a round, so other changes do not wait for it. `leaders`
+//! has the rules of `judge` for pools with `expect = "one"`.
 
 mod changed;
 mod examine;
 mod findings;
 mod judge;
+mod leaders;
 mod names;
 pub(crate) mod progress;
 pub(crate) mod round;

@@ -27,7 +27,7 @@ pub(super) enum Source {
 }
 
 impl Source {
-    fn group(&self) -> Option<Group<'_>> {
+    pub(super) fn group(&self) -> Option<Group<'_>> {
         let Self::Steered { pool, policy, is_resolved, split } = self else { return None };
         let split = split.as_ref().map(|(name, at)| (name, *at));
         Some(Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved, split })

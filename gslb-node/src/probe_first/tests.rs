@@ -353,3 +353,87 @@ fn fenced_clients_are_judged_by_their_own_regions() {
         assert!(found.ends_with("for clients in country US)"), "{all_down}: {found}");
     }
 }
+
+/// Returns a file whose name gets only `db-fra`, at 192.0.2.1: as the first region of a failover, or as the leader.
+fn database(is_elected: bool, path: &str) -> String {
+    let mut file = TrafficFile::extending(traffic_file());
+    file.monitor("role", "http").path(path);
+    file.pool("db").monitor("role").string("expect", if is_elected { "one" } else { "any" });
+    file.endpoint("db-fra", "fra").address("192.0.2.1");
+    file.endpoint("db-iad", "iad").address("192.0.2.2");
+    if is_elected {
+        file.name("db.x.example", "db");
+    } else {
+        file.policy("first").raw(r#"filters = [{ kind = "failover", order = ["fra", "iad"] }]"#);
+        file.name("db.x.example", "db").policy("first");
+    }
+    file.finish()
+}
+
+fn with_leader() -> State {
+    let mut state = serving(&database(true, "/primary"), &[]);
+    state.record_first_result(&"db-fra".parse().unwrap(), true);
+    state
+}
+
+/// Returns the findings of a change after which only the servers with these addresses pass.
+fn findings_if_leading(before: &State, text: &str, passing: &[&str]) -> Findings {
+    findings_with(before, text, |address| {
+        !passing.iter().any(|host| address.starts_with(&format!("{host}:")))
+    })
+}
+
+#[test]
+fn new_check_must_pass_the_server_that_clients_get() {
+    let text = database(true, "/leader");
+    for before in [with_leader(), serving(&database(false, "/up"), &[])] {
+        for (passing, is_refused) in [
+            (&["192.0.2.1"][..], false),
+            (&["192.0.2.1", "192.0.2.2"], false),
+            (&["192.0.2.2"], true),
+            (&[], true),
+        ] {
+            let found = findings_if_leading(&before, &text, passing);
+            assert_eq!(found.violation.is_some(), is_refused, "{passing:?}: {found:?}");
+            assert_eq!(found.lost_regions, None);
+            assert_eq!(found.report.unwrap().results.is_empty(), !is_refused, "{passing:?}");
+        }
+    }
+}
+
+#[test]
+fn endpoints_of_an_election_can_be_renamed() {
+    for id in ["db-fra", "db-iad"] {
+        let text = database(true, "/primary").replace(id, "db-new");
+        let found = findings_if_leading(&with_leader(), &text, &["192.0.2.1"]);
+        assert_eq!((found.violation, found.lost_regions), (None, None), "{id}");
+        assert!(found.report.unwrap().results.is_empty(), "{id}");
+    }
+}
+
+#[test]
+fn mistyped_address_is_refused_only_for_the_leader() {
+    for (address, is_refused) in [("\"192.0.2.1\"", true), ("\"192.0.2.2\"", false)] {
+        let text = database(true, "/primary").replace(address, "\"192.0.2.9\"");
+        let found = findings_if_leading(&with_leader(), &text, &["192.0.2.1"]);
+        assert_eq!(found.violation.is_some(), is_refused, "{address}");
+        assert_eq!(found.report.unwrap().failed, 1);
+    }
+}
+
+#[test]
+fn new_and_leaderless_pools_are_not_refused() {
+    for before in [traffic_file(), database(true, "/primary")] {
+        let found = findings_if_leading(&serving(&before, &[]), &database(true, "/leader"), &[]);
+        assert_eq!((found.violation, found.lost_regions), (None, None));
+        assert_eq!(found.report.unwrap().failed, 2);
+    }
+}
+
+#[test]
+fn older_formats_get_no_failure_of_a_standby() {
+    let before = State { generation: Generation::NINETEENTH, ..with_leader() };
+    let found = findings_if_leading(&before, &database(true, "/leader"), &["192.0.2.1"]);
+    let FirstProbes::Done(verdicts) = found.first_probes else { panic!("no verdicts") };
+    assert_eq!(Vec::from_iter(verdicts.iter().map(|only| only.endpoint.as_str())), ["db-fra"]);
+}

@@ -167,3 +167,81 @@ fn unroutable_endpoint_is_down_until_any_node_reaches_it() {
     bench.vote(1, true, &["fra-1"]);
     assert_eq!(bench.down(), ["fra-2"]);
 }
+
+const EXPECT_ONE: &str = "expect = \"one\"";
+
+/// Returns a cluster whose pool has the leader `fra-1`.
+fn elected() -> Bench {
+    let mut bench = cluster(3, "", EXPECT_ONE);
+    (1..=3).for_each(|node| bench.vote(node, true, &["fra-1"]));
+    assert_eq!(leader(&bench), Some("fra-1"));
+    bench
+}
+
+fn leader(bench: &Bench) -> Option<&str> {
+    bench.state.leader(&bench.state.config.pools["web"]).map(|leader| leader.id.as_str())
+}
+
+/// Returns first verdicts in which only the endpoints in `passing` pass. These come first.
+fn only_passing(passing: &[&str]) -> FirstProbes {
+    let passed = passing.iter().map(|id| verdict(id, &[1, 2, 3], &[]));
+    let others = ALL.iter().filter(|id| !passing.contains(id));
+    let failed = others.map(|id| verdict(id, &[], &[1, 2, 3]));
+    FirstProbes::Done(passed.chain(failed).collect())
+}
+
+#[test]
+fn standby_does_not_fail_by_its_first_verdict() {
+    let mut bench = elected();
+    apply(&mut bench, &traffic("timeout = \"1s\"", EXPECT_ONE), only_passing(&["fra-1"]));
+    assert_eq!(leader(&bench), Some("fra-1"));
+    assert_eq!(bench.down(), Vec::<&str>::new());
+    assert!(bench.state.is_up_to_date());
+}
+
+#[test]
+fn new_standby_does_not_wait() {
+    let mut bench = elected();
+    let text = traffic("", EXPECT_ONE).replace("192.0.2.12", "198.51.100.12");
+    apply(&mut bench, &text, FirstProbes::Skipped);
+    assert_eq!(bench.down(), Vec::<&str>::new());
+}
+
+#[test]
+fn leader_follows_its_server_without_probes() {
+    let file = traffic("", EXPECT_ONE);
+    let swapped = file.replace("fra-1", "x-x").replace("fra-2", "fra-1").replace("x-x", "fra-2");
+    for (text, expected) in [
+        (file.replace("fra-1", "fra-3"), Some("fra-3")),
+        (swapped, Some("fra-2")),
+        (file.replace("192.0.2.11", "198.51.100.11"), None),
+    ] {
+        let mut bench = elected();
+        apply(&mut bench, &text, FirstProbes::Skipped);
+        assert_eq!(leader(&bench), expected, "{text}");
+    }
+}
+
+#[test]
+fn votes_on_another_check_elect_nobody() {
+    let text = traffic("", EXPECT_ONE).replace("port = 80", "port = 81");
+    for (probes, expected) in [
+        (FirstProbes::Skipped, None),
+        (only_passing(&["iad-1"]), Some("iad-1")),
+        (only_passing(&["iad-1", "fra-1", "sin-2"]), Some("iad-1")),
+    ] {
+        let mut bench = healthy("", "");
+        apply(&mut bench, &text, probes);
+        assert_eq!(leader(&bench), expected);
+        assert_eq!(bench.down(), Vec::<&str>::new());
+    }
+}
+
+#[test]
+fn leader_that_fails_an_accepted_check_is_replaced_at_once() {
+    let mut bench = elected();
+    let text = traffic("", EXPECT_ONE).replace("port = 80", "port = 81");
+    apply(&mut bench, &text, only_passing(&["iad-1"]));
+    assert_eq!(leader(&bench), Some("iad-1"));
+    assert_eq!(bench.down(), Vec::<&str>::new());
+}

@@ -9,6 +9,9 @@
 //! ```
 //!
 //! A first verdict bypasses the mass-failure brake, which protects only endpoints that were up at their address.
+//!
+//! In a pool with `expect = "one"`, a failure may be the reply of a standby. It only shows that the server does not
+//! lead, and no endpoint waits.
 
 use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
 use crate::Feature;
@@ -56,6 +59,9 @@ impl FirstProbes {
             Self::Done(verdicts) => verdicts.as_slice(),
         };
         state.prune_waiting(before);
+        if state.has(Feature::FirstLeaders) {
+            state.inherit_elections(before);
+        }
         let decided = state.commit_first_verdicts(verdicts);
 
         // A pool is affected if it has changed, or if one of its endpoints got a verdict.
@@ -147,6 +153,15 @@ impl State {
         for verdict in verdicts {
             let id = &verdict.endpoint;
             let Some(monitor) = config.monitor_by_endpoint(id) else { continue };
+            if self.has(Feature::FirstLeaders)
+                && self.takes_part_in_election(id)
+                && !verdict.is_unroutable
+            {
+                if self.commit_in_election(verdict, monitor, &probing_nodes) {
+                    decided.insert(id.clone());
+                }
+                continue;
+            }
             self.replace_votes(verdict, monitor, &probing_nodes);
 
             if let Some(up) = self.voted_health(id, monitor) {
@@ -162,6 +177,30 @@ impl State {
             self.update_dispute(id);
         }
         decided
+    }
+
+    /// Commits whether an endpoint passes as the leader. Only the results of a pass become votes. Returns `false` if
+    /// the results decide nothing.
+    fn commit_in_election(
+        &mut self,
+        verdict: &FirstVerdict,
+        monitor: &Monitor,
+        among: &ProbingNodes,
+    ) -> bool {
+        let id = &verdict.endpoint;
+        let passed = verdict.passed.nodes.iter().map(|node| (*node, true));
+        let failed = verdict.failed.nodes.iter().map(|node| (*node, false));
+        let Some(passes) = self.count_votes(monitor.quorum, passed.chain(failed)) else {
+            return false;
+        };
+
+        if passes {
+            let only_passes = FirstVerdict { failed: FirstVotes::default(), ..verdict.clone() };
+            self.replace_votes(&only_passes, monitor, among);
+            self.set_agreed_health(id, true, monitor);
+        }
+        self.record_first_result(id, passes);
+        true
     }
 
     /// Adds the serving members in `verdicts` that have never reported to the live probing nodes. Only the votes of
@@ -276,9 +315,10 @@ impl State {
     }
 
     /// Returns whether an endpoint may wait for a verdict. With `partial_weight`, a waiting endpoint would move
-    /// clients to other regions.
+    /// clients to other regions. With `expect = "one"`, an endpoint gets no clients before it passes anyway.
     fn can_wait(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        self.is_probed(pool, endpoint) && !pool.partial_weight
+        let is_elected = pool.expects_one() && self.has(Feature::FirstLeaders);
+        self.is_probed(pool, endpoint) && !pool.partial_weight && !is_elected
     }
 
     /// Returns the regions and address families of a pool that are up without the `unknown` endpoints. Only endpoints

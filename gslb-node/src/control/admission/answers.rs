@@ -146,10 +146,12 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
 fn without_waiting_endpoints(old: &State, new: &State) -> State {
     // An endpoint that waits for its first verdict, or fails it, can be served at any time.
     let with_old_health = State { health: Arc::clone(&old.health), ..new.clone() };
-    let mut new = with_old_health.with_health_reconciled(&old.config);
+    let mut settled = with_old_health.with_health_reconciled(&old.config);
+    settled.assume_leaders_after_change(old, new);
     // An endpoint that waits for a new host name follows it as soon as it resolves.
-    Arc::make_mut(&mut new.previous_targets).retain(|id, _| old.previous_targets.contains_key(id));
-    new
+    Arc::make_mut(&mut settled.previous_targets)
+        .retain(|id, _| old.previous_targets.contains_key(id));
+    settled
 }
 
 /// Returns whether a revert may remove names without acceptance.
@@ -179,7 +181,7 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
         return Ok(());
     };
-    let LostSettings { returning, mut switching, stale, unpinned } =
+    let LostSettings { returning, mut switching, stale, mut unpinned } =
         case.compute(move || lost_settings(&before, &after)).await?;
     if let Some(applied_ms) = undone_newest_apply(case) {
         // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
@@ -188,6 +190,13 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
             let restored = case.put().and_then(|put| put.config.names.get(name));
             restored.is_some_and(|it| it.single_site)
                 || names.get(name).is_some_and(|it| state.has_switched_since(it, applied_ms))
+        });
+    }
+    // With `expect = "one"`, all clients of a name still get the same server.
+    if let Some(PutConfig { config, .. }) = case.put() {
+        unpinned.retain(|name| {
+            let pool = config.names.get(name).and_then(|steered| config.pools.get(&steered.pool));
+            pool.is_none_or(|pool| !pool.expects_one())
         });
     }
     let plain = |name: &DnsName| format_names(&[name]);
