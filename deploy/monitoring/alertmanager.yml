@@ -11,8 +11,8 @@ route:
       group_interval: 1m
       repeat_interval: 4h
       routes:
-        # A pool without any region must not join the acknowledged page of another pool.
-        - matchers: ['alertname = "GslbEveryRegionDown"']
+        # A pool without any region or one leader must not join the acknowledged page of another pool.
+        - matchers: ['alertname =~ "GslbEveryRegionDown|GslbLeaderUnclear"']
           group_by: [job, cluster, alertname, pool]
           receiver: gslb-pager
         - matchers: ['severity = "critical"']

@@ -28,6 +28,15 @@ groups:
           summary: "Every region of pool {{ $labels.pool }} is down"
           description: "Clients get the answer configured by `all_down`. Check the endpoints and any dependencies that all regions share."
           runbook: docs/runbooks/everything-down.md
+      - alert: GslbLeaderUnclear
+        # The nodes have already waited for the pool's detection time, so a switchover has no series.
+        expr: "max by (job, cluster, pool, leaders) (gslb_pool_leader_unclear unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        labels:
+          severity: critical
+        annotations:
+          summary: "Pool {{ $labels.pool }} has {{ if eq $labels.leaders \"none\" }}no leader{{ else }}several leaders{{ end }}"
+          description: "Exactly one server must pass the check. `gslbctl health --pool {{ $labels.pool }}` shows the result of each server."
+          runbook: docs/runbooks/no-leader.md
       - alert: GslbUnconfirmedLosses
         expr: "max by (job, cluster, revision) (gslb_unconfirmed_losses) > 0"
         labels:

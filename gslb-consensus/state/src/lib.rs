@@ -100,6 +100,7 @@ pub use health::{
     HealthTable, HealthTransition, HealthTransitions, ProbePause, ProbingNode, ProbingNodes,
     Report, Severity, UndoMoves, UndoneMove, Unsettled, Vote,
 };
+pub use health::{LeaderProblem, UnclearLeader};
 pub use history::Revert;
 pub use hosts::Hosts;
 pub use joining::{Granted, Invite, Joining, SealedIssuer, Spent};

@@ -1,61 +1,87 @@
-//! The warnings about pools with `expect = "one"`.
+//! The warnings and the metric about pools with `expect = "one"`.
 
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_list, format_span};
-use gslb_model::{Endpoint, Pool};
-use gslb_state::State;
+use crate::telemetry::Exposition;
+use gslb_model::Pool;
+use gslb_state::{LeaderProblem, State};
+use std::fmt;
 
 pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
-    let pools = state.config.pools.values().filter(|it| it.expects_one());
-    pools
-        .flat_map(|pool| {
-            unclear_leader(state, pool, now_ms).into_iter().chain(lost_servers(state, pool))
-        })
-        .collect()
+    let mut findings = Vec::new();
+    for pool in state.config.pools.values().filter(|pool| pool.expects_one()) {
+        let about_leader =
+            excluded_leader(state, pool).or_else(|| unclear_leader(state, pool, now_ms));
+        if let Some(finding) = about_leader {
+            findings.push(Finding::about(&pool.id, None, finding).critical_if(true));
+        }
+        findings.extend(lost_servers(state, pool));
+    }
+    findings
 }
 
-/// Warns if no endpoint or several pass. An ordinary change of the leader can take one detection time.
-fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
-    let (id, passing, leader) = (&pool.id, state.passing_as_leader(pool), state.leader(pool));
-    if let Some(Endpoint { id: excluded, .. }) =
-        pool.endpoints.iter().find(|it| passing.is_empty() && state.election(it).passes())
-    {
-        let text = format!(
-            "the leader {excluded} of pool {id} is forced down, so clients get no endpoint. To end that:"
-        );
-        let finding = Finding::with_change(text, format!("clear {excluded}"));
-        return Some(Finding::about(id, None, finding).critical_if(true));
+pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>) -> fmt::Result {
+    let series = state.config.pools.values().filter_map(|pool| {
+        let leaders = match state.unclear_leader(pool, now_ms)?.problem {
+            LeaderProblem::NoLeader => "none",
+            LeaderProblem::SeveralLeaders => "several",
+        };
+        let labels = vec![("pool", pool.id.to_string()), ("leaders", leaders.to_owned())];
+        Some((labels, 1.0))
+    });
+    let help = "1 while a pool has had no leader, or several, for longer than its detection time";
+    out.gauges("pool_leader_unclear", help, series)
+}
+
+/// Lists the endpoints of a pool that pass as the leader, as in `a and b`.
+pub(crate) fn list_passing(state: &State, pool: &Pool) -> String {
+    let passing = state.passing_as_leader(pool);
+    let ids: Vec<_> = passing.iter().map(|endpoint| &endpoint.id).collect();
+    format_list(&ids, "and", "endpoints")
+}
+
+/// Warns at once if an operator has forced down every endpoint that passes.
+fn excluded_leader(state: &State, pool: &Pool) -> Option<Finding> {
+    if !state.passing_as_leader(pool).is_empty() {
+        return None;
     }
-    let changes = pool.endpoints.iter().map(|it| state.election(it).since_ms());
-    let first_verdicts =
-        pool.endpoints.iter().filter_map(|it| Some(state.health.agreed.get(&it.id)?.since_ms));
-    let since_ms = changes.max().filter(|ms| *ms > 0).or_else(|| first_verdicts.min())?;
-    let probes = state.config.monitors_in(pool).flat_map(|it| state.config.leaves(it));
-    let detection_ms = probes.map(|it| it.verdict_spread_ms()).max()?;
-    let age_ms =
-        now_ms.checked_sub(since_ms).filter(|ms| passing.len() != 1 && *ms > detection_ms)?;
-    let age = format_span(age_ms / 1_000);
-    let finding = match leader {
-        Some(Endpoint { id: leader, .. }) if passing.len() > 1 => {
-            let all =
-                format_list(&Vec::from_iter(passing.iter().map(|it| &it.id)), "and", "endpoints");
+    let excluded = &pool.endpoints.iter().find(|endpoint| state.election(endpoint).passes())?.id;
+    let id = &pool.id;
+    let text = format!(
+        "the leader {excluded} of pool {id} is forced down, so clients get no endpoint. To end that:"
+    );
+    Some(Finding::with_change(text, format!("clear {excluded}")))
+}
+
+fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
+    let unclear = state.unclear_leader(pool, now_ms)?;
+    let age = format_span(now_ms.saturating_sub(unclear.since_ms) / 1_000);
+    let id = &pool.id;
+
+    match unclear.problem {
+        LeaderProblem::SeveralLeaders => {
+            let leader = &state.leader(pool)?.id;
+            let all = list_passing(state, pool);
             let text = format!(
                 "{all} in pool {id} have all passed as the leader for {age}, and clients keep {leader}. If that is the \
                  wrong one:"
             );
-            Finding::with_change(text, format!("force {leader} down --for 1h --reason \"...\""))
+            let command = format!("force {leader} down --for 1h --reason \"...\"");
+            Some(Finding::with_change(text, command))
         }
-        _ => {
-            let effect = leader.map_or("clients get no endpoint".to_owned(), |it| {
-                format!("clients keep {}, unless their name declares an all_down", it.id)
-            });
+        LeaderProblem::NoLeader => {
+            let effect = match state.leader(pool) {
+                Some(last) => {
+                    format!("clients keep {}, unless their name declares an all_down", last.id)
+                }
+                None => "clients get no endpoint".to_owned(),
+            };
             let text = format!(
                 "no endpoint in pool {id} has passed as the leader for {age}: {effect}. To see why:"
             );
-            Finding::with_command(text, format!("health --pool {id} --probes"))
+            Some(Finding::with_command(text, format!("health --pool {id} --probes")))
         }
-    };
-    Some(Finding::about(id, None, finding).critical_if(true))
+    }
 }
 
 fn lost_servers(state: &State, pool: &Pool) -> Option<Finding> {

@@ -5,6 +5,7 @@ use crate::context::text::{first_and_more, format_list, without_dot};
 use aws_lc_rs::digest::{SHA256, digest};
 use gslb_api::{AnswerState, IncidentCause, IncidentLine};
 use gslb_model::digest::hex;
+use gslb_state::LeaderProblem;
 use gslb_state::webhooks::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,12 +64,32 @@ impl Incident {
                 format!("{site} {fails} for {failed} of {all} applications")
             }
             (application, _) => {
-                let sites = BTreeSet::from_iter(self.failures.iter().map(|failure| &failure.site));
-                format!(
-                    "{application} {fails} in {}",
-                    format_list(&Vec::from_iter(sites), "and", "sites")
-                )
+                let sites = sorted(self.failures.iter().filter_map(Failure::failed_site));
+                let mut problems = Vec::new();
+                if !sites.is_empty() {
+                    problems.push(format!("{fails} in {}", format_list(&sites, "and", "sites")));
+                }
+                problems.extend(self.describe_elections(LeaderProblem::NoLeader));
+                problems.extend(self.describe_elections(LeaderProblem::SeveralLeaders));
+                format!("{application} {}", problems.join(", and "))
             }
+        }
+    }
+
+    /// Returns the words of the title for the pools that have `problem`, or `None` if there are no such pools.
+    fn describe_elections(&self, problem: LeaderProblem) -> Option<String> {
+        let failures =
+            self.failures.iter().filter(|failure| failure.leader_problem() == Some(problem));
+        let pools = sorted(failures.map(|failure| &failure.pool));
+        let words = match problem {
+            LeaderProblem::NoLeader => "has no leader",
+            LeaderProblem::SeveralLeaders => "has several leaders",
+        };
+        match (&self.cause, pools.as_slice()) {
+            (_, []) => None,
+            (Cause::Pool(cause), [pool]) if cause == pool => Some(words.to_owned()),
+            (_, [pool]) => Some(format!("{words} in pool {pool}")),
+            (_, pools) => Some(format!("{words} in pools {}", format_list(pools, "and", "pools"))),
         }
     }
 
@@ -124,7 +145,7 @@ impl Incident {
             title,
             effect,
             since_ms: self.since_ms().unwrap_or(0),
-            regions: sorted(self.failures.iter().map(|failure| &failure.site)),
+            regions: sorted(self.failures.iter().filter_map(Failure::failed_site)),
             apps: sorted(apps),
             pools: sorted(self.failures.iter().map(|failure| &failure.pool)),
             names: names.iter().take(NAMES_MAX).map(|(_, name)| (*name).clone()).collect(),

@@ -2,11 +2,12 @@
 //!
 //! A site is the cause if it fails for most of its applications. It is also the cause if it fails for two applications
 //! that work elsewhere, because probes find the failures of a lost site one after another. Any other failure belongs to
-//! its application, which is an app or a pool of the main file.
+//! its application, which is an app or a pool of the main file. So does a failed election, which has no site.
 
 use super::conditions::{
     Condition, Conditions, conditions_with_pools, failed_regions, is_failing, taken_out_since,
 };
+use super::leaders::{election_failure, unclear_pools};
 use crate::health::degraded::{self, ailing_pools};
 use geo::Continent;
 use gslb_api::AnswerState;
@@ -15,32 +16,35 @@ use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::EndpointId;
 use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
 use gslb_state::webhooks::Cause;
-use gslb_state::{Checks, OverrideKind, State, StateSource};
+use gslb_state::{Checks, LeaderProblem, OverrideKind, State, StateSource};
 use gslb_state::{ServedState, Severity};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum FailureKind {
+pub(super) enum FailureKind {
     /// The endpoints are taken out, and no client suffers.
     Drained,
     /// The endpoints still work, but so badly that their clients have moved.
     Degraded,
     Down,
+    /// The pool has no leader, or several.
+    Election(LeaderProblem),
 }
 
-/// The failure of one pool at one site.
+/// The failure of one pool at one site, or of its election.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
     pub(crate) since_ms: u64,
     pub(crate) pool: PoolId,
+    /// For an election, this is only the site of the pool's first endpoint. See [`Self::failed_site`].
     pub(crate) site: RegionId,
     /// The region in which the pool declares the endpoint or alias.
     pub(super) region: RegionId,
-    kind: FailureKind,
+    pub(super) kind: FailureKind,
     /// The severity of a degradation, and whether its move was undone.
-    degradation: Option<(Severity, bool)>,
+    pub(super) degradation: Option<(Severity, bool)>,
     /// The continents with a broken path, if only their clients are affected.
     pub(super) continents: BTreeSet<Continent>,
     /// The app of the pool, or else the pool itself.
@@ -71,7 +75,20 @@ pub(crate) struct Incident {
 impl Failure {
     /// Returns a key that is equal for errors of one kind, and sorts outages first.
     pub(super) fn error_kind(&self) -> impl Ord {
-        (self.kind == FailureKind::Degraded).then_some(self.degradation)
+        let degradation = (self.kind == FailureKind::Degraded).then_some(self.degradation);
+        (degradation, self.leader_problem())
+    }
+
+    pub(super) fn leader_problem(&self) -> Option<LeaderProblem> {
+        match self.kind {
+            FailureKind::Election(problem) => Some(problem),
+            FailureKind::Drained | FailureKind::Degraded | FailureKind::Down => None,
+        }
+    }
+
+    /// Returns the site at which the pool fails, or `None` if its election has failed.
+    pub(super) fn failed_site(&self) -> Option<&RegionId> {
+        self.leader_problem().is_none().then_some(&self.site)
     }
 
     /// Returns whether the endpoints are slower than the nodes have learned, or have occasional errors.
@@ -86,7 +103,7 @@ impl Failure {
 
     pub(super) fn is_of(&self, cause: &Cause) -> bool {
         match cause {
-            Cause::Site(site) => self.site == *site,
+            Cause::Site(site) => self.failed_site() == Some(site),
             application => self.application == *application,
         }
     }
@@ -150,12 +167,14 @@ pub(crate) fn incidents_by_subject(
     let mut all = BTreeMap::new();
     // The worst incident is inserted last, and so replaces the others.
     for incident in incidents.iter().rev() {
-        for Failure { pool, site, region, is_secondary, .. } in &incident.failures {
+        for failure in &incident.failures {
+            let Failure { pool, region, is_secondary, .. } = failure;
+            all.extend((!is_secondary).then_some(((Some(pool), None), incident)));
+            let Some(site) = failure.failed_site() else { continue };
             for pool in [Some(pool), None] {
                 all.entry((pool, Some(region))).or_insert(incident);
             }
             all.extend([Some(pool), None].map(|pool| ((pool, Some(site)), incident)));
-            all.extend((!is_secondary).then_some(((Some(pool), None), incident)));
         }
     }
     all
@@ -167,21 +186,23 @@ pub(crate) type IsKnown<'k> = &'k dyn Fn(&Failure) -> bool;
 
 /// Returns the [`IsKnown`] of a list of open incidents.
 pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
-    let all =
-        BTreeSet::from_iter(open.iter().flat_map(|it| &it.failures).map(|it| (&it.pool, &it.site)));
-    move |it| all.contains(&(&it.pool, &it.site))
+    let failures = open.iter().flat_map(|incident| &incident.failures);
+    let all = BTreeSet::from_iter(failures.map(|failure| (&failure.pool, failure.failed_site())));
+    move |failure| all.contains(&(&failure.pool, failure.failed_site()))
 }
 
-/// Returns the incidents of a state, with the worst effect on clients first.
+/// Returns the incidents of a state, with the worst effect on clients first. `now_ms` is in cluster time.
 pub(crate) fn current(
     state: &ServedState,
     checks: &Checks,
+    now_ms: u64,
     is_known: IsKnown<'_>,
 ) -> Vec<Incident> {
     let failed = failed_pools(state, checks);
     let ailing = ailing_pools(state).map(|pool| &pool.id);
-    let pools = failed.iter().copied().chain(ailing).cloned().collect();
-    group(state, checks, &failed, &conditions_with_pools(state, checks, pools), is_known)
+    let unclear = unclear_pools(state, now_ms);
+    let pools = failed.iter().copied().chain(ailing).chain(unclear).cloned().collect();
+    group(state, checks, &failed, &conditions_with_pools(state, checks, pools), now_ms, is_known)
 }
 
 /// Like [`current`], but uses the known conditions of all names.
@@ -189,9 +210,10 @@ pub(super) fn with_conditions(
     state: &ServedState,
     checks: &Checks,
     all: &Conditions,
+    now_ms: u64,
     is_known: IsKnown<'_>,
 ) -> Vec<Incident> {
-    group(state, checks, &failed_pools(state, checks), all, is_known)
+    group(state, checks, &failed_pools(state, checks), all, now_ms, is_known)
 }
 
 /// Returns the pools with a failed region, except for standbys that no client needs.
@@ -205,7 +227,7 @@ fn failed_pools<'s>(state: &'s ServedState, checks: &Checks) -> BTreeSet<&'s Poo
     if pools.is_empty() { pools } else { &pools - &stopped_standbys(state) }
 }
 
-fn application(state: &State, pool: &PoolId) -> Cause {
+pub(super) fn application(state: &State, pool: &PoolId) -> Cause {
     state
         .apps
         .owner_of_pool(pool)
@@ -217,11 +239,13 @@ fn group(
     checks: &Checks,
     failed: &BTreeSet<&PoolId>,
     conditions: &Conditions,
+    now_ms: u64,
     is_known: IsKnown<'_>,
 ) -> Vec<Incident> {
     let abandoned = BTreeSet::from_iter(conditions.values().flat_map(|it| &it.abandoned));
     let degraded = abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
-    let failed = BTreeSet::from_iter(failed.iter().copied().chain(degraded));
+    let unclear = unclear_pools(state, now_ms);
+    let failed = BTreeSet::from_iter(failed.iter().copied().chain(degraded).chain(unclear));
     let mut names: BTreeMap<&PoolId, Vec<_>> = BTreeMap::new();
     for (name, condition) in conditions.iter().take_while(|_| !failed.is_empty()) {
         let nested = condition.nested.iter().filter_map(|it| conditions.get(it));
@@ -235,15 +259,18 @@ fn group(
     }
     let pools =
         names.into_iter().filter_map(|(id, names)| Some((state.config.pools.get(id)?, names)));
-    let mut failures = Vec::from_iter(
-        pools.flat_map(|(pool, names)| failures(state, checks, pool, &abandoned, &names)),
-    );
+    let mut failures = Vec::from_iter(pools.flat_map(|(pool, names)| {
+        let at_sites = failures(state, checks, pool, &abandoned, &names);
+        at_sites.into_iter().chain(election_failure(state, pool, &names, now_ms))
+    }));
     failures.retain(|it| it.kind != FailureKind::Drained || is_known(it));
     if failures.is_empty() {
         return Vec::new();
     }
     let sites = failed_sites(state, &failures);
-    let elsewhere = failures.iter().filter(|failure| !sites.contains_key(&failure.site));
+    let is_caused_by_site =
+        |failure: &Failure| failure.failed_site().is_some_and(|site| sites.contains_key(site));
+    let elsewhere = failures.iter().filter(|failure| !is_caused_by_site(failure));
     let with_own = BTreeSet::from_iter(elsewhere.map(|failure| failure.application.clone()));
     let mut oldest: BTreeMap<Cause, Failure> = BTreeMap::new();
     failures.sort_by_key(|failure| failure.since_ms);
@@ -253,7 +280,7 @@ fn group(
     let mut by_cause: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
     for failure in failures {
         let is_secondary = with_own.contains(&failure.application);
-        if sites.contains_key(&failure.site) {
+        if is_caused_by_site(&failure) {
             let cause = Cause::Site(failure.site.clone());
             by_cause.entry(cause).or_default().push(Failure { is_secondary, ..failure });
         } else {
@@ -435,7 +462,7 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
     }
     let mut failing: BTreeMap<&Cause, BTreeSet<&RegionId>> = BTreeMap::new();
     for failure in failures {
-        failing.entry(&failure.application).or_default().insert(&failure.site);
+        failing.entry(&failure.application).or_default().extend(failure.failed_site());
     }
     let is_cause = |site: &RegionId| {
         let here = Vec::from_iter(failing.iter().filter(|(_, sites)| sites.contains(site)));
@@ -448,7 +475,7 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
         let is_most = here.len() * 2 > all && !is_only_application;
         (is_most || working_elsewhere.count() >= 2).then(|| (site.clone(), (here.len(), all)))
     };
-    BTreeSet::from_iter(failures.iter().map(|it| &it.site))
+    BTreeSet::from_iter(failures.iter().filter_map(Failure::failed_site))
         .into_iter()
         .filter_map(is_cause)
         .collect()

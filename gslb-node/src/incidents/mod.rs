@@ -6,12 +6,14 @@
 //!                    `--> history <------------------'
 //! ```
 //!
-//! On each member, `watch` runs these steps after every change of the state.
+//! On each member, `watch` runs these steps after every change of the state. `leaders` adds the pools that have no
+//! leader, or several, to the grouping.
 
 pub(crate) mod conditions;
 mod describe;
 pub(crate) mod grouping;
 pub(crate) mod history;
+mod leaders;
 mod next_step;
 #[cfg(test)]
 pub(crate) mod scene;

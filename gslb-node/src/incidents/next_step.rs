@@ -9,6 +9,7 @@ use gslb_state::{Command, Degradation, Feature, OverrideKind, OverrideTarget, St
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
 const SLOW_REGION: &str = "runbooks/slow-region.md";
+const NO_LEADER: &str = "runbooks/no-leader.md";
 const MANUAL_FAILBACK: &str = "manual-failback.md";
 
 fn step(advice: &str, arguments: Option<String>, page: &str) -> NextStep {
@@ -54,6 +55,7 @@ impl Incident {
         let shedding = self.failures.iter().find(|it| fails_requests(state, it));
         // The command must name a pool that has the problem which the advice is about.
         let undone = self.failures.iter().find(|it| it.has_undone_move());
+        let election = self.failures.iter().find(|failure| failure.leader_problem().is_some());
         let worst = self
             .failures
             .iter()
@@ -71,6 +73,9 @@ impl Incident {
                 command: Some(format!("{command} --plan")),
                 ..step(advice, None, MANUAL_FAILBACK)
             }
+        } else if let Some(failure) = election {
+            let command = format!("health --pool {}", failure.pool);
+            step("Find out which server should be the leader", Some(command), NO_LEADER)
         } else if self.effect().is_healthy()
             && state.config.pools.get(pool).is_some_and(|it| it.expects_one())
         {

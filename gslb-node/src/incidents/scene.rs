@@ -21,6 +21,19 @@ impl Scene {
         Self::with_file(apps, TrafficFile::default())
     }
 
+    /// Like [`Self::new`], but adds the app `db`, whose servers have elected `db-fra` as their leader.
+    pub(crate) fn with_election(apps: usize) -> Self {
+        let mut file = TrafficFile::default();
+        file.pool("db").monitor("m").string("expect", "one");
+        for (at, site) in SITES.into_iter().enumerate() {
+            file.endpoint(format!("db-{site}"), site).address(format!("198.19.{at}.1"));
+        }
+        file.name("db.g.example", "db");
+        let mut scene = Self::with_file(apps, file);
+        scene.0.assume_leaders(None);
+        scene
+    }
+
     /// Adds the apps to the declarations in `file`.
     pub(crate) fn with_file(apps: usize, mut file: TrafficFile) -> Self {
         file.zone("g.example").records("@ 60 SOA a b 1 2 3 4 5\n@ 60 NS x.invalid.");
@@ -87,6 +100,7 @@ impl Scene {
         current(
             &ServedState::without_additions(self.0.clone()),
             &Checks::from_state(&self.0),
+            self.0.time_ms,
             &|_| true,
         )
     }

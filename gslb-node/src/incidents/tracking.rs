@@ -6,6 +6,7 @@
 use super::describe::describe_answer;
 use super::grouping::Incident;
 use super::grouping::is_among;
+use crate::context::now_ms;
 use crate::context::text::format_span;
 use gslb_api::{AnswerState, IncidentLine};
 use gslb_state::webhooks::{Cause, OpenIncident};
@@ -36,7 +37,7 @@ pub(crate) type KnownIds = Vec<(Cause, String)>;
 /// Returns the incidents of a state that follows the one with the incidents `open`.
 pub(crate) fn continued(state: &ServedState, checks: &Checks, open: &[Incident]) -> Vec<Incident> {
     let ids = open.iter().map(|it| (it.cause.clone(), it.id())).collect();
-    identify(super::grouping::current(state, checks, &is_among(open)), ids)
+    identify(super::grouping::current(state, checks, now_ms(state), &is_among(open)), ids)
 }
 
 /// Gives each incident the ID of the open incident that it continues.

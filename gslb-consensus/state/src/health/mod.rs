@@ -55,6 +55,7 @@ pub use checks::{CheckResult, Checks};
 pub use degraded::{AvoidedEndpoints, Degradation, Degraded, Severity};
 pub use disputed::{SETTLING_MS, Unsettled};
 pub use elections::Election;
+pub use elections::{LeaderProblem, UnclearLeader};
 pub use expire_probing_node::ExpireProbingNode;
 pub use first_verdicts::{FirstProbes, FirstVerdict, FirstVotes};
 pub use pause_probes::{PauseProbes, ProbePause};

@@ -25,7 +25,7 @@ pub struct IncidentLine {
     pub effect: AnswerState,
     /// The time of the oldest failure, in ms since 1970; 0 if it is unknown.
     pub since_ms: u64,
-    /// The sites of the failures.
+    /// The sites of the failures. A pool that has no leader, or several, adds none.
     pub regions: Vec<RegionId>,
     /// The affected apps.
     pub apps: Vec<AppId>,

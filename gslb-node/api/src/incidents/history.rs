@@ -28,6 +28,10 @@ pub struct PeriodParams {
     /// The maximum number of events, at most 10000. The newest events are returned. A report is always complete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<usize>,
+    /// Returns only the new leaders of pools, from the queried node's own records. It cannot be combined with `name` or
+    /// `app`, and a report ignores it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub leaders: bool,
 }
 
 /// The response to `GET /v1/events`.

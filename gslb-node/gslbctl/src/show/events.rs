@@ -1,4 +1,4 @@
-//! The `gslbctl events` command, which lists health transitions, changes and warnings in chronological order.
+//! The `gslbctl events` command, which lists health transitions, new leaders, changes and warnings in order of time.
 
 use super::period::Period;
 use crate::client::{Client, REQUEST_TIMEOUT};
@@ -9,8 +9,8 @@ use clap::Args;
 use gslb_api::StatusParams;
 use gslb_api::operations::{GetStatus, ListAudit, ListEvents, ListTransitions};
 use gslb_api::{
-    AuditLine, AuditParams, EventsReply, HealthState, PastEventKind, ReadParams, StatusReply,
-    TurnLine,
+    AuditLine, AuditParams, EventsReply, HealthState, PastEventKind, PeriodParams, ReadParams,
+    StatusReply, TurnLine,
 };
 use gslb_model::AppId;
 use serde::Serialize;
@@ -24,10 +24,16 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Number of past changes that each poll fetches.
 const CHANGES_MAX: usize = 1_000;
 
+/// The period in which each poll of `--follow` looks for new leaders. It bridges the polls that fail.
+const FOLLOWED_PERIOD: &str = "10m";
+
+/// How long the other events wait for the list of new leaders, which a node reads from its disk.
+const LEADERS_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// Number of past events that are shown without `--limit`.
 const DEFAULT_LIMIT: usize = 20;
 
-/// Show health transitions, changes and warnings in chronological order.
+/// Show health transitions, new leaders, changes and warnings in chronological order.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 With --json, each event is printed on one line. With --since, --until, --name or --app, the events come from the stored \
@@ -106,6 +112,8 @@ impl Events {
         }
         let (read, limit) = (self.read.params(), self.limit.map_or(DEFAULT_LIMIT, usize::from));
         let mut last = observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await?;
+        let mut leaders = new_leaders(&client, None).await;
+        last.events.extend(leaders.iter().cloned());
         let past = last.events.iter().rev().take(limit).collect::<Vec<_>>();
         if limit > 0 && last.events.len() > limit {
             output.cut_note("older events are omitted: raise --limit, or use --since");
@@ -124,7 +132,7 @@ impl Events {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let now = match observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await {
+            let mut now = match observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await {
                 Ok(now) => now,
                 // Keep polling until a node responds again.
                 Err(error @ CtlError::Unreachable(_)) => {
@@ -133,12 +141,32 @@ impl Events {
                 }
                 Err(error) => return Err(error),
             };
+            let recent = new_leaders(&client, Some(FOLLOWED_PERIOD)).await;
+            now.events.extend(recent.difference(&leaders).cloned());
+            leaders.extend(recent);
             let new = now.warnings.iter().filter(|(key, _)| !last.warnings.contains_key(*key));
             let mut new = now.events.difference(&last.events).chain(new.map(|(_, event)| event));
             new.try_for_each(|event| print_event(event, &utc(event.at_ms), output))?;
             last = now;
         }
     }
+}
+
+/// Fetches the new leaders of pools from the stored history. `since` is the start of the period, by default 30 days ago.
+///
+/// Returns no events if the request fails. Observers and older nodes refuse it, but do have the other events.
+async fn new_leaders(client: &Client, since: Option<&str>) -> BTreeSet<Event> {
+    let params =
+        PeriodParams { since: since.map(str::to_owned), leaders: true, ..PeriodParams::default() };
+    let reply: EventsReply =
+        client.call_within(ListEvents, &params, LEADERS_TIMEOUT).await.unwrap_or_default();
+    let events = reply.events.into_iter().map(|event| Event {
+        at_ms: event.at_ms,
+        kind: Kind::Change,
+        what: event.what,
+        detail: event.detail,
+    });
+    events.collect()
 }
 
 /// Fetches the status, all stored health transitions and the latest `changes` audit records.

@@ -50,8 +50,7 @@ impl Period {
         O: Operation<PathValue = (), Query = PeriodParams, Body = (), Reply: DeserializeOwned>,
     {
         let Self { since, until, name, app } = self;
-        client
-            .call_within(operation, &PeriodParams { since, until, name, app, limit }, TIMEOUT)
-            .await
+        let params = PeriodParams { since, until, name, app, limit, leaders: false };
+        client.call_within(operation, &params, TIMEOUT).await
     }
 }

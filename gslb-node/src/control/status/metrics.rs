@@ -116,6 +116,9 @@ impl FeatureMetrics {
         capacity::metrics::write_capacities(&state, out)?;
         capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;
         capacity::region_loss::report::write_metrics(&self.features.capacity, out)?;
+        // A node that is cut off cannot see the leaders at other sites, so its own probe results must not page anybody.
+        let committed = self.features.context.cluster.state();
+        health::leaders::write_metrics(&committed, now_ms, out)?;
         health::metrics::write_health(&state, out)
     }
 }

@@ -45,11 +45,14 @@ pub(crate) enum Fact {
         text: String,
         scope: Scope,
     },
-    /// A change from the audit trail.
+    /// A change from the audit trail, or one that the nodes have observed.
     Change {
         text: String,
         reason: String,
         scope: Scope,
+        /// Whether a pool has a new leader. Earlier versions ignore this field, but would drop an unknown variant.
+        #[serde(default, skip_serializing_if = "Not::not")]
+        is_new_leader: bool,
     },
     /// The start of a drill.
     Drill {
@@ -98,6 +101,11 @@ pub(crate) struct Flapping {
 }
 
 impl Fact {
+    /// Returns a change that is not a new leader.
+    pub(super) fn change(text: String, reason: String, scope: Scope) -> Self {
+        Self::Change { text, reason, scope, is_new_leader: false }
+    }
+
     /// Returns whether the subject fails from this record on.
     pub(super) fn is_failed(&self) -> bool {
         match self {

@@ -6,6 +6,7 @@ use crate::context::text::{first_and_more, node_name};
 use crate::incidents::conditions::taken_out_since;
 use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
 use crate::incidents::grouping::{Failure, Incident, error_of, is_among, with_conditions};
+use crate::incidents::leaders::unclear_pools;
 use crate::incidents::tracking::KnownIds;
 use crate::incidents::tracking::identify;
 use crate::incidents::tracking::{Phase, follow};
@@ -33,6 +34,8 @@ pub(crate) struct Recorder {
     last: Option<Arc<State>>,
     conditions: Conditions,
     failing: BTreeSet<EndpointId>,
+    /// The pools that had no leader, or several, at the last examination.
+    unclear_pools: BTreeSet<PoolId>,
     pub(crate) incidents: Arc<[Incident]>,
     open: Vec<OpenIncident>,
     /// The first cause of each open incident, and all pools that it has affected.
@@ -63,6 +66,15 @@ impl Recorder {
         if last.is_none() {
             self.facts.clear();
         }
+
+        // The detection time of an election ends without a change of the state.
+        let unclear: BTreeSet<PoolId> = unclear_pools(state, now_ms).cloned().collect();
+        if unclear != self.unclear_pools {
+            self.unclear_pools = unclear;
+            let checks = Checks::from_state(state);
+            self.incidents = self.incidents_in(state, &checks, now_ms, last.is_none()).into();
+        }
+
         self.note_incidents(now_ms, last.is_none());
         let record = |fact| Record { at_ms: now_ms, fact, alone: false, flapping: None };
         self.facts.drain(..).map(|(subject, fact)| (subject, record(fact))).collect()
@@ -153,10 +165,16 @@ impl Recorder {
                 None => self.conditions.remove(name),
             };
         }
-        self.incidents = self.incidents_in(state, &checks, last.is_none()).into();
+        self.incidents = self.incidents_in(state, &checks, now_ms, last.is_none()).into();
     }
 
-    fn incidents_in(&self, state: &ServedState, checks: &Checks, is_first: bool) -> Vec<Incident> {
+    fn incidents_in(
+        &self,
+        state: &ServedState,
+        checks: &Checks,
+        now_ms: u64,
+        is_first: bool,
+    ) -> Vec<Incident> {
         // After a restart, only the outboxes of the webhooks know the open incidents.
         let announced = state.outboxes.values().filter(|_| is_first).flat_map(|it| &it.open);
         let (ids, was_seen) =
@@ -164,7 +182,7 @@ impl Recorder {
         let is_known = |it: &Failure| {
             was_seen(it) || (is_first && ids.iter().any(|(cause, _)| it.is_of(cause)))
         };
-        identify(with_conditions(state, checks, &self.conditions, &is_known), ids)
+        identify(with_conditions(state, checks, &self.conditions, now_ms, &is_known), ids)
     }
 
     /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.
@@ -218,7 +236,8 @@ impl Recorder {
                 let instead = old.map(|old| format!(" instead of {old}")).unwrap_or_default();
                 let text = format!("{new} is the leader of pool {}{instead}", pool.id);
                 let scope = Scope { pools: [pool.id.clone()].into(), ..Scope::default() };
-                self.facts.push((None, Fact::Change { text, reason: String::new(), scope }));
+                let fact = Fact::Change { text, reason: String::new(), scope, is_new_leader: true };
+                self.facts.push((None, fact));
             }
         }
     }
@@ -253,7 +272,7 @@ impl Recorder {
                 (describe_change(entry), within_app(&touched, entry, [last, state]));
             if !scope.is_empty() {
                 changes.push((text.clone(), scope.clone()));
-                self.facts.push((None, Fact::Change { text, reason: entry.reason.clone(), scope }));
+                self.facts.push((None, Fact::change(text, entry.reason.clone(), scope)));
             }
         }
         changes
@@ -375,7 +394,7 @@ fn splits(last: &State, state: &State) -> Vec<Fact> {
             "without a quorum, node {node} had answered with another site of pool {pool} than the majority"
         );
         let scope = Scope { pools: [pool.clone()].into(), ..Scope::default() };
-        facts.push(Fact::Change { text, reason: String::new(), scope });
+        facts.push(Fact::change(text, String::new(), scope));
     }
     facts
 }

@@ -2,7 +2,7 @@
 
 use super::excerpt::Excerpt;
 use super::report::report as sum_up;
-use super::timeline::{Selection, timeline};
+use super::timeline::{Selection, new_leaders, timeline};
 use super::{DAY_MS, Span};
 use crate::context::{ApiError, Params, Result, now_ms};
 use crate::incidents::Incidents;
@@ -23,6 +23,9 @@ pub(crate) async fn events(
     Params(params): Params<PeriodParams>,
 ) -> Result<Json<EventsReply>> {
     let limit = params.limit.unwrap_or(EVENTS_MAX).min(EVENTS_MAX);
+    if params.leaders {
+        return incidents.read_leaders(&params, limit).await;
+    }
     let list = move |history: &Excerpt, selection: &Selection| timeline(history, selection, limit);
     incidents.read(params, list).await
 }
@@ -42,6 +45,31 @@ pub(crate) async fn report(
 }
 
 impl Incidents {
+    /// Returns the period of a request. Refuses the request on an observer.
+    fn requested_period(&self, params: &PeriodParams, state: &State) -> Result<Span> {
+        if self.context.cluster.is_observer() {
+            let message = "an observer keeps no history: send the request to a member";
+            return Err(ApiError::bad_request(message));
+        }
+        // A period excludes its end.
+        period(params, state.record_ms(now_ms(state)) + 1)
+    }
+
+    async fn read_leaders(&self, params: &PeriodParams, limit: usize) -> Result<Json<EventsReply>> {
+        if params.name.is_some() || params.app.is_some() {
+            return Err(ApiError::bad_request("`leaders` cannot be combined with `name` or `app`"));
+        }
+        let state = self.context.cluster.state();
+        let period = self.requested_period(params, &state)?;
+        let history = Arc::clone(&self.history);
+        let permit = Arc::clone(&self.history.readers).acquire_owned().await;
+        let read = spawn_blocking(move || {
+            let _permit = permit;
+            new_leaders(&history, period, limit)
+        });
+        read.await.map_err(io::Error::other).flatten().map(Json).map_err(unreadable)
+    }
+
     /// Runs `work` on the history. It returns its result, and whether the history has any of the selected names.
     async fn read<T: Send + 'static>(
         &self,
@@ -49,13 +77,7 @@ impl Incidents {
         work: impl FnOnce(&Excerpt, &Selection) -> io::Result<(T, bool)> + Send + 'static,
     ) -> Result<Json<T>> {
         let state = self.context.cluster.state();
-        if self.context.cluster.is_observer() {
-            return Err(ApiError::bad_request(
-                "an observer keeps no history: send the request to a member",
-            ));
-        }
-        // A period excludes its end.
-        let period = period(&params, state.record_ms(now_ms(&state)) + 1)?;
+        let period = self.requested_period(&params, &state)?;
         let selection = Selection { name: params.name, app: params.app };
         let selected = selection.clone();
         let permit = Arc::clone(&self.history.readers).acquire_owned().await;
@@ -64,14 +86,17 @@ impl Incidents {
             let _permit = permit;
             work(&history, &selected)
         });
-        let failed =
-            |error| ApiError::internal(format!("cannot read the history of incidents: {error}"));
-        let (reply, has_names) = read.await.map_err(io::Error::other).flatten().map_err(failed)?;
+        let (reply, has_names) =
+            read.await.map_err(io::Error::other).flatten().map_err(unreadable)?;
         if !has_names {
             check_exists(&selection, &state)?;
         }
         Ok(Json(reply))
     }
+}
+
+fn unreadable(error: io::Error) -> ApiError {
+    ApiError::internal(format!("cannot read the history of incidents: {error}"))
 }
 
 fn period(params: &PeriodParams, now_ms: u64) -> Result<Span> {

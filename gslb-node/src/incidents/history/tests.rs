@@ -4,7 +4,7 @@ use super::excerpt::Excerpt;
 use super::flapping::RECORDS_MAX;
 use super::report::report;
 use super::store::{Kind, RETENTION_DAYS};
-use super::timeline::{Selection, timeline};
+use super::timeline::{Selection, new_leaders, timeline};
 use super::{DAY_MS, History, Span};
 use crate::control::tests::test_node::as_served;
 use crate::incidents::scene::{SITES, START_MS, Scene};
@@ -68,6 +68,42 @@ fn whole(scene: &Scene) -> Span {
 
 fn of_app<'r>(reply: &'r AvailabilityReply, app: &str) -> &'r Availability {
     reply.apps.iter().find(|line| line.app.as_ref().unwrap().as_str() == app).unwrap()
+}
+
+#[test]
+fn a_missing_leader_is_recorded_without_a_further_change_of_the_state() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::with_election(0));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    scene.set_override("db-fra", OverrideKind::ForceDown);
+    let state = as_served(&scene.0);
+    let has_incident = |node: &Node, scene: &Scene| {
+        node.events(scene, "db.g.example").iter().any(|event| event.contains("has no leader"))
+    };
+    node.writer.step(&state, scene.0.time_ms, true, &Default::default);
+    assert!(!has_incident(&node, &scene));
+
+    scene.0.time_ms += 29_000;
+    node.writer.step(&state, scene.0.time_ms, true, &Default::default);
+    assert!(has_incident(&node, &scene));
+}
+
+#[test]
+fn new_leaders_are_listed_without_other_changes() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::with_election(1));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    for lost in ["fra", "iad"] {
+        scene.0.time_ms += 1_000;
+        scene.0.assume_leaders(Some(&lost.parse().unwrap()));
+        node.look(&scene);
+    }
+    scene.drain("a0-sin");
+    node.look(&scene);
+
+    let newest = new_leaders(&node.history, whole(&scene), 1).unwrap();
+    assert_eq!((newest.omitted, newest.events.len()), (1, 1));
+    assert_eq!(newest.events[0].what, "db-fra is the leader of pool db instead of db-iad");
 }
 
 #[test]

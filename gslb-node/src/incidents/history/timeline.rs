@@ -1,8 +1,9 @@
 //! Lists the events of a period for a name, an app or the whole cluster.
 
-use super::Span;
 use super::excerpt::Excerpt;
 use super::record::{Fact, Flapping, Record, Scope};
+use super::store::Kind;
+use super::{DAY_MS, History, Span};
 use crate::context::text::{format_list, format_span, without_dot};
 use crate::incidents::conditions::{Condition, Conditions};
 use crate::incidents::describe::describe_answer;
@@ -76,6 +77,32 @@ pub(super) fn timeline(
     let omitted = total - events.len();
     let answers = answers.since(events.front().filter(|_| omitted > 0).map_or(0, |it| it.at_ms));
     Ok((EventsReply { omitted, events: events.into(), answers }, !selected.is_empty()))
+}
+
+/// Returns the newest `limit` changes of leaders in a period.
+///
+/// Clients poll this list, so it reads only this node's files of changes, which are small, and reports no gaps.
+pub(super) fn new_leaders(
+    history: &History,
+    period: Span,
+    limit: usize,
+) -> io::Result<EventsReply> {
+    let Span(from_ms, to_ms) = period;
+    let files = history.files(Kind::Changes);
+    let mut events: Vec<PastEvent> = Vec::new();
+    for day in from_ms.max(history.floor_ms()) / DAY_MS..=to_ms / DAY_MS {
+        let mut records: Vec<Record> = files.read(day)?;
+        records.retain(|record| {
+            matches!(record.fact, Fact::Change { is_new_leader: true, .. })
+                && (from_ms..to_ms).contains(&record.at_ms)
+        });
+        events.extend(records.into_iter().filter_map(describe));
+    }
+
+    // The records that were copied from other members are appended later.
+    events.sort_by_key(|event| event.at_ms);
+    let omitted = events.len().saturating_sub(limit);
+    Ok(EventsReply { events: events.split_off(omitted), omitted, answers: Vec::new() })
 }
 
 /// The regions that the clients of each selected name got last.

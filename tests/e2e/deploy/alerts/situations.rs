@@ -187,6 +187,7 @@ fn partial_failures() -> Vec<Situation> {
         ("GslbRegionDegraded", "gslb_endpoint_degraded", r#"cause="slow_probes""#, 1.0),
         ("GslbPathBroken", "gslb_path_broken", r#"continent="Asia""#, 1.0),
         ("GslbMoveUndone", "gslb_move_undone", "", 1.0),
+        ("GslbLeaderUnclear", "gslb_pool_leader_unclear", r#"leaders="none""#, 1.0),
     ] {
         recording.record(alert, &[], &cluster.nodes, |_| true);
         let situation = recording.situations.last_mut().unwrap();

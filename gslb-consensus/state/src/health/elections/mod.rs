@@ -19,6 +19,7 @@ mod changes;
 mod leadership;
 mod outcome;
 
+pub use leadership::{LeaderProblem, UnclearLeader};
 pub use outcome::CheckOutcome;
 
 use super::Health;
