@@ -5,7 +5,7 @@
 
 use crate::clients::{self, Clients, Duty, PUBLIC_RESOLVER};
 use crate::recipe::{self, Check, Recipe, Server};
-use crate::rows::{Row, Service};
+use crate::rows::{READ_PATH, Row, Service};
 use crate::verdict::Verdict;
 use crate::world::{Addresses, World};
 use gslb_tests::cluster::{Cluster, Setup};
@@ -170,6 +170,9 @@ impl Machines {
                         && world.writer_of(row) != Some(address);
                     let listener = self.listeners.entry(address).or_insert_with(start);
                     listener.answer_with(if is_standby { 503 } else { 200 });
+                    if row.service == Service::Readers {
+                        listener.serve_only(READ_PATH);
+                    }
                 }
                 Check::Heartbeat if self.heartbeats.contains_key(&address) => {}
                 Check::Heartbeat => {

@@ -109,9 +109,12 @@ fn check_shape(file: &mut Table) -> Result<(), String> {
 impl Recipe {
     /// Reads the recipe of a row. `last_host` is the last byte of the address that was assigned last.
     fn read(row: &'static Row, last_host: &mut u8) -> Self {
+        let mut blocks = sections(row.page);
+        blocks.truncate(blocks.len() - row.unused_blocks);
+
         // A later block replaces the sections of an earlier one. Single fields only illustrate the text.
         let mut file: Table = SURROUNDINGS.parse().unwrap();
-        for text in sections(row.page) {
+        for text in blocks {
             let block: Table =
                 text.parse().unwrap_or_else(|error| panic!("{}.md: {error}", row.page));
             file.extend(

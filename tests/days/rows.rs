@@ -9,6 +9,8 @@ pub(crate) struct Row {
     pub(crate) id: &'static str,
     /// The name of the page in `docs/recipes`.
     pub(crate) page: &'static str,
+    /// The number of TOML blocks at the end of the page that are for other software than the row's servers.
+    pub(crate) unused_blocks: usize,
     pub(crate) variant: Variant,
     pub(crate) service: Service,
     /// The endpoints that each client should get, by their IDs on the page. `>` separates the choices, best first, and
@@ -34,7 +36,12 @@ pub(crate) enum Service {
     OneWriter,
     /// The servers elect the one that accepts writes, and only that one passes its check.
     ElectedLeader,
+    /// A Patroni leader and its replicas, which all answer queries. They pass a check of [`READ_PATH`].
+    Readers,
 }
+
+/// The path at which both a Patroni leader and its replicas report that they take readers.
+pub(crate) const READ_PATH: &str = "/read-only";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Client {
@@ -48,12 +55,21 @@ pub(crate) enum Client {
 use Client::{Germany, Japan, Office, UnitedStates};
 
 const fn row(page: &'static str, clients: &'static [(Client, &'static str)]) -> Row {
-    Row { id: page, page, variant: Variant::AsPrinted, service: Service::Stateless, clients }
+    Row {
+        id: page,
+        page,
+        unused_blocks: 0,
+        variant: Variant::AsPrinted,
+        service: Service::Stateless,
+        clients,
+    }
 }
 
 const ACTIVE_STANDBY: Row = row("active-standby", &[(Germany, "web-fra > web-iad")]);
 
 const ELECTED_LEADER: Row = Row {
+    // The last block has the monitors for Vault.
+    unused_blocks: 1,
     service: Service::ElectedLeader,
     ..row("elected-leader", &[(Germany, "db-fra > db-iad > db-sin")])
 };
@@ -94,6 +110,16 @@ pub(crate) static ROWS: &[Row] = &[
         "nearest-region",
         &[(Germany, "web-fra > web-iad > web-sin"), (Japan, "web-sin > web-fra > web-iad")],
     ),
+    Row {
+        service: Service::Readers,
+        ..row(
+            "read-replicas",
+            &[
+                (Germany, "read-fra > read-iad > read-sin"),
+                (Japan, "read-sin > read-fra > read-iad"),
+            ],
+        )
+    },
     row("script-check", &[(Germany, "db-fra > db-iad")]),
     Row {
         service: Service::Sticky,
