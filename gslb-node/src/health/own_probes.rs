@@ -159,7 +159,8 @@ impl OwnProbes {
         let others = self.cluster.local_changes_of_others().await;
         let others = Vec::from_iter(others.iter().map(|(id, it)| (*id, it.verdicts(&state))));
         for subject in outvoted {
-            let serving = others.iter().filter(|(_, verdicts)| verdicts.get(&subject) != Some(&false));
+            let serving =
+                others.iter().filter(|(_, verdicts)| verdicts.get(&subject) != Some(&false));
             let mut votes = serving.filter_map(|(id, _)| vote(&subject, *id));
             let Some(other) = votes.find(|vote| vote.up && !vote.abstains()) else { continue };
 

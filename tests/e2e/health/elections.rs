@@ -53,6 +53,8 @@ fn name_follows_the_leader_and_status_warns_only_about_lost_servers() {
 
     servers[1].answer_with(200);
     cluster.operator.until("two leaders", "status", has_code);
+    let metric = r#"gslb_pool_leader_unclear{pool="db",leaders="several"} 1"#;
+    wait::until_true("the metric", || cluster.nodes[0].metrics().unwrap().contains(metric));
     expect("203.0.113.10");
     cluster.operator.run("force db-sin down --for 1h --reason INC-1 --wait", &[]);
     expect("198.51.100.10");

@@ -47,13 +47,13 @@ mod path_tests;
 #[cfg(test)]
 pub(crate) mod verdict_tests;
 
-pub use elections::CheckOutcome;
 pub use brake::{
     AcceptBrake, Brake, BrakedPools, Brakes, HeldFailure, HeldFailures, RecentFailures,
 };
 pub use checks::{CheckResult, Checks};
 pub use degraded::{AvoidedEndpoints, Degradation, Degraded, Severity};
 pub use disputed::{SETTLING_MS, Unsettled};
+pub use elections::CheckOutcome;
 pub use elections::Election;
 pub use elections::{LeaderProblem, UnclearLeader};
 pub use expire_probing_node::ExpireProbingNode;

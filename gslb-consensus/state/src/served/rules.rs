@@ -258,7 +258,7 @@ impl State {
 
         // An old vote, or that of another node, is equivalent only if the endpoint is healthy and already up. A
         // leader needs the node's own vote, which shows that its pass is still renewed.
-        let any_voter_counts = 
+        let any_voter_counts =
             health_matches && vote.is_healthy() && !self.takes_part_in_election(id);
         let equivalent = self.votes_and_abstentions(id).map(|(voter, known)| {
             let is_own_and_current = voter == node && !known.is_old;

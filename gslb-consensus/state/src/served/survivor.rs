@@ -42,7 +42,8 @@ impl OwnResult {
     }
 
     pub fn passes(&self) -> bool {
-        self.failure().is_none() && self.outcome != CheckOutcome::Works(Some(Degradation::NoVerdict))
+        self.failure().is_none()
+            && self.outcome != CheckOutcome::Works(Some(Degradation::NoVerdict))
     }
 }
 

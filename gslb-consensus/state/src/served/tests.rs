@@ -1,9 +1,9 @@
 //! Tests the timing and the safeguards that the steering examples in `tests/model` cannot express.
 
 use super::*;
-use crate::health::CheckOutcome;
 use crate::Replica;
 use crate::bench::{Bench, drain, region};
+use crate::health::CheckOutcome;
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
 use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
@@ -35,10 +35,7 @@ impl Node {
     fn after(&mut self, ms: u64, failing: &str) -> String {
         let result = |id: &str| {
             let failure = failing.contains(id).then_some(self.failure);
-            (
-                id.parse::<EndpointId>().unwrap().into(),
-                result_with(failure),
-            )
+            (id.parse::<EndpointId>().unwrap().into(), result_with(failure))
         };
         (self.facts.results, self.facts.now_ms) =
             (["f", "i"].map(result).into(), self.facts.now_ms + ms);

@@ -38,6 +38,7 @@ fn tutorial_readme_and_recipes_answer_as_documented() {
     lab.follow("docs/recipes/apex-load-balancer.md");
     database(&mut lab);
     lab.followed.insert("docs/recipes/elected-leader.md".to_owned()); // in health::elections
+    lab.followed.insert("docs/recipes/read-replicas.md".to_owned()); // in tests/days
     lab.followed.insert(script_check::PAGE.to_owned()); // has its own test
     lab.followed.insert("docs/recipes/kubernetes-clusters.md".to_owned()); // in tests/containers
     for path in tree::files("docs/recipes", ".md").iter().map(|path| tree::relative_path(path)) {

@@ -287,7 +287,8 @@ impl Nodes {
                 }
 
                 let is_hidden = node == 2 && is_outvoted && hidden.contains(id);
-                let mode = if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode };
+                let mode =
+                    if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode };
                 let mut outcome = mode.outcome(pool.expects_one());
                 if subject.address.is_some()
                     && !can_degrade_addresses
@@ -440,8 +441,12 @@ impl Nodes {
             return is_done;
         }
         let (view, stamp_ms) = (self.view(), self.fixture.now_ms);
-        let own_verdicts =
-            &self.facts.results.iter().map(|(id, it)| (id.clone(), it.failure().is_none())).collect();
+        let own_verdicts = &self
+            .facts
+            .results
+            .iter()
+            .map(|(id, it)| (id.clone(), it.failure().is_none()))
+            .collect();
         let rehearsal = view.served.rehearse_emergency(
             Sender { name: "ann", caller: None },
             &proposal,

@@ -125,7 +125,8 @@ impl State {
 
     /// Records which endpoints of a pool pass the check. Returns the leader if it has stopped passing in this call.
     fn count_election_votes<'p>(&mut self, pool: &'p Pool) -> Option<&'p EndpointId> {
-        let results = Vec::from_iter(pool.endpoints.iter().map(|endpoint| self.passes_by_votes(endpoint)));
+        let results =
+            Vec::from_iter(pool.endpoints.iter().map(|endpoint| self.passes_by_votes(endpoint)));
 
         // The last pass of a lost site would otherwise never end. It stays until there is a better one, because the
         // server may have outlived its site's node.
@@ -168,7 +169,12 @@ impl State {
     }
 
     /// Returns a new entry of committed health that keeps the endpoint's part in the election.
-    pub(crate) fn health_keeping_election(&self, id: &EndpointId, up: bool, since_ms: u64) -> Health {
+    pub(crate) fn health_keeping_election(
+        &self,
+        id: &EndpointId,
+        up: bool,
+        since_ms: u64,
+    ) -> Health {
         let election = self.health.agreed.get(id).map(|health| health.election);
         Health { election: election.unwrap_or_default(), ..Health::new(up, since_ms) }
     }
