@@ -75,6 +75,8 @@ fn clients_follow_the_one_server_that_passes() {
             if event == "regain-quorum" && passing.count() != 1 {
                 continue;
             }
+            let is_setting =
+                ["drain", "force", "weight", "drill"].iter().any(|it| event.starts_with(it));
             let story = play(&mut run, event);
             let passing =
                 Vec::from_iter((1..=3).filter(|it| run.world.mode(address(*it)) == Mode::Healthy));
@@ -96,6 +98,14 @@ fn clients_follow_the_one_server_that_passes() {
                 (&expected[..], &expected[..]),
                 "{story}"
             );
+            if let Some(preview) = run.world.nodes.rehearsed.as_ref().filter(|_| is_setting) {
+                assert_eq!(gets(preview, "db.z.example"), expected, "the preview after\n{story}");
+            }
+            if !run.world.nodes.is_alone() {
+                let copy = run.world.committed().if_all_healthy();
+                assert_eq!(gets(&copy, "guarded.z.example"), expected, "the copy after\n{story}");
+            }
+
             // Each event takes 45 s.
             let guarded = if leaderless > 1 { [Some(address(9))] } else { expected };
             assert_eq!(gets(&state, "guarded.z.example"), guarded, "{story}");
@@ -167,5 +177,41 @@ fn pass_that_no_node_renews_yields_only_to_a_fresh_one() {
         assert_eq!(gets_after(loss), only(1), "the server may outlive its node: {loss}");
         assert_eq!(gets_after("wait"), only(1), "{loss}");
         assert_eq!(gets_after("healthy endpoint=e3"), only(3), "{loss}");
+    }
+}
+
+#[test]
+fn broken_and_repaired_links_never_elect_a_standby() {
+    let events = [
+        "cut endpoint=e1",
+        "cut endpoint=e3",
+        "cut",
+        "mend",
+        "lose-quorum",
+        "regain-quorum",
+        "restart",
+    ];
+    for seed in seeds(0..20) {
+        let (_, plan) = read(&format!("== elections{FILE}-- three-sites\n")).unwrap().remove(0);
+        let mut run = Run::new(&plan).unwrap();
+        for standby in ["missing endpoint=e2", "missing endpoint=e3"] {
+            run.world.play(&standby.parse().unwrap());
+        }
+
+        let mut random = Random::new(seed);
+        let mut story = Vec::new();
+        for _ in 0..8 {
+            let event = pick(&mut random, &events);
+            story.push(event);
+            run.world.start(&event.parse().unwrap());
+
+            // The answers must be right at once, and not only after the nodes have settled.
+            for _ in 0..2 {
+                let question = ("db.z.example".parse().unwrap(), Client::European, true);
+                let answers = run.answers_in(&run.world.served());
+                assert!(answers[&question].keys().eq([&Some(address(1))]), "{story:?}");
+                run.world.settle();
+            }
+        }
     }
 }
