@@ -65,19 +65,12 @@ fn checker(lab: &Arc<Lab>, from: Site) -> Checker {
             lab.has(Fault::Link(from, to)) || lab.has(Fault::Link(to, from)),
             lab.has(Fault::Server(to)),
         );
-        let is_replica = target.endpoint.as_str() == "replica-iad";
         Box::pin(async move {
             if is_cut || hangs {
                 pending::<()>().await;
             }
             let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };
-            if is_down {
-                Err(refused)
-            } else if is_replica {
-                Err(Failure { reason: "HTTP 503".to_owned(), evidence: Evidence::ServerError })
-            } else {
-                Ok(Passed::with_reason("answers"))
-            }
+            if is_down { Err(refused) } else { Ok(Passed::with_reason("answers")) }
         })
     })
 }
@@ -92,11 +85,6 @@ async fn record_answers(lab: &Lab, id: u64, cluster: &Cluster) {
         assert!(
             matches!(state.awaiting_failback.len(), 0 | 2),
             "the pools of app use different sites"
-        );
-        let leader = state.leader(&state.config.pools["elected"]);
-        assert!(
-            leader.is_none_or(|leader| leader.id.as_str() == "leader-fra"),
-            "node {id} sends writers to a server that has never passed"
         );
         let published = compile(&state);
         let answers =

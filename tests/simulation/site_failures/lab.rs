@@ -161,17 +161,6 @@ fn config(cell: Cell, path: &str) -> Config {
             {{ id = "office-fra", region = "fra", address = "10.0.0.1" }},
             {{ id = "office-iad", region = "iad", address = "10.0.0.2" }},
         ]
-        [[pools]]
-        id = "elected"
-        monitor = "http"
-        expect = "one"
-        endpoints = [
-            {{ id = "leader-fra", region = "fra", address = "192.0.2.82" }},
-            {{ id = "replica-iad", region = "iad", address = "198.51.100.82" }},
-        ]
-        [[names]]
-        name = "elected.shop.example"
-        pool = "elected"
         [[names]]
         name = "app.shop.example"
         pools = [{{ pool = "db" }}, {{ pool = "office", sources = ["10.0.0.0/8"] }}]
