@@ -378,6 +378,8 @@ impl Nodes {
             self.facts.moves = moves;
             self.advance_survivor();
             self.facts.moves.pools.clear();
+            // The update that applies the moves also looks for further ones.
+            self.deadline_ms = Some(self.fixture.now_ms);
         }
     }
 
