@@ -1,6 +1,6 @@
 //! Reconstructs which endpoints a pool served before its last region went down, using only the committed health.
 
-use crate::{EndpointState, State};
+use crate::{EndpointState, State, StateSource};
 use gslb_model::{Endpoint, Pool, RegionId};
 use std::collections::BTreeMap;
 
@@ -14,16 +14,24 @@ impl State {
         let mut last_ms = None;
         for pool in pools {
             for endpoint in &pool.endpoints {
-                let (state, _) = self.endpoint_state(pool, endpoint);
-                if state == EndpointState::Up && !self.is_guarded(&endpoint.id) {
-                    return None;
-                }
-                if matches!(state, EndpointState::Up | EndpointState::Sick) {
-                    last_ms = last_ms.max(self.down_since_ms(endpoint));
+                match self.state_without_guard(pool, endpoint) {
+                    EndpointState::Up => return None,
+                    EndpointState::Sick => last_ms = last_ms.max(self.down_since_ms(endpoint)),
+                    EndpointState::Drained | EndpointState::ForcedDown => {}
                 }
             }
         }
         last_ms
+    }
+
+    /// Returns the state of an endpoint, in which a guarded failure counts like any other. `force up` overrules both.
+    fn state_without_guard(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
+        match self.endpoint_state(pool, endpoint) {
+            (EndpointState::Up, StateSource::Probes) if self.is_guarded(&endpoint.id) => {
+                EndpointState::Sick
+            }
+            (state, _) => state,
+        }
     }
 
     /// Returns the regions of a pool whose endpoints had all failed long before `last_ms`.
@@ -60,14 +68,14 @@ impl State {
     ///
     /// The result depends only on committed health, so it is the same on every node and after a restart. The most
     /// recently failed endpoints count as up until one region has enough of them. Endpoints that an operator took out
-    /// stay out.
+    /// stay out. An endpoint for which [`Self::is_guarded`] holds counts as failed.
     pub fn last_good(&self, pool: &Pool) -> Option<Vec<EndpointState>> {
-        let mut regions = self.regions_in(pool);
+        let state_of = |endpoint: &Endpoint| self.state_without_guard(pool, endpoint);
+        let mut regions = self.regions_if(pool, |endpoint| state_of(endpoint) == EndpointState::Up);
         if regions.values().any(|region| region.is_up()) {
             return None;
         }
-        let mut states: Vec<EndpointState> =
-            pool.endpoints.iter().map(|endpoint| self.endpoint_state(pool, endpoint).0).collect();
+        let mut states: Vec<EndpointState> = pool.endpoints.iter().map(state_of).collect();
 
         // Endpoints that failed at the same moment are restored together.
         let mut failures_by_time: BTreeMap<u64, Vec<(&Endpoint, &mut EndpointState)>> =
@@ -76,7 +84,8 @@ impl State {
             if *state == EndpointState::Sick
                 && let Some(health) = self.health.agreed.get(&endpoint.id)
             {
-                failures_by_time.entry(health.since_ms).or_default().push((endpoint, state));
+                let since_ms = self.guarded_since_ms(&endpoint.id).unwrap_or(health.since_ms);
+                failures_by_time.entry(since_ms).or_default().push((endpoint, state));
             }
         }
 

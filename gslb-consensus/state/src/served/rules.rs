@@ -5,7 +5,7 @@ use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
 use crate::{ProbingNode, State, Subject, Vote};
-use gslb_model::{EndpointId, PoolId};
+use gslb_model::EndpointId;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,12 +24,19 @@ impl LocalChanges {
 
         let served = self.applied_to(base);
         let mut guarded = facts.guarded_pools(base, &served);
-        let unmarked = self.without_guard_marks(&served, &facts.results);
-        let mut copy = unmarked.guarded_copy_with(base, &mut facts, &guarded);
+        let mut copy = self.without_guard_marks(&served, &facts.results).copy_with(base, &facts);
+        let next_step_ms = copy.next_local_step_ms();
+
+        // All rules have seen the true health. Only now are the results marked that some names must not follow.
+        let mut failures = copy.switching_failures(base, &guarded);
+        failures.append(&mut facts.silent_last_endpoints(base, &copy));
+        let contested = copy.pools_with_recovered_standby(base, &guarded);
+        copy.mark_guarded(base, &failures, &facts.has_failed_with(Failure::Timeout));
 
         // The guarded pools keep their committed active sites, and record no failover.
         guarded.extend(self.pools_with_old_failures(base, &facts.results));
         copy.keep_sites_of(base, guarded.iter().copied());
+        copy.hold_back_standbys(contested);
         let mut changes = Self::between(base, &copy);
 
         // A failed standby that a failover has passed over awaits failback too, and must be remembered with it.
@@ -39,70 +46,41 @@ impl LocalChanges {
         changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
 
         changes.pin_slow_starts(base, &copy);
-        (changes, copy.next_local_step_ms())
+        (changes, next_step_ms)
     }
 
-    /// Returns these changes without the marks of [`State::mark_guarded`] on the endpoints that have a new result. Such
-    /// an endpoint is down if it still fails, and otherwise has its committed health.
+    /// Returns these changes without the marks of [`State::mark_guarded`] on the endpoints that have a new result. The
+    /// rules then continue with the true health of these endpoints, and the true age of their failures.
     fn without_guard_marks(&self, served: &State, results: &OwnResults) -> Self {
         let mut changes = self.clone();
-        for (subject, result) in results {
-            if subject.address.is_some() {
-                continue;
-            }
+        for subject in results.keys().filter(|subject| subject.address.is_none()) {
             let id = &subject.endpoint;
-            let Some(since_ms) = served.guarded_since_ms(id) else { continue };
-
-            changes.forget(id);
-            if result.failure().is_some() {
-                // The rules must see the true age of the failure, or the brake would count it with each later one.
-                let failed = served.health_keeping_election(id, false, since_ms);
-                changes.health.insert(id.clone(), Some(failed));
+            if let Some(since_ms) = served.guarded_since_ms(id)
+                && let Some(Some(health)) = changes.health.get_mut(id)
+            {
+                health.degraded = None;
+                // The brake keeps an endpoint with a held failure up.
+                if !served.held.contains_key(id) {
+                    health.up = false;
+                    health.since_ms = since_ms;
+                }
             }
         }
         changes
     }
 
-    /// Returns the result of [`Self::copy_with`], without the results that would switch a `guarded` pool or select a
-    /// declared `all_down` against a likely majority. Removes these results from `facts`, and marks their failures.
-    fn guarded_copy_with(
-        mut self,
-        base: &State,
-        facts: &mut Facts,
-        guarded: &BTreeSet<&PoolId>,
-    ) -> State {
-        let unguarded = self.copy_with(base, facts);
-        let mut switching = unguarded.switching_endpoints(base, guarded);
-        switching.append(&mut facts.silent_last_endpoints(base, &unguarded));
-
-        let mut copy = unguarded.clone();
-        if !switching.is_empty() {
-            // Apply the rules again, with the committed health of these endpoints.
-            let silent = facts.has_failed_with(Failure::Timeout).into_iter().cloned().collect();
-            for id in &switching {
-                self.forget(id);
-            }
-            facts.results.retain(|subject, _| !switching.contains(&subject.endpoint));
-            copy = self.copy_with(base, facts);
-            copy.mark_guarded(&switching, &unguarded, &silent);
-        }
-
-        // The other names of a pool leave these endpoints. They need the end of drills and of expired drains that this
-        // causes, and must return slowly.
-        copy.adopt_slow_starts(&unguarded);
-        copy.drills = unguarded.drills;
-        copy.rescued = unguarded.rescued;
-        copy
-    }
-
-    /// Records the slow start of each region with changed health, even if `copy` and `base` agree on it. An emergency
-    /// change must not start a ramp because of committed health that this node has replaced.
+    /// Records the slow starts of the pools with changed health and of their alternatives, even if `copy` and `base`
+    /// agree on them. Otherwise the committed health, which this node has replaced, would decide whether a region ramps
+    /// up after an emergency change.
     fn pin_slow_starts(&mut self, base: &State, copy: &State) {
-        for (pool, endpoint) in self.health.keys().filter_map(|id| base.config.endpoint(id)) {
-            if pool.slow_start_ms > 0 {
-                let key = (pool.id.clone(), endpoint.region.clone());
+        let changed = self.health.keys().filter_map(|id| base.config.endpoint(id));
+        let changed_pools = changed.map(|(pool, _)| pool.id.clone()).collect();
+
+        let pools = base.with_alternatives(changed_pools);
+        for pool in pools.into_iter().filter(|pool| pool.slow_start_ms > 0) {
+            for region in pool.regions() {
                 self.slow_starts
-                    .entry(key)
+                    .entry((pool.id.clone(), region.clone()))
                     .or_insert_with_key(|key| copy.slow_starts.get(key).cloned());
             }
         }

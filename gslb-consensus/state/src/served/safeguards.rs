@@ -4,8 +4,9 @@
 //! 2. One site's lookup never removes the last passing address (`with_passing_addresses`).
 //! 3. Against a likely majority, the node does not switch a name with manual failback (`guarded_pools`), and silence
 //!    selects no declared `all_down` (`silent_last_endpoints`). Such failures are recorded as a degradation, which
-//!    only the other names treat as a failure (`is_guarded`). The node checks a committed failure itself before it
-//!    switches (`pools_with_old_failures`). Standbys that a failover skips under `single_site` await failback too
+//!    only the other names treat as a failure (`is_guarded`). Only these names use a standby that recovers meanwhile
+//!    (`pools_with_recovered_standby`). The node checks a committed failure itself before it switches
+//!    (`pools_with_old_failures`). Standbys that a failover skips under `single_site` await failback too
 //!    (`skipped_standbys`).
 //! 4. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
@@ -13,7 +14,10 @@ use super::{Connectivity, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
 use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
-use crate::{Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, State};
+use crate::{
+    Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, OverrideTarget,
+    State, StateSource,
+};
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -179,6 +183,16 @@ impl LocalChanges {
     }
 }
 
+impl Health {
+    /// Returns the degradation that stands for a guarded failure, or `None` if the endpoint has no such mark.
+    pub(super) fn guard_mark(&self) -> Option<Degraded> {
+        // No vote gives an endpoint that is up these causes.
+        self.degraded.filter(|degraded| {
+            matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure)
+        })
+    }
+}
+
 impl State {
     /// Returns whether this node finds an endpoint down, but a likely majority keeps some names from leaving it.
     pub fn is_guarded(&self, id: &EndpointId) -> bool {
@@ -190,11 +204,7 @@ impl State {
         // Only the state of a node that votes alone has guarded endpoints.
         self.lone_voter?;
 
-        let degraded = self.health.agreed.get(id)?.degraded?;
-        // No vote gives an endpoint that is up these causes.
-        let is_mark =
-            matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure);
-        is_mark.then_some(degraded.since_ms)
+        Some(self.health.agreed.get(id)?.guard_mark()?.since_ms)
     }
 
     /// Returns whether a site has enough endpoints that are up, have no held failure, and pass the pool's election if
@@ -237,23 +247,25 @@ impl State {
         behind.any(|(_, endpoint)| ids.contains(&endpoint.id))
     }
 
-    /// Returns the endpoints whose local health would move the clients of the `guarded` pools to another site.
-    pub(super) fn switching_endpoints(
+    /// Returns the endpoints behind the active sites of the `guarded` pools that have gone down since `base`. Omits
+    /// those that the brake keeps up as a possibly broken check, and those that the cluster had confirmed itself.
+    pub(super) fn switching_failures(
         &self,
         base: &Self,
         guarded: &BTreeSet<&PoolId>,
     ) -> BTreeSet<EndpointId> {
         let mut found = BTreeSet::new();
         for pool in guarded.iter().filter_map(|id| base.config.pools.get(*id)) {
-            let active = base.active_regions_in(pool);
-            for region in pool.regions() {
-                if !self.causes_switch(base, pool, region, &active) {
+            for region in base.active_regions_in(pool) {
+                if !base.site(pool, region).is_up() || self.site(pool, region).is_up() {
                     continue;
                 }
-                let has_gone_down = base.site(pool, region).is_up();
                 for (_, endpoint) in base.endpoints_behind(pool, region) {
-                    if !has_gone_down || self.may_take_site_down(base, &endpoint.id) {
-                        found.insert(endpoint.id.clone());
+                    let id = &endpoint.id;
+                    let is_doubtful = self.held.get(id).is_some_and(|held| !held.is_confirmed);
+                    let was_confirmed = base.held.get(id).is_some_and(|held| held.is_confirmed);
+                    if !is_doubtful && !was_confirmed {
+                        found.insert(id.clone());
                     }
                 }
             }
@@ -261,51 +273,43 @@ impl State {
         found
     }
 
-    /// Returns `false` if an endpoint has recovered since `base`, or if the brake keeps it up as a possibly broken check.
-    /// The other names of its pool need both results.
-    fn may_take_site_down(&self, base: &Self, id: &EndpointId) -> bool {
-        let has_recovered = !base.health.is_up(id) && self.health.is_up(id);
-        let is_doubtful = self.held.get(id).is_some_and(|held| !held.is_confirmed);
-        !has_recovered && !is_doubtful
-    }
-
-    /// Returns whether a site has changed since `base` in a way that moves clients: it is `active` and has gone down,
-    /// or it has come up while another active site remains failed.
-    fn causes_switch(
+    /// Returns the `guarded` pools whose active site remains failed, while another region has recovered since `base`.
+    pub(super) fn pools_with_recovered_standby<'p>(
         &self,
         base: &Self,
-        pool: &Pool,
-        region: &RegionId,
-        active: &[&RegionId],
-    ) -> bool {
-        let was_up = base.site(pool, region).is_up();
-        if self.site(pool, region).is_up() == was_up {
-            return false;
-        }
-        if was_up {
-            return active.contains(&region);
-        }
+        guarded: &BTreeSet<&'p PoolId>,
+    ) -> Vec<&'p PoolId> {
+        let mut found = Vec::new();
+        for &id in guarded {
+            let Some(pool) = base.config.pools.get(id) else { continue };
+            let mut failed = pool.regions();
+            failed.retain(|region| base.site(pool, region).has_failed());
 
-        active.iter().any(|other| {
-            *other != region
-                && base.site(pool, other).has_failed()
-                && !self.site(pool, other).is_up()
-        })
+            let is_up = |region: &RegionId| self.site(pool, region).is_up();
+            let active = base.active_regions_in(pool);
+            let remains_failed =
+                active.iter().any(|region| failed.contains(region) && !is_up(region));
+            if remains_failed && failed.iter().any(|region| is_up(region)) {
+                found.push(id);
+            }
+        }
+        found
     }
 
-    /// Marks the endpoints among `guarded` as degraded if they are up here, but have failed in the state `unguarded`.
-    /// The `silent` endpoints have timed out.
+    /// Turns the failures of the `guarded` endpoints since `base` into marks: each endpoint is up but degraded, and has
+    /// its committed addresses. The `silent` endpoints have timed out.
     pub(super) fn mark_guarded(
         &mut self,
+        base: &Self,
         guarded: &BTreeSet<EndpointId>,
-        unguarded: &Self,
-        silent: &BTreeSet<EndpointId>,
+        silent: &BTreeSet<&EndpointId>,
     ) {
-        for id in guarded {
-            if !self.health.is_up(id) || self.held.contains_key(id) {
-                continue;
-            }
-            let Some(since_ms) = unguarded.down_or_held_since_ms(id) else { continue };
+        if !guarded.is_empty() {
+            self.restore_addresses(base, guarded);
+        }
+
+        for id in guarded.iter().filter(|id| base.health.is_up(id)) {
+            let Some(since_ms) = self.down_or_held_since_ms(id) else { continue };
 
             // An older format generation lacks `GuardedFailure`, or both causes.
             let cause = if !silent.contains(id) && self.has(Degradation::GuardedFailure.feature()) {
@@ -313,15 +317,31 @@ impl State {
             } else {
                 Degradation::Unreachable
             };
-            if !self.has(cause.feature()) {
-                continue;
-            }
 
             let mut health =
-                self.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
-            health.degraded = Some(Degraded { cause, since_ms });
+                base.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
+            if self.has(cause.feature()) {
+                health.degraded = Some(Degraded { cause, since_ms });
+                health.unconfirmed_until_ms = self.unconfirmed_until_ms(id);
+            }
             Arc::make_mut(&mut self.health).agreed.insert(id.clone(), health);
         }
+        self.mark_guarded_slow_starts(guarded);
+    }
+
+    /// Returns the addresses of some endpoints to their health in `base`.
+    fn restore_addresses(&mut self, base: &Self, ids: &BTreeSet<EndpointId>) {
+        let mut changes = LocalChanges::between(base, self);
+        for id in ids.iter().filter(|id| base.health.is_up(id)) {
+            changes.forget_addresses(id);
+        }
+        let restored = changes.applied_to(base);
+        self.address_health = restored.address_health;
+        self.excluded_addresses = restored.excluded_addresses;
+        self.degraded_addresses = restored.degraded_addresses;
+
+        // The node's own lookups may have changed the addresses.
+        self.reconcile_addresses();
     }
 
     /// Returns the time since which an endpoint is down, or else the start of the window of its held failure. Returns
@@ -387,6 +407,15 @@ impl State {
             }
         }
         pools
+    }
+
+    /// Returns the source of the narrowest override that an endpoint ignores as a last resort, or `None` if it ignores
+    /// no override.
+    pub fn ignored_override(&self, pool: &Pool, endpoint: &Endpoint) -> Option<StateSource> {
+        let rescued_ms = *self.rescued.get(&endpoint.id)?;
+        OverrideTarget::covering(pool, endpoint).find_map(|(target, source)| {
+            self.overrides.get(&target)?.has_expired(rescued_ms).then_some(source)
+        })
     }
 
     /// Returns whether all public pools of a name, or all pools of one of its groups, lack a working endpoint.

@@ -49,6 +49,15 @@ impl State {
         may_recover && !site.regions.contains(region)
     }
 
+    /// Holds the standbys of these pools back until the next decision, because a likely majority contests the switch.
+    pub(crate) fn hold_back_standbys(&mut self, pools: Vec<&PoolId>) {
+        for pool in pools {
+            if let Some(site) = self.active_sites_mut().get_mut(pool) {
+                site.outage.get_or_insert(Outage::Contested { until_ms: site.since_ms });
+            }
+        }
+    }
+
     /// Reverts the decisions since `before`, and postpones them until the nodes have had time to report.
     pub(crate) fn postpone_switches(&mut self, before: &Self) {
         let pools = self.revert_switches(before);

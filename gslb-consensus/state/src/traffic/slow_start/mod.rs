@@ -29,9 +29,9 @@ use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::formats::optional;
 use crate::schedule::Scheduled;
 use crate::{EndpointState, Feature, State};
-use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
+use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The share of traffic that a region receives immediately after recovering, per mille.
@@ -85,15 +85,19 @@ impl State {
         self.slow_starts.get(&(pool.clone(), region.clone())).filter(|start| !start.is_out())
     }
 
-    /// Takes over the slow starts of `unguarded`, in which all failures count. The regions that are out of service only
-    /// there are marked as guarded.
-    pub(crate) fn adopt_slow_starts(&mut self, unguarded: &Self) {
-        if !self.has(Feature::GuardedSlowStarts) {
-            return;
+    /// Marks the regions that are out of service only because of the failures of the `guarded` endpoints, which must
+    /// count as up already. An older format generation lacks the mark, so these regions get no slow start.
+    pub(crate) fn mark_guarded_slow_starts(&mut self, guarded: &BTreeSet<EndpointId>) {
+        let mut starts = self.slow_starts.0.clone();
+        for ((id, region), start) in starts.iter_mut().filter(|(_, start)| start.is_out()) {
+            let Some(pool) = self.config.pools.get(id) else { continue };
+            let behind = self.endpoints_behind(pool, region);
+            start.is_guarded = behind.iter().any(|(_, endpoint)| guarded.contains(&endpoint.id))
+                && self.region_in(pool, region).is_up();
         }
-        let mut starts = unguarded.slow_starts.0.clone();
-        for (key, start) in starts.iter_mut().filter(|(_, start)| start.is_out()) {
-            start.is_guarded = !self.slow_starts.get(key).is_some_and(SlowStart::is_out);
+
+        if !self.has(Feature::GuardedSlowStarts) {
+            starts.retain(|_, start| !start.is_guarded);
         }
         if starts != self.slow_starts.0 {
             *self.slow_starts_mut() = starts;

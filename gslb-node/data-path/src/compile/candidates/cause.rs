@@ -116,7 +116,11 @@ pub(super) fn of_settings<'s>(
 
     // The overrides of the endpoint, and the wait for its first result.
     let (own_state, source) = state.state_without_nesting(pool, entry);
-    if own_state != EndpointState::Up {
+    let removal = match own_state {
+        EndpointState::Up => state.ignored_override(pool, entry),
+        _ => Some(source),
+    };
+    if let Some(source) = removal {
         if matches!(source, StateSource::SiteOverride | StateSource::SitePoolOverride) {
             found.push((Reason::TakenOut, entry.physical_region()));
         } else if source.is_override() {

@@ -192,7 +192,11 @@ impl<'s, 'v> Evaluation<'s, 'v> {
     fn endpoints(&self, used: UsedPool<'s>, policy: Option<&Policy>) -> Vec<Facts<'s>> {
         let state = self.state;
         let has_manual_failback = manual_order(policy).is_some();
-        let mut endpoints = facts::endpoints(state, used, has_manual_failback);
+        // A nested name keeps guarded failures for its outer names.
+        let heeds_guard = has_manual_failback
+            || !self.path.is_empty()
+            || policy.is_some_and(|policy| policy.all_down.is_declared());
+        let mut endpoints = facts::endpoints(state, used, has_manual_failback, heeds_guard);
 
         if self.needs_causes {
             for facts in &mut endpoints {

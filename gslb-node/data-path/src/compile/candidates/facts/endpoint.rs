@@ -27,23 +27,26 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
     is_impaired
         || state.steered_target(endpoint).is_some()
         || state.degraded_addresses.contains_key(&endpoint.id)
-        || unconfirmed_failure(state, endpoint).is_some()
+        || unconfirmed_failure(state, endpoint, false).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
         || state.guarded_slow_start_share(&pool.id, &endpoint.region).is_some()
         || withdrawal(state, pool, endpoint).is_some()
 }
 
-/// Returns the facts about each endpoint of a pool, still without addresses.
+/// Returns the facts about each endpoint of a pool, still without addresses. `heeds_guard` is set if the guard against
+/// a likely majority can keep a failed endpoint in the name.
 pub(in crate::compile::candidates) fn endpoints<'s>(
     state: &'s State,
     used: UsedPool<'s>,
     has_manual_failback: bool,
+    heeds_guard: bool,
 ) -> Vec<Facts<'s>> {
     let pool = used.pool;
     let reader = PoolReader {
         state,
         used,
         has_manual_failback,
+        heeds_guard,
         regions: state.regions_in(pool),
         avoided: state.avoided(pool),
     };
@@ -56,6 +59,7 @@ struct PoolReader<'s> {
     state: &'s State,
     used: UsedPool<'s>,
     has_manual_failback: bool,
+    heeds_guard: bool,
     regions: BTreeMap<&'s RegionId, RegionInPool>,
     avoided: AvoidedEndpoints,
 }
@@ -95,7 +99,10 @@ impl<'s> PoolReader<'s> {
             (None, None)
         } else {
             let degraded = health.and_then(|health| health.degraded);
-            (degraded.map(|degraded| degraded.cause), unconfirmed_failure(state, entry))
+            (
+                degraded.map(|degraded| degraded.cause),
+                unconfirmed_failure(state, entry, self.heeds_guard),
+            )
         };
         let degraded = degradation.map_or(Avoidance::None, |cause| avoidance(state, pool, cause));
         let is_avoided_in_pool = self.avoided.contains_key(&entry.id);
@@ -170,13 +177,19 @@ pub(super) fn avoidance(state: &State, pool: &Pool, cause: Degradation) -> Avoid
 }
 
 /// Returns the failure that leaves the decision to each name, or `None` if the endpoint has none. A lost uplink takes
-/// precedence over the brake, and the brake over a guard.
-fn unconfirmed_failure(state: &State, endpoint: &Endpoint) -> Option<UnconfirmedFailure> {
+/// precedence. A guard precedes the brake only in a name that `heeds_guard`.
+fn unconfirmed_failure(
+    state: &State,
+    endpoint: &Endpoint,
+    heeds_guard: bool,
+) -> Option<UnconfirmedFailure> {
     let id = &endpoint.id;
     if state.is_offline(endpoint) {
         return Some(UnconfirmedFailure::Uplink);
     }
-    if let Some(held) = state.held.get(id) {
+    if let Some(held) = state.held.get(id)
+        && !(heeds_guard && state.is_guarded(id))
+    {
         return Some(UnconfirmedFailure::Brake(*held));
     }
     if !state.is_guarded(id) {
@@ -187,8 +200,9 @@ fn unconfirmed_failure(state: &State, endpoint: &Endpoint) -> Option<Unconfirmed
 }
 
 /// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none. The possible causes are
-/// a drill that the state has skipped in this pool, the runtime weight 0 of its site, and the deletion of all its
-/// addresses. Older format generations have no withdrawals.
+/// a drill that the state has skipped in this pool, the runtime weight 0 of its site, the deletion of all its
+/// addresses, and an expired override that a node without a quorum ignores. Older format generations have no
+/// withdrawals.
 fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdrawal> {
     if !state.steers_with(Feature::WholeNames) {
         return None;
@@ -209,6 +223,7 @@ fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdra
         skipped_drill.map(|drill| Withdrawal { source: StateSource::Drill, kept: drill.keep }),
         has_site_weight_0.then_some(Withdrawal::complete(StateSource::SiteWeight)),
         is_deleted.then_some(Withdrawal::complete(StateSource::Deleted)),
+        state.ignored_override(pool, endpoint).map(Withdrawal::complete),
     ];
     withdrawals.into_iter().flatten().min_by_key(|withdrawal| withdrawal.kept)
 }
