@@ -178,6 +178,7 @@ generations! {
             or an endpoint gets another target.",
         LastingFailures: "The brake stops holding a site that has kept failing while another one passed.",
         GuardedSlowStarts: "Without a quorum, slow start also applies to a pool that a name with manual failback uses.",
+        DatedFailures: "Failures that began without a quorum keep their true age when the quorum returns.",
         RenewedLeaders: "With `expect = \"one\"`, a leader that no node can probe any longer yields to a server that passes.",
         FirstLeaders: "The probes before an apply also choose the leader of a pool with `expect = \"one\"`.",
         LeadersInCopies: "Secondary servers follow the leader of a pool with `expect = \"one\"`.",

@@ -40,7 +40,7 @@ pub struct OwnProbes {
     uncommitted: BTreeMap<EndpointId, Instant>,
     /// The term of the leader, and the time since which this node knows it.
     leader: (Option<u64>, Instant),
-    unfreezing: JoinSet<()>,
+    corrections: JoinSet<()>,
     move_watch: MoveWatch,
     /// The moves that the next update undoes or forgets.
     moves: Option<UndoMoves>,
@@ -56,7 +56,7 @@ impl OwnProbes {
     ) -> Self {
         let (node, lookups, leader) =
             (cluster.status().node_id, OwnLookups::new(hosts), (None, Instant::now()));
-        let (unreported, (uncommitted, unfreezing)) =
+        let (unreported, (uncommitted, corrections)) =
             (Unreported::new(node, &board), Default::default());
         Self {
             node,
@@ -68,7 +68,7 @@ impl OwnProbes {
             unreported,
             uncommitted,
             leader,
-            unfreezing,
+            corrections,
             move_watch: MoveWatch::default(),
             moves: None,
         }
@@ -132,7 +132,7 @@ impl OwnProbes {
             .map(|at_ms| Duration::from_millis(at_ms.saturating_sub(now_ms)));
         self.cluster.set_local_changes(Arc::clone(&survivor.changes), hears_leader);
         if hears_leader {
-            self.unfreeze(survivor, &view.state);
+            self.propose_corrections(survivor, &view.state);
         } else if !only_removes {
             self.moves = self.move_watch.decide(&self.cluster.served_state(), now_ms);
         }
@@ -235,17 +235,25 @@ impl OwnProbes {
         overdue
     }
 
-    fn unfreeze(&mut self, survivor: &Survivor, state: &State) {
-        while self.unfreezing.try_join_next().is_some() {}
-        let is_idle = self.unfreezing.is_empty();
-        for pool in survivor.wrongly_frozen(state).into_iter().filter(|_| is_idle).cloned() {
-            let reason =
-                "the endpoints failed one after another while there was no quorum".to_owned();
-            let (cluster, origin) =
-                (self.cluster.clone(), Origin::new(format!("node {}", self.node)));
-            let command = Command::AcceptBrake(AcceptBrake { pool, reason });
+    /// Corrects what the cluster has concluded from receiving the failures of a whole outage at once.
+    fn propose_corrections(&mut self, survivor: &Survivor, state: &State) {
+        while self.corrections.try_join_next().is_some() {}
+        if !self.corrections.is_empty() {
+            return;
+        }
+
+        let reason = "the endpoints failed one after another while there was no quorum";
+        let mut commands = Vec::new();
+        for pool in survivor.wrongly_frozen(state).into_iter().cloned() {
+            commands.push(Command::AcceptBrake(AcceptBrake { pool, reason: reason.to_owned() }));
+        }
+        commands.extend(survivor.misdated_failures(state).map(Command::DateFailures));
+
+        for command in commands {
+            let cluster = self.cluster.clone();
+            let origin = Origin::new(format!("node {}", self.node));
             // A later update repeats a proposal that fails.
-            self.unfreezing.spawn(async move {
+            self.corrections.spawn(async move {
                 _ = cluster.propose_within(command, origin, POLL_INTERVAL).await
             });
         }

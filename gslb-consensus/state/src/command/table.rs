@@ -223,6 +223,7 @@ commands! {
     174 = HoldLatency(latency::HoldLatency): OPERATING cluster final reason;
     176 = RollOutPlaces(geoip::RollOutPlaces): OPERATING cluster undo reason;
     177 = UsePlaces(geoip::UsePlaces): REPORT cluster final silent;
+    298 = DateFailures(health::DateFailures): REPORT cluster final silent;
     296 = Relearn(health::Relearn): STEERING own final reason;
     295 = UndoMoves(health::UndoMoves): REPORT cluster final silent;
     294 = ReadmitNode(nodes::ReadmitNode): ADMINISTRATION cluster final reason;

@@ -19,6 +19,7 @@ pub(crate) mod transitions;
 pub(crate) mod votes;
 
 mod checks;
+mod date_failures;
 mod degraded;
 mod elections;
 mod expire_probing_node;
@@ -51,6 +52,7 @@ pub use brake::{
     AcceptBrake, Brake, BrakedPools, Brakes, HeldFailure, HeldFailures, RecentFailures,
 };
 pub use checks::{CheckResult, Checks};
+pub use date_failures::DateFailures;
 pub use degraded::{AvoidedEndpoints, Degradation, Degraded, Severity};
 pub use disputed::{SETTLING_MS, Unsettled};
 pub use elections::CheckOutcome;

@@ -9,9 +9,9 @@
 use super::LocalChanges;
 use super::safeguards;
 use crate::addresses::AddressVerdict;
-use crate::health::CheckOutcome;
+use crate::health::{CheckOutcome, DateFailures};
 use crate::is_nonempty_and_all;
-use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
+use crate::{Degradation, Feature, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -235,6 +235,12 @@ impl Survivor {
         }
         pools
     }
+
+    /// Returns the command that corrects the failures which the cluster has dated too late, if there are any.
+    pub fn misdated_failures(&self, base: &State) -> Option<DateFailures> {
+        let since_ms = self.changes.older_failures(base);
+        (!since_ms.is_empty()).then_some(DateFailures { since_ms })
+    }
 }
 
 impl Facts {
@@ -263,13 +269,34 @@ impl LocalChanges {
         changed.map(|(pool, _)| base.recovery_ms(pool)).fold(HANDOVER_MS_MIN, u64::max)
     }
 
+    /// Returns the failures that this node has found well before `base` committed them, each with its start. A shorter
+    /// delay than the brake's window also occurs with a quorum.
+    fn older_failures(&self, base: &State) -> BTreeMap<EndpointId, u64> {
+        let mut older = BTreeMap::new();
+        if !base.has(Feature::DatedFailures) {
+            return older;
+        }
+        for (id, own) in &self.health {
+            let Some(since_ms) = own.as_ref().and_then(failed_since_ms) else { continue };
+            let Some((pool, _)) = base.config.endpoint(id) else { continue };
+            let committed_ms = base.health.agreed.get(id).and_then(failed_since_ms);
+            if committed_ms.is_some_and(|at_ms| since_ms + base.window_ms(pool) < at_ms) {
+                older.insert(id.clone(), since_ms);
+            }
+        }
+        older
+    }
+
     /// Returns whether `base` has caught up with these changes in its verdicts, addresses, elected leaders,
-    /// degradations and held failures.
+    /// degradations, held failures and the age of failures.
     fn agrees_with(&self, base: &State) -> bool {
         let changes_addresses = !self.hosts.is_empty()
             || !self.excluded_addresses.is_empty()
             || !self.degraded_addresses.is_empty();
-        if changes_addresses || !self.verdicts(base).is_empty() {
+        if changes_addresses
+            || !self.verdicts(base).is_empty()
+            || !self.older_failures(base).is_empty()
+        {
             return false;
         }
 
@@ -286,6 +313,11 @@ impl LocalChanges {
             .iter()
             .all(|(id, own)| own.is_some() == base.held.contains_key(id) || !base.health.is_up(id))
     }
+}
+
+/// Returns the start of an endpoint's failure, even a guarded one. Returns `None` if the endpoint works.
+fn failed_since_ms(health: &Health) -> Option<u64> {
+    if health.up { health.guard_mark().map(|mark| mark.since_ms) } else { Some(health.since_ms) }
 }
 
 /// Returns whether an endpoint with this health is the leader of its pool's election.

@@ -251,3 +251,22 @@ fn verdicts_of_an_older_version_end_no_freeze() {
     let stored = LocalChanges::from_verdicts(base, base.held.keys().map(|id| (id.into(), false)));
     assert!(Survivor::new(Arc::new(stored)).wrongly_frozen(base).is_empty());
 }
+
+#[test]
+fn handover_waits_until_the_cluster_has_the_true_age_of_a_failure() {
+    let mut node = Node::automatic();
+    let failed_ms = node.facts.now_ms;
+    node.after(0, "f");
+    node.bench.now_ms += 600_000;
+    (1..=3).for_each(|voter| node.bench.vote(voter, false, &["f"]));
+    node.hear_leader(2, &[]);
+    node.after(600_000, "f");
+
+    let dates = node.survivor.misdated_failures(&node.bench.state).unwrap();
+    node.bench.done(Command::DateFailures(dates));
+    let id: EndpointId = "f".parse().unwrap();
+    assert_eq!(node.bench.state.health.agreed.get(&id).unwrap().since_ms, failed_ms);
+
+    node.after(0, "f");
+    assert!(node.survivor.changes.is_empty());
+}

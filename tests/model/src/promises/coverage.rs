@@ -25,7 +25,7 @@ const TYPES: [(&str, &str); 11] = [
 ];
 
 /// The fields, variants and commands that no plan draws, with the reason.
-const EXEMPT: [(&str, &str); 13] = [
+const EXEMPT: [(&str, &str); 14] = [
     ("ttl ttl_min records", "They change no address."),
     ("probe", "It only changes the verdicts, which the plans draw."),
     (
@@ -37,6 +37,10 @@ const EXEMPT: [(&str, &str); 13] = [
         "They only rank regions.",
     ),
     ("expect", "The model of elections draws it."),
+    (
+        "DateFailures",
+        "Only the few plans in which the quorum returns to a failure send it. An example covers it.",
+    ),
     ("PutServerShares", "The model of one pool draws it."),
     (
         "OverrideAddresses OverrideApp RestoreOverrides",

@@ -396,6 +396,9 @@ impl Nodes {
         for pool in self.survivor.wrongly_frozen(&base).into_iter().cloned() {
             self.commit(Command::AcceptBrake(AcceptBrake { pool, reason: reason() }).into());
         }
+        if let Some(dates) = self.survivor.misdated_failures(&base) {
+            self.commit(Command::DateFailures(dates).into());
+        }
         if !self.view().state.has_same_traffic(&base) {
             self.advance_survivor();
         }
