@@ -10,7 +10,7 @@
 
 use super::HealthChange;
 use crate::schedule::Trigger;
-use crate::{EndpointState, Feature, State, Vote};
+use crate::{Feature, State, Vote};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -201,7 +201,7 @@ impl State {
     /// for an alias of a steered name, because the endpoints behind the alias count instead.
     fn works_without_brake(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         self.steered_target(endpoint).is_none()
-            && self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && self.is_server_up(pool, endpoint)
             && self.health.is_up(&endpoint.id)
             && !self.held.contains_key(&endpoint.id)
     }

@@ -250,7 +250,7 @@ impl LinkedPools<'_> {
 
         // An outage in one pool postpones the switch in all of them.
         let mut outages =
-            Vec::from_iter(self.pools.iter().map(|pool| self.state.outage_of(pool, &before)));
+            Vec::from_iter(self.pools.iter().map(|pool| self.state.outage_of(pool, self, &before)));
         if outages.iter().all(Option::is_none) {
             let next = choice.after_failovers(self, &orders, self.state.time_ms);
             let contested_until_ms =

@@ -8,6 +8,7 @@
 //!
 //! The active site thereby keeps its clients if it recovers together with the others.
 
+use super::decision::Sites;
 use super::{ActiveSite, LinkedPools};
 use crate::schedule::Trigger;
 use crate::{Feature, State};
@@ -81,8 +82,14 @@ impl State {
         self.settle_ids(Trigger::FailuresKnown, due.map(|(pool, _)| pool));
     }
 
-    /// Returns the outage that keeps a pool from leaving its `active` regions now, or `None` if it may switch.
-    pub(super) fn outage_of(&self, pool: &Pool, active: &BTreeSet<&RegionId>) -> Option<Outage> {
+    /// Returns the outage that keeps one of the `linked` pools from leaving its `active` regions now, or `None` if it
+    /// may switch.
+    pub(super) fn outage_of(
+        &self,
+        pool: &Pool,
+        linked: &LinkedPools<'_>,
+        active: &BTreeSet<&RegionId>,
+    ) -> Option<Outage> {
         let regions = pool.regions();
         if regions.len() > 1 && regions.iter().all(|region| self.is_failing(pool, region)) {
             return Some(Outage::Total);
@@ -100,8 +107,15 @@ impl State {
         };
 
         // The wait ends early if the active site recovers, or if an operator forces an endpoint up.
+        let has_failed = |region: &RegionId| {
+            if self.has(Feature::LinkedRecoveries) {
+                linked.has_failed(region)
+            } else {
+                self.site(pool, region).has_failed()
+            }
+        };
         let is_waiting = until_ms > self.time_ms
-            && active.iter().any(|region| self.site(pool, region).has_failed())
+            && active.iter().any(|region| has_failed(region))
             && !pool.endpoints.iter().any(|endpoint| self.is_forced_up(pool, endpoint));
         is_waiting.then_some(Outage::Recovering { until_ms })
     }

@@ -6,7 +6,7 @@ use crate::formats::optional;
 use crate::schedule::Trigger;
 use crate::{EndpointState, Feature, Generation, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
-use gslb_model::{AppId, Config, Pool, PoolId, RegionId};
+use gslb_model::{AppId, Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -137,9 +137,19 @@ impl State {
     /// is forced up or frozen. The proposing node reports that as a finding.
     fn would_stay_active(&self, pool: &Pool, region: &RegionId) -> bool {
         let site = self.site(pool, region);
-        let is_in_service =
-            site.has_enough(&|endpoint| self.endpoint_state(pool, endpoint).0 == EndpointState::Up);
+        let is_in_service = site.has_enough(&|endpoint| {
+            self.endpoint_state(pool, endpoint).0 == EndpointState::Up
+                && !self.would_fail_once_active(pool, endpoint)
+        });
         is_in_service && site.is_up() && !site.has_lost_ipv4() && !site.has_failed()
+    }
+
+    /// Returns whether [`Self::commit_confirmed_failures`] would take an endpoint out as soon as its region is active.
+    fn would_fail_once_active(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        self.has(Feature::LastingSwitches)
+            && self.held.get(&endpoint.id).is_some_and(|held| held.is_confirmed)
+            && self.config.has_fallback(&pool.id)
+            && !self.is_forced_up(pool, endpoint)
     }
 
     /// Begins the slow start of those readmitted sites from which every name of their pool has withheld its clients. A

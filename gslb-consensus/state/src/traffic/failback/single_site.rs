@@ -56,6 +56,16 @@ impl State {
         self.undrained_state(pool, endpoint)
     }
 
+    /// Returns whether an endpoint that is no alias to a steered name is up. A single site stays up during its drain.
+    pub(crate) fn is_server_up(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        if self.state_without_nesting(pool, endpoint).0 == EndpointState::Up {
+            return true;
+        }
+        self.has(Feature::NestedSites)
+            && self.single_site(pool) == Some(&endpoint.region)
+            && self.state_at_single_site(pool, endpoint) == EndpointState::Up
+    }
+
     /// Returns the state that an endpoint would have without drains and drills. `force down` precedes `force up`.
     fn undrained_state(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
         if self.is_forced(pool, endpoint, OverrideKind::ForceDown) {

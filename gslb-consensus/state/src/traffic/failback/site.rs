@@ -139,7 +139,7 @@ impl<'s> SiteFacts<'s> {
             if state.steered_target(endpoint).is_some() || has_problem(endpoint) {
                 continue;
             }
-            if state.state_without_nesting(pool, endpoint).0 == EndpointState::Up {
+            if state.is_server_up(pool, endpoint) {
                 return true;
             }
         }
@@ -199,7 +199,7 @@ impl<'s> SiteFacts<'s> {
         }
 
         let is_ipv4_out = self.is_ipv4_out();
-        for endpoint in self.endpoints() {
+        for endpoint in self.endpoints().filter(|endpoint| !self.is_check_overruled(endpoint)) {
             // If the IPv4 addresses are all out, the clients have already moved, so IPv6 failures do not count.
             let is_sick = if is_ipv4_out {
                 state.ipv4_state(pool, endpoint) == Some(EndpointState::Sick)
@@ -214,6 +214,23 @@ impl<'s> SiteFacts<'s> {
             }
         }
         false
+    }
+
+    /// Returns whether the probes of an alias only repeat a check that `force up` overrules in the nested name.
+    fn is_check_overruled(self, alias: &Endpoint) -> bool {
+        let Self { state, pool, region, .. } = self;
+        if !state.has(Feature::NestedSites)
+            || state.steered_target(alias).is_none()
+            || state.nested_failure(pool, alias).is_some()
+        {
+            return false;
+        }
+
+        state.endpoints_behind(pool, region).into_iter().any(|(own_pool, endpoint)| {
+            own_pool.id != pool.id
+                && own_pool.monitor_of(endpoint) == pool.monitor_of(alias)
+                && state.is_forced_up(own_pool, endpoint)
+        })
     }
 
     /// Returns whether an endpoint fails its probes while all nodes at its site are silent or lost.
@@ -334,7 +351,10 @@ impl State {
     fn removal_of(&self, pool: &Pool, endpoint: &Endpoint) -> Option<Removal> {
         match self.state_without_nesting(pool, endpoint).0 {
             EndpointState::Up => {
-                let has_failed_addresses = self.excluded_addresses.contains_key(&endpoint.id);
+                // If a nested name is down, its own endpoints show the cause and its time.
+                let has_failed_addresses = self.excluded_addresses.contains_key(&endpoint.id)
+                    && !(self.has(Feature::NestedSites)
+                        && self.nested_failure(pool, endpoint).is_some());
                 has_failed_addresses.then_some(Removal { at_ms: u64::MAX, is_unplanned: true })
             }
             EndpointState::Sick => {
