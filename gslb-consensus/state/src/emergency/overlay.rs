@@ -6,7 +6,7 @@ use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::schedule::Trigger;
 use crate::served::{LocalChanges, ServedState, Survivor};
 use crate::traffic::LocalFailover;
-use crate::{Proposal, Sender, State};
+use crate::{Feature, Proposal, Sender, State};
 use gslb_model::PoolId;
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ pub struct EmergencyView {
     pub is_overlaid: bool,
     /// The pools whose active site `changes` may switch.
     undecided: Vec<PoolId>,
-    /// The failovers that `changes` have caused.
+    /// The failovers and returns that `changes` have caused.
     caused: Vec<LocalFailover>,
 }
 
@@ -129,6 +129,14 @@ impl EmergencyView {
             .map(|key| LocalFailover::new(key.clone(), time_ms))
             .chain(after.skipped_standbys(&before))
             .collect();
+
+        // Without the return, both sites would await failback once the change ends.
+        for key in before.awaiting_failback.keys() {
+            if before.has(Feature::LocalChanges) && !after.awaiting_failback.contains_key(key) {
+                let key = key.clone();
+                self.caused.push(LocalFailover { key, at_ms: time_ms, is_return: true });
+            }
+        }
         self.served = ServedState(Arc::new(State { time_ms: before.time_ms, ..after }));
     }
 

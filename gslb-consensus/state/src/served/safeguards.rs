@@ -112,13 +112,19 @@ impl Facts {
         let is_minority = self.is_likely_minority(base);
         let server_errors = self.has_failed_with(Failure::ServerError);
 
-        let mut guarded = BTreeSet::new();
-        for pool in base.config.pools.values() {
-            if !base.has_manual_failback(&pool.id) {
-                continue;
+        // Linked pools switch together, so a failover of one counts for all.
+        let pools = base.config.pools.values().filter(|pool| base.has_manual_failback(&pool.id));
+        let mut failed_over = BTreeSet::new();
+        for pool in pools.clone().filter(|_| self.contact.hears_leader) {
+            if !failed_over.contains(&pool.id) && has_failed_over(base, served, pool) {
+                failed_over.extend(base.linked_pools(&pool.id).pools.iter().map(|it| &it.id));
             }
+        }
+
+        let mut guarded = BTreeSet::new();
+        for pool in pools {
             let is_guarded = if self.contact.hears_leader {
-                is_minority || !has_failed_over(base, served, pool)
+                is_minority || !failed_over.contains(&pool.id)
             } else {
                 is_minority && !base.may_leave_active_sites(pool, &server_errors)
             };
