@@ -28,7 +28,7 @@ pub fn lost_settings(old: &ServedState, new: &ServedState) -> LostSettings {
     let mut lost = LostSettings::default();
     lost.add_changed_answers(old, new);
     lost.add_changed_active_sites(old, new);
-    lost.add_stale_sites(old, new);
+    lost.add_inherited_sites(old, new);
     lost.add_unpinned_names(old, new);
     lost
 }
@@ -77,14 +77,23 @@ impl LostSettings {
         }
     }
 
-    /// Adds the names with `single_site` that would answer from a site which they inherit as stale.
-    fn add_stale_sites(&mut self, old: &State, new: &State) {
+    /// Adds the names with `single_site` that would answer from a site which they inherit as stale. Also adds the
+    /// new names that fail over at once, as a copy does if only an override keeps the original at its site.
+    fn add_inherited_sites(&mut self, old: &State, new: &State) {
         for (name, inherited) in old.inheritances(&new.config) {
             let Some(steered) = new.config.names.get(&name) else { continue };
             let Some(pool) = new.config.pools.get(&steered.pool) else { continue };
             let Some(region) = new.single_site(pool) else { continue };
-            if inherited.sites.get(region).is_some_and(|site| site.role == SiteRole::Stale) {
+
+            let is_stale =
+                inherited.sites.get(region).is_some_and(|site| site.role == SiteRole::Stale);
+            let has_left_active_site = inherited.sites.iter().any(|(id, site)| {
+                site.role == SiteRole::Active && new.awaits_failback(&pool.id, id)
+            });
+            if is_stale || (has_left_active_site && !old.config.names.contains_key(&name)) {
                 self.switching.insert(name.clone(), region.clone());
+            }
+            if is_stale {
                 self.stale.insert(name);
             }
         }

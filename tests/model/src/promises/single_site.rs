@@ -7,7 +7,7 @@ use super::judge::Promise;
 use super::plan::{Event, Mode, Plan, Scope};
 use super::run::{Run, Violation, require};
 use super::servers::{Client, Server, Truth};
-use gslb_model::{RegionId, SteeredName};
+use gslb_model::{DnsName, RegionId, SteeredName};
 use gslb_state::{OverrideKind, State};
 use gslb_tools::random::{Random, one_in, pick};
 use serde_json::{Value, json};
@@ -61,10 +61,15 @@ impl Plan {
     }
 }
 
-/// Returns the active sites of a name and of its renamed copy in an edited file.
-fn sites_of_successors(edited: &State, name: &SteeredName) -> BTreeSet<RegionId> {
+/// Returns the active sites of a name and of its renamed copy in an edited file, unless they are among the `skipped`.
+fn sites_of_successors(
+    edited: &State,
+    name: &SteeredName,
+    skipped: &BTreeSet<DnsName>,
+) -> BTreeSet<RegionId> {
     let names = [name.name.clone(), format!("new-{}", name.name).parse().unwrap()];
-    let names = names.iter().filter_map(|it| edited.config.names.get(it));
+    let names = names.iter().filter(|it| !skipped.contains(it));
+    let names = names.filter_map(|it| edited.config.names.get(it));
     names.filter_map(|it| edited.active_regions_of(it)).flatten().cloned().collect()
 }
 
@@ -91,7 +96,11 @@ impl Run {
                 stale.retain(|id| state.awaits_failback(&steered.pool, id));
             }
             let edit = world.edited.as_ref().filter(|_| matches!(event, Event::Edit(..)));
-            let meanwhile = edit.map(|it| sites_of_successors(it, steered)).unwrap_or_default();
+            let sites_without = |skipped: &BTreeSet<DnsName>| {
+                edit.map(|it| sites_of_successors(it, steered, skipped)).unwrap_or_default()
+            };
+            let meanwhile = sites_without(&BTreeSet::new());
+            let unannounced = sites_without(&world.accepted_switches);
             let is_accepted = edit.is_some() && world.accepted_switches.contains(name);
             let pool = edit.and_then(|it| it.config.pools.get(&steered.pool));
             // If only stale sites are left, an accepted `switches-site` finding readmits the new site.
@@ -106,7 +115,7 @@ impl Run {
             )?;
             check(meanwhile.is_disjoint(stale), "an edit returns a stale site")?;
             check(
-                is_accepted || meanwhile.iter().all(|id| id == old),
+                is_accepted || unannounced.iter().all(|id| id == old),
                 "an edit switches the site",
             )?;
             if old == new || is_accepted {
