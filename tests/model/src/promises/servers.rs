@@ -162,7 +162,11 @@ impl<'w> Truth<'w> {
         if ids.is_empty() || self.client != Client::Office || is_flattened {
             ids = name.public_pools().collect();
         }
+        // A query that no entry matches gets NODATA, and not the fallback.
         let mut found = Vec::new();
+        if ids.is_empty() {
+            return found;
+        }
         match policy.map(|it| &it.all_down) {
             Some(AllDown::Fallback(Fallback::Addresses(all))) => {
                 found.extend(all.iter().copied().map(Server::new))
