@@ -34,7 +34,8 @@ pub struct PoolView {
     /// Whether weights and ramps may pass traffic on to other pools.
     pub(super) passes_traffic_on: bool,
     pub(super) sheds_errors: bool,
-    /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up.
+    /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up,
+    /// and no nested name returns a working address.
     pub last_good: Option<Arc<Self>>,
     /// Whether only the chosen region serves clients.
     pub is_single_site: bool,
@@ -66,7 +67,9 @@ impl PoolView {
             true => state.endpoint_states(pool),
             false => pool.endpoints.iter().map(|it| rulings.grade(it).state).collect(),
         });
-        let last = if view.is_up() { None } else { state.last_good(pool) };
+        // A working address of a nested name, such as its fallback, is better than the last endpoints that failed.
+        let has_reserve = rulings.0.values().any(|ruling| ruling.whole.is_reserve);
+        let last = if view.is_up() || has_reserve { None } else { state.last_good(pool) };
         let last_good = last.map(|states| Arc::new(with_states(states)));
         Self { last_good, ..view }
     }

@@ -1,6 +1,7 @@
 //! Example clients that match the rules of a policy, for predictions that need no measured queries.
 
 use super::{ClientClass, Outlook, share_of};
+use crate::compile::pool_view::Kind;
 use geo::{Continent, Place, Prefix, Selector};
 use gslb_model::{Client, EndpointId, Filter, GeoRule, Region, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -223,6 +224,11 @@ impl Outlook {
             }
         }
         (shares, fallback)
+    }
+
+    /// Returns the fallback addresses of one kind that some client gets, even if the pools have no such records.
+    pub(in crate::compile) fn fallback_in_use(&self, kind: Kind) -> BTreeSet<IpAddr> {
+        self.sample_ranks().iter().flat_map(|class| self.answer(class, kind).addresses).collect()
     }
 
     /// Returns whether some client is steered to a region.

@@ -4,7 +4,9 @@ use super::{Facts, Role, Withdrawal};
 use crate::compile::Group;
 use crate::compile::candidates::candidate::Candidate;
 use crate::compile::candidates::evaluation::Evaluation;
+use crate::compile::pool::addresses::resolved_families;
 use crate::compile::pool::rulings::Grade;
+use crate::compile::pool_view::Kind;
 use crate::compile::prediction::Outlook;
 use crate::steer::{Avoidance, RegionStatus, TRIAL_PER_MILLE};
 use gslb_model::limits::NESTED_ALIASES_MAX;
@@ -46,7 +48,18 @@ impl<'s> Evaluation<'s, '_> {
 
         // The outlook shows which candidates the inner name's policy gives to some client.
         let outlook = Outlook::new(state, group, decided.lineup)?;
-        let (shares, fallback_addresses) = outlook.largest_shares();
+        let (shares, mut fallback_addresses) = outlook.largest_shares();
+        if !fallback_addresses.is_empty() {
+            // The fallback answers every record type of the name, also one that only its pools with `sources` have.
+            let pools = steered.pool_ids().filter_map(|id| state.config.pools.get(id));
+            let families = resolved_families(state, pools);
+            for (kind, is_answered) in [(Kind::V4, families.v4), (Kind::V6, families.v6)] {
+                if is_answered {
+                    fallback_addresses.extend(outlook.fallback_in_use(kind));
+                }
+            }
+        }
+
         let inner_name = InnerName::new(state, alias, &decided.candidates, flattens);
         let mut found = Vec::new();
         for candidate in &decided.candidates {
