@@ -198,7 +198,15 @@ impl Messenger {
         let (mut to, body): (Callee<'a>, Body) = (to.into(), body.into());
         to.branch = to.branch.or(Some(self.branch()));
         let Some(via) = self.links.relay_to(to.node).filter(|_| relay::may_relay(path)) else {
-            return self.call_directly(lane, method, path, to, body, ttl).await;
+            // A member that misses log entries answers from its own probes, so they must not wait for the timeout of
+            // a broken link. Raft sends them again, through the relay.
+            return tokio::select! {
+                biased;
+                response = self.call_directly(lane, method, path, to, body, ttl) => response,
+                () = self.links.wait_for_relay(to.node), if lane == Lane::Log => {
+                    Err(CallError::Broken("the direct link has failed".to_owned()))
+                }
+            };
         };
         let path = relay::path_to(to, lane, ttl, path);
         match self.call_directly(lane, method, &path, Callee { node: via, ..to }, body, ttl).await?

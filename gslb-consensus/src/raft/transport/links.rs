@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use super::client::Lane;
@@ -51,7 +52,11 @@ struct Link {
 }
 
 #[derive(Default)]
-pub(crate) struct Links(Mutex<BTreeMap<u64, Link>>);
+pub(crate) struct Links {
+    by_node: Mutex<BTreeMap<u64, Link>>,
+    /// Notified after each ping.
+    pinged: Notify,
+}
 
 impl Link {
     fn contact(&self) -> Contact {
@@ -67,7 +72,7 @@ impl Links {
     /// Returns the member that should carry requests to `node`, or `None` for the direct link. That member must have
     /// reached the node after the direct link failed, so requests to a dead node are not relayed.
     pub(super) fn relay_to(&self, node: u64) -> Option<u64> {
-        let links = self.0.lock();
+        let links = self.by_node.lock();
         let since = links.get(&node)?.unstable_since?;
         let relays = links.iter().filter(|(_, link)| {
             let is_recent =
@@ -77,10 +82,21 @@ impl Links {
         relays.min_by_key(|(_, link)| link.unstable_since.is_some()).map(|(id, _)| *id)
     }
 
+    /// Waits until a relay should carry the requests to `node`.
+    pub(super) async fn wait_for_relay(&self, node: u64) {
+        loop {
+            let pinged = self.pinged.notified();
+            if self.relay_to(node).is_some() {
+                return;
+            }
+            pinged.await;
+        }
+    }
+
     /// Returns whether the last ping has reached `node`, or a relay reaches it.
     pub(in crate::raft) fn reaches(&self, node: u64) -> bool {
         self.relay_to(node).is_some()
-            || self.0.lock().get(&node).is_some_and(|link| link.failures == 0)
+            || self.by_node.lock().get(&node).is_some_and(|link| link.failures == 0)
     }
 
     /// Returns whether `node` has stopped responding to pings, and no relay reaches it.
@@ -89,13 +105,13 @@ impl Links {
     }
 
     pub(super) fn has_failed(&self, node: u64) -> bool {
-        self.0.lock().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
+        self.by_node.lock().get(&node).is_some_and(|link| link.failures >= FAILURES_MIN)
     }
 
     /// Returns for how long `node` has had no contact with this member (`own_id`), or with any member that it reaches.
     /// Both directions count, because a node that only receives requests cannot update its votes.
     pub(in crate::raft) fn silence(&self, own_id: u64, node: u64) -> Duration {
-        let links = self.0.lock();
+        let links = self.by_node.lock();
         let Some(direct) = links.get(&node) else { return Duration::ZERO };
         let reached = || links.iter().filter(|(_, link)| link.failures < FAILURES_MIN);
         let inbound =
@@ -112,14 +128,14 @@ impl Links {
 
     /// Encodes the response to a ping.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let links = self.0.lock();
+        let links = self.by_node.lock();
         let listed = links.iter().filter(|(_, link)| link.theirs.is_some());
         postcard::to_stdvec(&Contacts::from_iter(listed.map(|(id, link)| (*id, link.contact()))))
             .unwrap_or_default()
     }
 
     fn record(&self, node: u64, sent: Instant, response: Option<(StatusCode, &[u8])>) {
-        let mut links = self.0.lock();
+        let mut links = self.by_node.lock();
         let new = Link {
             reached_at: sent,
             failures: 0,
@@ -171,7 +187,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
     loop {
         let members = Arc::clone(&core.view.state().nodes);
         core.learn_addresses(&core.view.state());
-        messenger.links.0.lock().retain(|id, _| members.contains_key(id));
+        messenger.links.by_node.lock().retain(|id, _| members.contains_key(id));
         let ping = async |id: u64| {
             let sent = Instant::now();
             let response = messenger
@@ -189,6 +205,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
                 sent,
                 response.as_ref().ok().map(|(status, body)| (*status, &**body)),
             );
+            messenger.links.pinged.notify_waiters();
         };
         let pings =
             join_all(members.keys().copied().filter(|id| *id != core.identity.node_id).map(ping));
