@@ -17,7 +17,7 @@ use background::SteeringSettings;
 use gslb_api::{LossSummary, LossUnknown, RegionLossReply};
 use gslb_clock as clock;
 use gslb_data_path::demand::region_loss::{LossInputs, WeekLoads, forecast_losses};
-use gslb_model::RegionId;
+use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -41,18 +41,27 @@ struct Forecast {
     started: Instant,
     settings: SteeringSettings,
     live_regions: BTreeSet<RegionId>,
+    replaceable_leaders: BTreeSet<PoolId>,
     inputs: LossInputs,
     reply: Arc<RegionLossReply>,
 }
 
 impl Forecast {
     fn new(state: &State, inputs: LossInputs, started: Instant) -> Self {
-        let (settings, reply) = (SteeringSettings::new(state), forecast_losses(state, &inputs));
-        Self { started, settings, live_regions: live_regions(state), inputs, reply: reply.into() }
+        Self {
+            started,
+            settings: SteeringSettings::new(state),
+            live_regions: live_regions(state),
+            replaceable_leaders: replaceable_leaders(state),
+            reply: forecast_losses(state, &inputs).into(),
+            inputs,
+        }
     }
 
     fn applies_to(&self, state: &State) -> bool {
-        self.settings.are_those_of(state) && self.live_regions == live_regions(state)
+        self.settings.are_those_of(state)
+            && self.live_regions == live_regions(state)
+            && self.replaceable_leaders == replaceable_leaders(state)
     }
 }
 
@@ -67,6 +76,20 @@ fn live_regions(state: &State) -> BTreeSet<RegionId> {
         }
     }
     live
+}
+
+/// Returns the pools with an elected leader that a standby in another region can replace. The standbys of a new election
+/// count as up only after their first probes, which end later than the first forecast for that configuration.
+fn replaceable_leaders(state: &State) -> BTreeSet<PoolId> {
+    let mut pools = BTreeSet::new();
+    for pool in state.config.pools.values().filter(|pool| pool.expects_one()) {
+        let Some(leader) = state.leader(pool) else { continue };
+        let mut standbys = pool.endpoints.iter().filter(|endpoint| state.can_lead(endpoint));
+        if standbys.any(|standby| standby.physical_region() != leader.physical_region()) {
+            pools.insert(pool.id.clone());
+        }
+    }
+    pools
 }
 
 /// The reason why a node has no usable forecast.
@@ -84,8 +107,9 @@ impl Capacity {
         (!state.config.names.is_empty()).then(|| self.loss_reply(state).summary.clone())
     }
 
-    /// Returns the latest forecast, unless an operator has changed the steering since, or a region has failed or
-    /// recovered. Single endpoints change too often in a large cluster to discard the forecast.
+    /// Returns the latest forecast, unless an operator has changed the steering since, a region has failed or
+    /// recovered, or a leader has gained or lost its only possible successor. Single endpoints change too often in a
+    /// large cluster to discard the forecast.
     fn loss_reply(&self, state: &State) -> Arc<RegionLossReply> {
         let Unavailable { reason, cause } = match self.latest_forecast() {
             Ok(latest) if latest.applies_to(state) => return Arc::clone(&latest.reply),
@@ -148,5 +172,30 @@ mod tests {
         assert_eq!(reason(&failed), Some(LossUnknown::Pending));
         publish(AGE_MAX + Duration::from_secs(1));
         assert_eq!(reason(&state), Some(LossUnknown::Stale));
+    }
+
+    #[test]
+    fn first_standby_of_a_leader_outdates_the_forecast() {
+        let mut file = TrafficFile::extending(traffic_file());
+        file.monitor("tcp", "tcp").port(80);
+        file.pool("probed").monitor("tcp");
+        file.endpoint("probed-1", "iad").address("192.0.2.12");
+        file.monitor("http", "http");
+        file.pool("elected").monitor("http").string("expect", "one");
+        file.endpoint("leader", "fra").address("192.0.2.13");
+        file.endpoint("standby", "iad").address("192.0.2.14");
+        let mut state = declared(&file.finish());
+        let set_standby = |state: &mut State, up| {
+            let health = Arc::make_mut(&mut state.health);
+            health.agreed.insert("standby".parse().unwrap(), Health::new(up, 1));
+        };
+        set_standby(&mut state, false);
+        state.assume_leaders(None);
+
+        let forecast = Forecast::new(&state, LossInputs::default(), Instant::now());
+        assert!(forecast.applies_to(&state));
+        set_standby(&mut state, true);
+        assert_eq!(forecast.live_regions, live_regions(&state));
+        assert!(!forecast.applies_to(&state));
     }
 }
