@@ -185,6 +185,7 @@ generations! {
         RenewedLeaders: "With `expect = \"one\"`, a leader that no node can probe any longer yields to a server that passes.",
         FirstLeaders: "The probes before an apply also choose the leader of a pool with `expect = \"one\"`.",
         LeadersInCopies: "Secondary servers follow the leader of a pool with `expect = \"one\"`.",
+        StandbyTransitions: "A health transition states that an endpoint is up only as a standby.",
     ]
 }
 

@@ -1,6 +1,6 @@
 //! The latest health transitions, each with its reason.
 
-use super::{Degradation, Vote};
+use super::{CheckOutcome, Degradation, Vote};
 use crate::audit::push_newest;
 use crate::formats::optional;
 use crate::sites::Unprobed;
@@ -106,7 +106,7 @@ impl State {
         let reason = if self.is_unprobed(endpoint, monitor) {
             Unprobed::reason(monitor)
         } else if !contradicts_votes && let Some(vote) = explaining_vote(&votes, up, degraded) {
-            vote.reason.clone()
+            self.transition_reason(endpoint, vote)
         } else {
             worded!(self.generation, "{BRAKE_REASON}", "{OLD_BRAKE_REASON}")
         };
@@ -122,6 +122,18 @@ impl State {
         };
         Arc::make_mut(&mut self.health_transitions).add(transition);
     }
+
+    /// Returns the reason of a vote, with a note for a standby, which is up although its reply fails the check.
+    fn transition_reason(&self, endpoint: &EndpointId, vote: &Vote) -> String {
+        let is_standby =
+            vote.up && self.outcome_if_up(endpoint, vote.degraded) == CheckOutcome::Standby;
+        if is_standby && self.has(Feature::StandbyTransitions) {
+            format!("standby, {}", vote.reason)
+        } else {
+            vote.reason.clone()
+        }
+    }
+
     /// Records the failures and recoveries among `touched` that leave the committed health unchanged because of the
     /// mass-failure brake. Records nothing before format generation 15, because older members would diverge.
     pub(super) fn record_held_transitions(&mut self, touched: &BTreeSet<EndpointId>) {
@@ -195,6 +207,25 @@ mod tests {
             assert_eq!(history(&bench, "fra-1"), ["up", "down", "held"]);
             assert_eq!(history(&bench, "sin-1"), ["up"]);
         }
+    }
+
+    #[test]
+    fn reason_marks_a_standby_in_the_newest_generation() {
+        let reason = |generation, degraded| {
+            let vote = Vote {
+                up: true,
+                since_ms: 0,
+                reason: "HTTP 503".to_owned(),
+                is_confirmed: false,
+                is_old: false,
+                degraded,
+            };
+            let state = State { generation, ..State::default() };
+            state.transition_reason(&"db".parse().unwrap(), &vote)
+        };
+        assert_eq!(reason(Generation::NEWEST, Some(Degradation::Standby)), "standby, HTTP 503");
+        assert_eq!(reason(Generation::NEWEST, None), "HTTP 503");
+        assert_eq!(reason(Generation::FIFTEENTH, Some(Degradation::Standby)), "HTTP 503");
     }
 
     #[test]

@@ -112,7 +112,10 @@ impl Events {
         }
         let (read, limit) = (self.read.params(), self.limit.map_or(DEFAULT_LIMIT, usize::from));
         let mut last = observe(&client, &read, None, CHANGES_MAX, REQUEST_TIMEOUT).await?;
-        let mut leaders = new_leaders(&client, None).await;
+        let mut leaders = new_leaders(&client, None).await.unwrap_or_else(|error| {
+            output.cut_note(&omitted_leaders(&error));
+            BTreeSet::new()
+        });
         last.events.extend(leaders.iter().cloned());
         let past = last.events.iter().rev().take(limit).collect::<Vec<_>>();
         if limit > 0 && last.events.len() > limit {
@@ -141,7 +144,7 @@ impl Events {
                 }
                 Err(error) => return Err(error),
             };
-            let recent = new_leaders(&client, Some(FOLLOWED_PERIOD)).await;
+            let recent = new_leaders(&client, Some(FOLLOWED_PERIOD)).await.unwrap_or_default();
             now.events.extend(recent.difference(&leaders).cloned());
             leaders.extend(recent);
             let new = now.warnings.iter().filter(|(key, _)| !last.warnings.contains_key(*key));
@@ -154,19 +157,29 @@ impl Events {
 
 /// Fetches the new leaders of pools from the stored history. `since` is the start of the period, by default 30 days ago.
 ///
-/// Returns no events if the request fails. Observers and older nodes refuse it, but do have the other events.
-async fn new_leaders(client: &Client, since: Option<&str>) -> BTreeSet<Event> {
+/// Observers and older nodes refuse the request, but do have the other events.
+async fn new_leaders(client: &Client, since: Option<&str>) -> Result<BTreeSet<Event>> {
     let params =
         PeriodParams { since: since.map(str::to_owned), leaders: true, ..PeriodParams::default() };
-    let reply: EventsReply =
-        client.call_within(ListEvents, &params, LEADERS_TIMEOUT).await.unwrap_or_default();
+    let reply: EventsReply = client.call_within(ListEvents, &params, LEADERS_TIMEOUT).await?;
     let events = reply.events.into_iter().map(|event| Event {
         at_ms: event.at_ms,
         kind: Kind::Change,
         what: event.what,
         detail: event.detail,
     });
-    events.collect()
+    Ok(events.collect())
+}
+
+/// Returns the note for a list without the new leaders, which would otherwise look as if no leader had changed.
+fn omitted_leaders(error: &CtlError) -> String {
+    let cause = match error {
+        CtlError::Refused { status: 400, .. } => {
+            "observers and older nodes do not list them".to_owned()
+        }
+        other => other.to_string(),
+    };
+    format!("new leaders of pools are omitted: {cause}")
 }
 
 /// Fetches the status, all stored health transitions and the latest `changes` audit records.
