@@ -15,10 +15,16 @@ use gslb_node::probe::{
 };
 use gslb_serve::Publication;
 use gslb_state::{ServedState, State};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+
+/// The time for which a replica stays unreachable after the repair of a link. A returning node thus commits its failure
+/// of the replica, and is outvoted while it still answers from its own results.
+const REPLICA_DELAY_MS: u64 = 10_000;
 
 pub(super) async fn run(lab: Arc<Lab>, id: u64, site: Site) {
     lab.nodes[&id].while_running(|cluster| tasks(&lab, id, site, cluster)).await;
@@ -58,19 +64,36 @@ fn references(lab: &Arc<Lab>, site: Site) -> ReferenceCheck {
 
 fn checker(lab: &Arc<Lab>, from: Site) -> Checker {
     let lab = Arc::clone(lab);
+    let repaired_ms = Mutex::new(BTreeMap::new());
     Arc::new(move |target| {
-        let to = if target.endpoint.as_str().ends_with("fra") { Site::Fra } else { Site::Iad };
+        let (role, site) = target.endpoint.as_str().split_once('-').unwrap();
+        let to = Site::from_str(site, false).unwrap();
+        let is_replica = role == "replica";
         let hangs = lab.has(Fault::Hangs(to));
-        let (is_cut, is_down) = (
-            lab.has(Fault::Link(from, to)) || lab.has(Fault::Link(to, from)),
-            lab.has(Fault::Server(to)),
-        );
+        let is_down = lab.has(Fault::Server(to));
+
+        let mut is_cut = lab.has(Fault::Link(from, to)) || lab.has(Fault::Link(to, from));
+        if is_replica {
+            let now_ms = lab.journal.ms();
+            let mut repaired_ms = repaired_ms.lock();
+            if is_cut {
+                repaired_ms.insert(to, now_ms + REPLICA_DELAY_MS);
+            }
+            is_cut = repaired_ms.get(&to).is_some_and(|at_ms| now_ms < *at_ms);
+        }
+
         Box::pin(async move {
             if is_cut || hangs {
                 pending::<()>().await;
             }
             let refused = Failure { reason: "refused".to_owned(), evidence: Evidence::Refusal };
-            if is_down { Err(refused) } else { Ok(Passed::with_reason("answers")) }
+            if is_down {
+                Err(refused)
+            } else if is_replica {
+                Err(Failure { reason: "HTTP 503".to_owned(), evidence: Evidence::ServerError })
+            } else {
+                Ok(Passed::with_reason("answers"))
+            }
         })
     })
 }
@@ -87,6 +110,7 @@ async fn record_answers(lab: &Lab, id: u64, cluster: &Cluster) {
             "the pools of app use different sites"
         );
         let published = compile(&state);
+        check_leader(id, &state, &published);
         let answers =
             Answers { db: site_of(&published, "\x02db"), www: site_of(&published, "\x03www") };
         if last.replace(answers) != Some(answers) {
@@ -111,14 +135,32 @@ async fn record_answers(lab: &Lab, id: u64, cluster: &Cluster) {
     }
 }
 
+/// Checks that a node answers with no replica, and does not count one as a candidate for the writers either.
+fn check_leader(id: u64, state: &State, published: &Published) {
+    for endpoint in state.passing_as_leader(&state.config.pools["elected"]) {
+        assert_eq!(endpoint.id.as_str(), "leader-fra", "a replica passes on node {id}");
+    }
+
+    // The answer has no region until the first leader is elected.
+    for (region, _) in shares_of(published, "\x07elected") {
+        if let Some(region) = published.regions.get(usize::from(region)) {
+            assert_eq!(&**region, "fra", "node {id} answers with a replica");
+        }
+    }
+}
+
 fn compile(state: &State) -> Published {
     let state = ServedState::without_additions(state.clone());
     Compiler::new(1).compile(&state, &Arc::new(PlaceTable::empty())).unwrap()
 }
 
-fn site_of(published: &Published, label: &str) -> Site {
+fn shares_of(published: &Published, label: &str) -> Vec<(u16, f64)> {
     let key = Steered::key_of(format!("{label}\x04shop\x07example\0").as_bytes());
-    let shares = published.steered.iter().find(|name| name.key == key).unwrap().table.shares(0);
+    published.steered.iter().find(|name| name.key == key).unwrap().table.shares(0)
+}
+
+fn site_of(published: &Published, label: &str) -> Site {
+    let shares = shares_of(published, label);
     assert_eq!(shares.len(), 1, "{label} has several regions");
     Site::from_str(&published.regions[usize::from(shares[0].0)], false).unwrap()
 }

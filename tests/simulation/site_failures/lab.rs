@@ -146,7 +146,7 @@ fn config(cell: Cell, path: &str) -> Config {
     let head = format!(
         r#"
         zones = [{{ name = "shop.example", records = "@ 60 SOA ns h 1 7200 900 86400 60\n@ 60 NS ns\nns 60 A 192.0.2.1" }}]
-        regions = [{{ id = "fra", uplink = "fra" }}, {{ id = "iad", uplink = "iad" }}]
+        regions = [{{ id = "fra", uplink = "fra" }}, {{ id = "iad", uplink = "iad" }}, {{ id = "lon" }}]
         [[monitors]]
         id = "http"
         kind = "http"
@@ -161,6 +161,18 @@ fn config(cell: Cell, path: &str) -> Config {
             {{ id = "office-fra", region = "fra", address = "10.0.0.1" }},
             {{ id = "office-iad", region = "iad", address = "10.0.0.2" }},
         ]
+        [[pools]]
+        id = "elected"
+        monitor = "http"
+        expect = "one"
+        endpoints = [
+            {{ id = "leader-fra", region = "fra", address = "192.0.2.82" }},
+            {{ id = "replica-iad", region = "iad", address = "198.51.100.82" }},
+            {{ id = "replica-lon", region = "lon", address = "203.0.113.82" }},
+        ]
+        [[names]]
+        name = "elected.shop.example"
+        pool = "elected"
         [[names]]
         name = "app.shop.example"
         pools = [{{ pool = "db" }}, {{ pool = "office", sources = ["10.0.0.0/8"] }}]

@@ -7,6 +7,7 @@
 //! ```
 //!
 //! The active site is fra, and the standby is iad. The name `db` has manual failback, and `www` has automatic failback.
+//! The leader of `elected` is always in fra, so no node may ever answer with one of its replicas.
 //! The simulation has no API, so it checks the facts that `status` reports. End-to-end tests check the texts.
 
 mod checks;
