@@ -41,6 +41,7 @@ mod leader;
 mod members;
 pub mod node;
 mod outbound;
+mod outcomes;
 pub mod probe;
 mod probe_first;
 pub mod query_log;

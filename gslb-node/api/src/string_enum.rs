@@ -142,6 +142,12 @@ mod tests {
             "failed_probes, slow_probes, failed_requests, cooldown, no_verdict",
         );
         assert_released(crate::IncidentCause::KNOWN, "site, app, pool");
+        assert_released(crate::OutcomeState::KNOWN, "harmed, moved, well");
+        assert_released(
+            crate::OutcomeCause::KNOWN,
+            "servfail, no_address, failing_endpoints, no_leader, fallback, failing_requests, failure, \
+             degradation, load, failback, slow_start, override, drill, weight",
+        );
         assert_released(
             crate::PastEventKind::KNOWN,
             "down, up, answers, incident, resolved, change, drill, unknown",

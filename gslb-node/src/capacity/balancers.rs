@@ -80,6 +80,29 @@ impl Capacity {
         if has_balancer_monitor(state) { self.cluster_probes().await } else { Arc::default() }
     }
 
+    /// Returns at least one result for each load balancer that is up. All nodes read the same counters, so the other
+    /// nodes are polled only if this one cannot read a load balancer.
+    pub(crate) async fn balancer_counters(&self, state: &State) -> Arc<Vec<ProbeResult>> {
+        if !has_balancer_monitor(state) {
+            return Arc::default();
+        }
+        let loads = self.probes.measures.loads();
+        if !working_balancers(state).iter().all(|balancer| loads.contains_key(balancer)) {
+            return self.cluster_probes().await;
+        }
+
+        let node = self.context.node_id();
+        let results = loads.into_iter().map(|((endpoint, monitor), load)| ProbeResult {
+            node,
+            endpoint,
+            monitor,
+            is_down: false,
+            servers_up: None,
+            load: Some(load),
+        });
+        Arc::new(results.collect())
+    }
+
     /// Returns the load of each region's load balancers. Omits a region if the load of one of its balancers is unknown.
     /// Balancers that are down are ignored.
     pub(crate) async fn balancer_loads(&self, state: &State) -> RegionLoads {
@@ -90,6 +113,21 @@ impl Capacity {
 /// Returns whether any monitor checks load balancers.
 fn has_balancer_monitor(state: &State) -> bool {
     state.config.monitors.values().any(|monitor| matches!(monitor.check, Check::Balancer(_)))
+}
+
+/// Returns the endpoints that are up, each with a monitor that reads its load balancer.
+fn working_balancers(state: &State) -> Vec<(EndpointId, MonitorId)> {
+    let config = &state.config;
+    let mut balancers = Vec::new();
+    for (pool, endpoint) in config.endpoints() {
+        let Some(monitor) = config.monitor_of(pool, endpoint) else { continue };
+        for leaf in config.leaves(monitor) {
+            if matches!(leaf.check, Check::Balancer(_)) && state.health.is_up(&endpoint.id) {
+                balancers.push((endpoint.id.clone(), leaf.id.clone()));
+            }
+        }
+    }
+    balancers
 }
 
 /// Groups the results of all nodes by load balancer, which is identified by its region, monitor and target.

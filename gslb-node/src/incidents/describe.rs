@@ -1,9 +1,10 @@
 //! Describes an incident for people and for the API.
 
-use super::grouping::{Failure, Incident};
+use super::grouping::{Failure, FailureKind, Incident};
 use crate::context::text::{first_and_more, format_list, without_dot};
+use crate::outcomes::effect::Effect;
 use aws_lc_rs::digest::{SHA256, digest};
-use gslb_api::{AnswerState, IncidentCause, IncidentLine};
+use gslb_api::{IncidentCause, IncidentLine};
 use gslb_model::digest::hex;
 use gslb_state::LeaderProblem;
 use gslb_state::webhooks::Cause;
@@ -11,17 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of names that an incident lists.
 const NAMES_MAX: usize = 20;
-
-/// Returns the words for what clients get.
-pub(super) fn describe_answer(answer: &AnswerState) -> &'static str {
-    match answer {
-        AnswerState::Servfail => "SERVFAIL",
-        AnswerState::Nodata => "no address",
-        AnswerState::Failing => "failing endpoints",
-        AnswerState::Fallback => "the fallback",
-        _ => "working endpoints",
-    }
-}
 
 impl Incident {
     /// Returns the ID. All nodes derive the same ID for a new incident, from its oldest failure.
@@ -50,30 +40,63 @@ impl Incident {
     }
 
     pub(crate) fn title(&self) -> String {
-        let degraded = self
-            .continents()
-            .map_or_else(|| "is degraded".to_owned(), |it| format!("is unreachable from {it}"));
-        let (is_down, fails) =
-            if self.is_only_degraded { (&*degraded, &*degraded) } else { ("is down", "fails") };
-        match (&self.cause, self.extent) {
-            (Cause::Site(site), (_, 1)) => format!("{site} {is_down}"),
-            (Cause::Site(site), (failed, all)) if failed == all => {
-                format!("{site} {is_down} for all {all} applications")
-            }
-            (Cause::Site(site), (failed, all)) => {
-                format!("{site} {fails} for {failed} of {all} applications")
-            }
-            (application, _) => {
-                let sites = sorted(self.failures.iter().filter_map(Failure::failed_site));
-                let mut problems = Vec::new();
-                if !sites.is_empty() {
-                    problems.push(format!("{fails} in {}", format_list(&sites, "and", "sites")));
-                }
-                problems.extend(self.describe_elections(LeaderProblem::NoLeader));
-                problems.extend(self.describe_elections(LeaderProblem::SeveralLeaders));
-                format!("{application} {}", problems.join(", and "))
-            }
+        let Cause::Site(site) = &self.cause else {
+            return format!("{} {}", self.cause, self.problems_of_application().join(", and "));
+        };
+
+        // A drained site has been down since before its drain.
+        let is_down = self
+            .failures
+            .iter()
+            .any(|failure| matches!(failure.kind, FailureKind::Down | FailureKind::Drained));
+        let (whole, partial) = if is_down {
+            ("is down".to_owned(), "fails".to_owned())
+        } else if self.is_only_degraded {
+            (self.describe_degradation(), self.describe_degradation())
+        } else {
+            ("fails requests".to_owned(), "fails requests".to_owned())
+        };
+        match self.extent {
+            (_, 1) => format!("{site} {whole}"),
+            (failed, all) if failed == all => format!("{site} {whole} for all {all} applications"),
+            (failed, all) => format!("{site} {partial} for {failed} of {all} applications"),
         }
+    }
+
+    fn describe_degradation(&self) -> String {
+        match self.continents() {
+            Some(continents) => format!("is unreachable from {continents}"),
+            None => "is degraded".to_owned(),
+        }
+    }
+
+    /// Returns the parts of the title of an application's incident.
+    fn problems_of_application(&self) -> Vec<String> {
+        let (requests, others): (Vec<&Failure>, Vec<&Failure>) =
+            self.failures.iter().partition(|failure| failure.kind == FailureKind::Requests);
+        let failing_requests = sorted(requests.iter().map(|failure| &failure.site));
+        let mut failed = sorted(others.iter().filter_map(|failure| failure.failed_site()));
+        failed.retain(|site| !failing_requests.contains(site));
+
+        let mut problems = Vec::new();
+        if !failed.is_empty() {
+            let verb = if self.is_only_degraded {
+                self.describe_degradation()
+            } else {
+                "fails".to_owned()
+            };
+            problems.push(format!("{verb} in {}", format_list(&failed, "and", "sites")));
+        }
+        if !failing_requests.is_empty() {
+            let sites = format_list(&failing_requests, "and", "sites");
+            problems.push(format!("fails requests in {sites}"));
+        }
+        problems.extend(self.describe_elections(LeaderProblem::NoLeader));
+        problems.extend(self.describe_elections(LeaderProblem::SeveralLeaders));
+        if others.iter().any(|failure| failure.kind == FailureKind::Answers) {
+            problems.push("cannot serve all clients".to_owned());
+        }
+        problems
     }
 
     /// Returns the words of the title for the pools that have `problem`, or `None` if there are no such pools.
@@ -100,21 +123,20 @@ impl Incident {
     /// Like [`Self::line`], but leaves out the errors that the warnings below the incident describe.
     pub(crate) fn line_above(&self, warnings: &[&str]) -> IncidentLine {
         let (title, effect) = (self.title(), self.effect());
-        // A name can have several failures, and counts once with its worst answer.
-        let mut ranks = BTreeMap::new();
-        for (name, answer) in self.answers() {
-            let rank = ranks.entry(name).or_insert(AnswerState::Degraded.rank());
-            *rank = answer.rank().min(*rank);
+        // A name can have several failures, and counts once with its worst effect.
+        let mut effects = BTreeMap::new();
+        for (name, own) in self.effects() {
+            let worst = effects.entry(name).or_insert(Effect::Served);
+            *worst = (*own).min(*worst);
         }
-        let names = BTreeSet::from_iter(ranks.into_iter().map(|(name, rank)| (rank, name)));
-        let worst = names.iter().filter(|(rank, _)| *rank == effect.rank());
+        let names = BTreeSet::from_iter(effects.into_iter().map(|(name, own)| (own, name)));
+        let worst = names.iter().filter(|(own, _)| *own == effect);
         let clients = match first_and_more(worst.map(|(_, name)| without_dot(name))) {
             _ if names.is_empty() => String::new(),
-
             names if let Some(from) = self.continents() => {
-                format!("; clients of {names} in {from} get {}", describe_answer(&effect))
+                format!("; clients of {names} in {from} get {}", effect.describe())
             }
-            names => format!("; clients of {names} get {}", describe_answer(&effect)),
+            names => format!("; clients of {names} get {}", effect.describe()),
         };
         // The oldest error of each kind is inserted last, and so replaces the others.
         let errors = self.failures.iter().rev().filter(|it| !it.error.is_empty());
@@ -143,7 +165,8 @@ impl Incident {
             text: format!("{title}{error}{clients}"),
             detail: format!("{}{error}", clients.trim_start_matches("; ")).trim_start().to_owned(),
             title,
-            effect,
+            effect: effect.answer(),
+            harm: effect.harm(),
             since_ms: self.since_ms().unwrap_or(0),
             regions: sorted(self.failures.iter().filter_map(Failure::failed_site)),
             apps: sorted(apps),

@@ -2,13 +2,17 @@
 //!
 //! A site is the cause if it fails for most of its applications. It is also the cause if it fails for two applications
 //! that work elsewhere, because probes find the failures of a lost site one after another. Any other failure belongs to
-//! its application, which is an app or a pool of the main file. So does a failed election, which has no site.
+//! its application, which is an app or a pool of the main file. So does a failure that has no site, such as a
+//! failed election.
 
-use super::conditions::{
-    Condition, Conditions, conditions_with_pools, failed_regions, is_failing, taken_out_since,
-};
+use super::harm::{request_failures, unexplained_failures};
 use super::leaders::{election_failure, unclear_pools};
-use crate::health::degraded::{self, ailing_pools};
+use crate::health::degraded;
+use crate::outcomes::Evidence;
+use crate::outcomes::conditions::{
+    Condition, Conditions, failed_regions, is_failing, taken_out_since,
+};
+use crate::outcomes::effect::Effect;
 use geo::Continent;
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Group, Reason};
@@ -28,7 +32,11 @@ pub(super) enum FailureKind {
     Drained,
     /// The endpoints still work, but so badly that their clients have moved.
     Degraded,
+    /// The endpoints pass their checks, but so many requests fail there that a name is harmed.
+    Requests,
     Down,
+    /// Clients get no working endpoint although no region has failed, for example because of overrides.
+    Answers,
     /// The pool has no leader, or several.
     Election(LeaderProblem),
 }
@@ -38,7 +46,7 @@ pub(super) enum FailureKind {
 pub(crate) struct Failure {
     pub(crate) since_ms: u64,
     pub(crate) pool: PoolId,
-    /// For an election, this is only the site of the pool's first endpoint. See [`Self::failed_site`].
+    /// For an election or for `Answers`, this is only the site of the pool's first endpoint. See [`Self::failed_site`].
     pub(crate) site: RegionId,
     /// The region in which the pool declares the endpoint or alias.
     pub(super) region: RegionId,
@@ -53,8 +61,8 @@ pub(crate) struct Failure {
     pub(super) error: String,
     /// Whether the application also has an incident of its own, which then accounts for its clients.
     pub(super) is_secondary: bool,
-    /// The names that use the pool, each with the worst answer to which this failure contributes.
-    pub(super) names: Arc<[(DnsName, AnswerState)]>,
+    /// The names that use the pool, each with the worst effect to which this failure contributes.
+    pub(super) names: Arc<[(DnsName, Effect)]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,19 +84,29 @@ impl Failure {
     /// Returns a key that is equal for errors of one kind, and sorts outages first.
     pub(super) fn error_kind(&self) -> impl Ord {
         let degradation = (self.kind == FailureKind::Degraded).then_some(self.degradation);
-        (degradation, self.leader_problem())
+        (self.kind == FailureKind::Requests, degradation, self.leader_problem())
     }
 
     pub(super) fn leader_problem(&self) -> Option<LeaderProblem> {
         match self.kind {
             FailureKind::Election(problem) => Some(problem),
-            FailureKind::Drained | FailureKind::Degraded | FailureKind::Down => None,
+            FailureKind::Drained
+            | FailureKind::Degraded
+            | FailureKind::Requests
+            | FailureKind::Down
+            | FailureKind::Answers => None,
         }
     }
 
-    /// Returns the site at which the pool fails, or `None` if its election has failed.
+    /// Returns the site at which the pool fails, or `None` if the failure concerns the whole pool.
     pub(super) fn failed_site(&self) -> Option<&RegionId> {
-        self.leader_problem().is_none().then_some(&self.site)
+        let is_of_pool = matches!(self.kind, FailureKind::Election(_) | FailureKind::Answers);
+        (!is_of_pool).then_some(&self.site)
+    }
+
+    /// Returns the names that this failure harms.
+    pub(super) fn harmed_names(&self) -> impl Iterator<Item = &DnsName> {
+        self.names.iter().filter(|(_, effect)| effect.is_harm()).map(|(name, _)| name)
     }
 
     /// Returns whether the endpoints are slower than the nodes have learned, or have occasional errors.
@@ -117,6 +135,15 @@ impl Incident {
 
     pub(super) fn has_undone_move(&self) -> bool {
         self.failures.iter().any(Failure::has_undone_move)
+    }
+
+    pub(crate) fn has_failed_election(&self) -> bool {
+        self.failures.iter().any(|failure| failure.leader_problem().is_some())
+    }
+
+    /// Returns whether this incident reports harm to the clients of a name.
+    pub(crate) fn harms(&self, name: &DnsName) -> bool {
+        self.effects().any(|(affected, effect)| affected == name && effect.is_harm())
     }
 
     pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {
@@ -148,15 +175,15 @@ impl Incident {
         self.is_of_site() && self.extent.0 * 2 > self.extent.1
     }
 
-    /// Returns the affected names with their worst answers, except for those of secondary failures.
-    pub(super) fn answers(&self) -> impl Iterator<Item = &(DnsName, AnswerState)> {
-        self.failures.iter().filter(|it| !it.is_secondary).flat_map(|it| it.names.iter())
+    /// Returns the affected names with their worst effects, except for those of secondary failures.
+    pub(super) fn effects(&self) -> impl Iterator<Item = &(DnsName, Effect)> {
+        let primary = self.failures.iter().filter(|failure| !failure.is_secondary);
+        primary.flat_map(|failure| failure.names.iter())
     }
 
-    /// Returns the worst answer that clients get because of this incident.
-    pub(super) fn effect(&self) -> AnswerState {
-        let answers = self.answers().map(|(_, answer)| answer).filter(|it| !it.is_healthy());
-        answers.min_by_key(|answer| answer.rank()).cloned().unwrap_or(AnswerState::Degraded)
+    /// Returns the worst effect that this incident has on clients.
+    pub(crate) fn effect(&self) -> Effect {
+        self.effects().map(|(_, effect)| *effect).min().unwrap_or(Effect::Served)
     }
 }
 
@@ -191,31 +218,6 @@ pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
     move |failure| all.contains(&(&failure.pool, failure.failed_site()))
 }
 
-/// Returns the incidents of a state, with the worst effect on clients first. `now_ms` is in cluster time.
-pub(crate) fn current(
-    state: &ServedState,
-    checks: &Checks,
-    now_ms: u64,
-    is_known: IsKnown<'_>,
-) -> Vec<Incident> {
-    let failed = failed_pools(state, checks);
-    let ailing = ailing_pools(state).map(|pool| &pool.id);
-    let unclear = unclear_pools(state, now_ms);
-    let pools = failed.iter().copied().chain(ailing).chain(unclear).cloned().collect();
-    group(state, checks, &failed, &conditions_with_pools(state, checks, pools), now_ms, is_known)
-}
-
-/// Like [`current`], but uses the known conditions of all names.
-pub(super) fn with_conditions(
-    state: &ServedState,
-    checks: &Checks,
-    all: &Conditions,
-    now_ms: u64,
-    is_known: IsKnown<'_>,
-) -> Vec<Incident> {
-    group(state, checks, &failed_pools(state, checks), all, now_ms, is_known)
-}
-
 /// Returns the pools with a failed region, except for standbys that no client needs.
 fn failed_pools<'s>(state: &'s ServedState, checks: &Checks) -> BTreeSet<&'s PoolId> {
     let failing = checks.failing().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
@@ -234,71 +236,111 @@ pub(super) fn application(state: &State, pool: &PoolId) -> Cause {
         .map_or_else(|| Cause::Pool(pool.clone()), |app| Cause::App(app.clone()))
 }
 
-fn group(
-    state: &State,
-    checks: &Checks,
-    failed: &BTreeSet<&PoolId>,
+/// Returns the incidents, with the worst effect on clients first. `conditions` must have at least the
+/// [troubled](Evidence::troubled_conditions) names. Every harmed name is in an incident that reports the harm.
+pub(crate) fn group(
+    evidence: Evidence<'_>,
     conditions: &Conditions,
-    now_ms: u64,
     is_known: IsKnown<'_>,
 ) -> Vec<Incident> {
-    let abandoned = BTreeSet::from_iter(conditions.values().flat_map(|it| &it.abandoned));
-    let degraded = abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
-    let unclear = unclear_pools(state, now_ms);
-    let failed = BTreeSet::from_iter(failed.iter().copied().chain(degraded).chain(unclear));
-    let mut names: BTreeMap<&PoolId, Vec<_>> = BTreeMap::new();
-    for (name, condition) in conditions.iter().take_while(|_| !failed.is_empty()) {
-        let nested = condition.nested.iter().filter_map(|it| conditions.get(it));
+    let state = evidence.state;
+    let mut failures = failures_of_pools(evidence, conditions);
+    failures.retain(|failure| failure.kind != FailureKind::Drained || is_known(failure));
+    failures.extend(request_failures(evidence, conditions));
+    failures.extend(unexplained_failures(evidence, conditions, &failures));
+    if failures.is_empty() {
+        return Vec::new();
+    }
+
+    failures.sort_by_key(|failure| failure.since_ms);
+    let mut oldest: BTreeMap<Cause, Failure> = BTreeMap::new();
+    for failure in &failures {
+        oldest.entry(failure.application.clone()).or_insert_with(|| failure.clone());
+    }
+
+    let sites = failed_sites(state, &failures);
+    let mut incidents = Vec::new();
+    for (cause, mut failures) in by_cause(failures, &sites) {
+        failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
+        let Some(origin) = oldest.get(&cause).or(failures.first()).cloned() else { continue };
+        let extent = match &cause {
+            Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
+            Cause::App(_) | Cause::Pool(_) => (1, 1),
+        };
+        let is_only_degraded = failures.iter().all(|failure| failure.kind == FailureKind::Degraded);
+        incidents.push(Incident {
+            cause,
+            is_only_degraded,
+            failures,
+            extent,
+            origin,
+            known_id: None,
+        });
+    }
+    incidents
+        .sort_by_cached_key(|incident| (incident.effect(), Reverse(incident.effects().count())));
+    incidents
+}
+
+/// Returns the failed and degraded sites and the failed elections of all pools that some name uses.
+fn failures_of_pools(evidence: Evidence<'_>, conditions: &Conditions) -> Vec<Failure> {
+    let Evidence { state, checks, now_ms, .. } = evidence;
+    let abandoned: BTreeSet<&EndpointId> =
+        conditions.values().flat_map(|condition| &condition.abandoned).collect();
+    let mut failed = failed_pools(state, checks);
+    failed.extend(abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id)));
+    failed.extend(unclear_pools(state, now_ms));
+    if failed.is_empty() {
+        return Vec::new();
+    }
+
+    let mut users: BTreeMap<&PoolId, Vec<_>> = BTreeMap::new();
+    for (name, condition) in conditions {
+        let nested = condition.nested.iter().filter_map(|inner| conditions.get(inner));
         for user in [condition].into_iter().chain(nested) {
             // An outer name can avoid the bad answers of its nested name.
             let effect = if condition.state.is_healthy() { condition } else { user };
             for pool in user.pools.iter().filter(|pool| failed.contains(pool)) {
-                names.entry(pool).or_default().push((name, effect));
+                users.entry(pool).or_default().push((name, effect));
             }
         }
     }
-    let pools =
-        names.into_iter().filter_map(|(id, names)| Some((state.config.pools.get(id)?, names)));
-    let mut failures = Vec::from_iter(pools.flat_map(|(pool, names)| {
-        let at_sites = failures(state, checks, pool, &abandoned, &names);
-        at_sites.into_iter().chain(election_failure(state, pool, &names, now_ms))
-    }));
-    failures.retain(|it| it.kind != FailureKind::Drained || is_known(it));
-    if failures.is_empty() {
-        return Vec::new();
+
+    let mut found = Vec::new();
+    for (id, names) in users {
+        let Some(pool) = state.config.pools.get(id) else { continue };
+        found.extend(failures(state, checks, pool, &abandoned, &names));
+        found.extend(election_failure(state, pool, &names, now_ms));
     }
-    let sites = failed_sites(state, &failures);
-    let is_caused_by_site =
-        |failure: &Failure| failure.failed_site().is_some_and(|site| sites.contains_key(site));
-    let elsewhere = failures.iter().filter(|failure| !is_caused_by_site(failure));
-    let with_own = BTreeSet::from_iter(elsewhere.map(|failure| failure.application.clone()));
-    let mut oldest: BTreeMap<Cause, Failure> = BTreeMap::new();
-    failures.sort_by_key(|failure| failure.since_ms);
-    for failure in &failures {
-        oldest.entry(failure.application.clone()).or_insert_with(|| failure.clone());
+    found
+}
+
+/// Assigns each failure to its site if that is one of the failed `sites`, and otherwise to its application.
+fn by_cause(
+    failures: Vec<Failure>,
+    sites: &BTreeMap<RegionId, (usize, usize)>,
+) -> BTreeMap<Cause, Vec<Failure>> {
+    let (at_sites, own): (Vec<_>, Vec<_>) = failures
+        .into_iter()
+        .partition(|failure| failure.failed_site().is_some_and(|site| sites.contains_key(site)));
+
+    // The names whose harm the incident of each application reports.
+    let mut reported: BTreeMap<Cause, BTreeSet<DnsName>> = BTreeMap::new();
+    let mut grouped: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
+    for failure in own {
+        let names = reported.entry(failure.application.clone()).or_default();
+        names.extend(failure.harmed_names().cloned());
+        grouped.entry(failure.application.clone()).or_default().push(failure);
     }
-    let mut by_cause: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
-    for failure in failures {
-        let is_secondary = with_own.contains(&failure.application);
-        if is_caused_by_site(&failure) {
-            let cause = Cause::Site(failure.site.clone());
-            by_cause.entry(cause).or_default().push(Failure { is_secondary, ..failure });
-        } else {
-            by_cause.entry(failure.application.clone()).or_default().push(failure);
-        }
+
+    for failure in at_sites {
+        let is_secondary = reported
+            .get(&failure.application)
+            .is_some_and(|names| failure.harmed_names().all(|name| names.contains(name)));
+        let cause = Cause::Site(failure.site.clone());
+        grouped.entry(cause).or_default().push(Failure { is_secondary, ..failure });
     }
-    let mut incidents = Vec::from_iter(by_cause.into_iter().filter_map(|(cause, mut failures)| {
-        failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
-        let extent = match &cause {
-            Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
-            _ => (1, 1),
-        };
-        let origin = oldest.get(&cause).or(failures.first())?.clone();
-        let is_only_degraded = failures.iter().all(|it| it.kind == FailureKind::Degraded);
-        Some(Incident { cause, is_only_degraded, failures, extent, origin, known_id: None })
-    }));
-    incidents.sort_by_cached_key(|it| (it.effect().rank(), Reverse(it.answers().count())));
-    incidents
+    grouped
 }
 
 /// A failed endpoint with its pool, which may belong to a nested name.
@@ -396,12 +438,12 @@ fn failures(
 
 /// Returns the worst answer of a name to which the failure of an endpoint's site contributes. If clients get failing
 /// endpoints because another site is forced up, that site is the cause.
-fn effect(state: &State, name: &Condition, pool: &Pool, endpoint: &Endpoint) -> AnswerState {
+fn effect(state: &State, name: &Condition, pool: &Pool, endpoint: &Endpoint) -> Effect {
     let mut served = pool.endpoints.iter().filter(|it| name.own_regions.contains(&it.region));
     let has_other_cause = name.state == AnswerState::Failing
         && served.clone().all(|it| it.physical_region() != endpoint.physical_region())
         && served.any(|it| state.is_forced_up(pool, it));
-    if has_other_cause { AnswerState::Degraded } else { name.state.clone() }
+    if has_other_cause { Effect::Served } else { Effect::of_answer(&name.state) }
 }
 
 /// Returns the failed endpoints behind an alias that is down with its steered name, and `None` for other endpoints. The
@@ -484,7 +526,7 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
 #[cfg(test)]
 mod tests {
     use crate::incidents::scene::Scene;
-    use gslb_api::AnswerState;
+    use crate::outcomes::effect::Effect;
     use gslb_state::{Degradation, OverrideKind};
 
     #[test]
@@ -523,7 +565,7 @@ mod tests {
             Vec::from_iter(scene.incidents().iter().map(|it| (it.line().subject, it.effect())));
         assert_eq!(
             effects,
-            [("iad".into(), AnswerState::Failing), ("fra".into(), AnswerState::Degraded)]
+            [("iad".into(), Effect::FailingEndpoints), ("fra".into(), Effect::Served)]
         );
     }
 

@@ -1,9 +1,9 @@
 //! The failures of pools that have no leader, or several. Time alone can start them, without a change of the state.
 
-use super::conditions::Condition;
 use super::grouping::{Failure, FailureKind, application};
 use crate::health::leaders::list_passing;
-use gslb_api::AnswerState;
+use crate::outcomes::conditions::Condition;
+use crate::outcomes::effect::Effect;
 use gslb_model::{DnsName, Pool, PoolId};
 use gslb_state::{LeaderProblem, State, UnclearLeader};
 use std::collections::BTreeSet;
@@ -28,8 +28,7 @@ pub(super) fn election_failure(
         LeaderProblem::NoLeader => String::new(),
         LeaderProblem::SeveralLeaders => format!("{} pass the check", list_passing(state, pool)),
     };
-    let names =
-        names.iter().map(|&(name, condition)| (name.clone(), effect(problem, condition))).collect();
+    let names = names.iter().map(|&(name, condition)| (name.clone(), effect(condition))).collect();
 
     Some(Failure {
         since_ms,
@@ -46,12 +45,11 @@ pub(super) fn election_failure(
     })
 }
 
-fn effect(problem: LeaderProblem, condition: &Condition) -> AnswerState {
-    // The last leader stays in the answers. It may count as up, but it no longer does a leader's work.
-    if problem == LeaderProblem::NoLeader && condition.state.is_healthy() {
-        AnswerState::Failing
-    } else {
-        condition.state.clone()
+/// Returns the effect on a name, except for failing requests, which have their own failure.
+fn effect(condition: &Condition) -> Effect {
+    match condition.effect() {
+        Effect::FailingRequests => Effect::Served,
+        effect => effect,
     }
 }
 

@@ -1,17 +1,19 @@
 //! Incidents: failures grouped by their cause. `status`, the history and the webhooks all use this grouping.
 //!
 //! ```text
-//! state --> conditions of the names --> grouping --> describe, next step --> status
+//! outcomes: conditions of the names --> grouping --> describe, next step --> status
 //!                    |                      `--> tracking: start, update, end --> webhooks
 //!                    `--> history <------------------'
 //! ```
 //!
 //! On each member, `watch` runs these steps after every change of the state. `leaders` adds the pools that have no
-//! leader, or several, to the grouping.
+//! leader, or several, to the grouping, and `harm` adds failing requests and any other harm that has no failed region.
 
-pub(crate) mod conditions;
 mod describe;
 pub(crate) mod grouping;
+mod harm;
+#[cfg(test)]
+mod harm_tests;
 pub(crate) mod history;
 mod leaders;
 mod next_step;
@@ -21,6 +23,8 @@ pub(crate) mod tracking;
 pub(crate) mod watch;
 
 use crate::context::Context;
+use crate::outcomes::balancers::RegionRates;
+use crate::outcomes::requests::Requests;
 use grouping::Incident;
 use gslb_state::Revision;
 use history::History;
@@ -36,12 +40,27 @@ pub(crate) struct Incidents {
     context: Arc<Context>,
     history: Arc<History>,
     pub(crate) sightings: channel::Sender<Sightings>,
+    /// The requests in each region, which `outcomes::balancers` measures.
+    pub(crate) region_rates: channel::Sender<Arc<RegionRates>>,
+    /// The requests of each name at the last examination.
+    requests: channel::Sender<Arc<Requests>>,
 }
 
 impl Incidents {
     pub(crate) fn new(context: Arc<Context>, data: &Path) -> Self {
         let history = Arc::new(History::new(&data.join("events")));
-        Self { context, history, sightings: channel::Sender::default() }
+        Self {
+            context,
+            history,
+            sightings: channel::Sender::default(),
+            region_rates: channel::Sender::default(),
+            requests: channel::Sender::default(),
+        }
+    }
+
+    /// Returns the present requests of all names. An observer has none, because it reads no load balancers.
+    pub(crate) fn requests(&self) -> Arc<Requests> {
+        Arc::clone(&self.requests.borrow())
     }
 }
 

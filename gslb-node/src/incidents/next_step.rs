@@ -2,6 +2,7 @@
 
 use super::grouping::{Failure, Incident};
 use crate::health::active_sites::switchover_from_unseen_site;
+use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::Pool;
 use gslb_state::command::SetOverride;
@@ -34,7 +35,7 @@ fn for_failing_requests(state: &State, Failure { pool, region, .. }: &Failure) -
 fn without_quorum(state: &State, Failure { pool, region, names, .. }: &Failure) -> NextStep {
     let mut endpoints = state.config.pools.get(pool).into_iter().flat_map(|it| &it.endpoints);
     let is_held = endpoints.any(|it| it.region == *region && state.is_guarded(&it.id));
-    if is_held && names.iter().any(|(_, answer)| !answer.is_healthy()) {
+    if is_held && names.iter().any(|(_, effect)| effect.is_harm()) {
         let advice = "If the site has really failed, run the `force` command above";
         return step(advice, None, "no-quorum.md#against-a-likely-majority");
     }
@@ -59,7 +60,7 @@ impl Incident {
         let worst = self
             .failures
             .iter()
-            .min_by_key(|it| it.names.iter().map(|(_, answer)| answer.rank()).min().ok_or(()));
+            .min_by_key(|it| it.names.iter().map(|(_, effect)| *effect).min().ok_or(()));
         let first = undone.or(shedding).or(worst).unwrap_or(&self.origin);
         let (pool, region) = (&first.pool, &first.region);
         let is_learned = state.has(Feature::Relearning)
@@ -76,7 +77,7 @@ impl Incident {
         } else if let Some(failure) = election {
             let command = format!("health --pool {}", failure.pool);
             step("Find out which server should be the leader", Some(command), NO_LEADER)
-        } else if self.effect().is_healthy()
+        } else if !self.effect().is_harm()
             && state.config.pools.get(pool).is_some_and(|it| it.expects_one())
         {
             step(
@@ -87,7 +88,9 @@ impl Incident {
         } else if undone.is_some() {
             let command = format!("set-weight {region} 70% --pool {pool} --plan");
             step("Add capacity, or move only some of the clients", Some(command), SLOW_REGION)
-        } else if !self.effect().is_healthy() {
+        } else if self.effect() == Effect::FailingRequests {
+            for_failing_requests(state, first)
+        } else if self.effect().is_harm() {
             let command = format!("health --pool {pool}");
             step("Find out why the endpoints fail", Some(command), "runbooks/everything-down.md")
         } else if self.continents().is_some() {

@@ -1,7 +1,9 @@
 //! A state with many apps in three sites, whose endpoints the tests can fail.
 
-use super::grouping::{Incident, current};
+use super::grouping::{Incident, group};
 use crate::control::tests::test_node::declared;
+use crate::outcomes::Evidence;
+use crate::outcomes::requests::Requests;
 use gslb_state::command::SetOverride;
 use gslb_state::health::Vote;
 use gslb_state::{Checks, Command, Health, OverrideKind, ServedState, State};
@@ -97,12 +99,14 @@ impl Scene {
     }
 
     pub(crate) fn incidents(&self) -> Vec<Incident> {
-        current(
-            &ServedState::without_additions(self.0.clone()),
-            &Checks::from_state(&self.0),
-            self.0.time_ms,
-            &|_| true,
-        )
+        self.incidents_with(&Requests::default())
+    }
+
+    pub(crate) fn incidents_with(&self, requests: &Requests) -> Vec<Incident> {
+        let state = &ServedState::without_additions(self.0.clone());
+        let checks = &Checks::from_state(state);
+        let evidence = Evidence { state, checks, requests, now_ms: state.time_ms };
+        group(evidence, &evidence.troubled_conditions(), &|_| true)
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {

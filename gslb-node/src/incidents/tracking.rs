@@ -3,14 +3,13 @@
 //! The cause of an incident can change: the loss of a site begins and ends with the failure of one application. An
 //! incident therefore continues in any incident that covers its cause.
 
-use super::describe::describe_answer;
-use super::grouping::Incident;
-use super::grouping::is_among;
-use crate::context::now_ms;
+use super::grouping::{Incident, group, is_among};
 use crate::context::text::format_span;
-use gslb_api::{AnswerState, IncidentLine};
+use crate::outcomes::Evidence;
+use crate::outcomes::conditions::Conditions;
+use crate::outcomes::effect::Effect;
+use gslb_api::IncidentLine;
 use gslb_state::webhooks::{Cause, OpenIncident};
-use gslb_state::{Checks, ServedState};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,9 +34,13 @@ pub(crate) struct Announcement {
 pub(crate) type KnownIds = Vec<(Cause, String)>;
 
 /// Returns the incidents of a state that follows the one with the incidents `open`.
-pub(crate) fn continued(state: &ServedState, checks: &Checks, open: &[Incident]) -> Vec<Incident> {
-    let ids = open.iter().map(|it| (it.cause.clone(), it.id())).collect();
-    identify(super::grouping::current(state, checks, now_ms(state), &is_among(open)), ids)
+pub(crate) fn continued(
+    evidence: Evidence<'_>,
+    conditions: &Conditions,
+    open: &[Incident],
+) -> Vec<Incident> {
+    let ids = open.iter().map(|incident| (incident.cause.clone(), incident.id())).collect();
+    identify(group(evidence, conditions, &is_among(open)), ids)
 }
 
 /// Gives each incident the ID of the open incident that it continues.
@@ -79,13 +82,11 @@ pub(crate) fn follow(
     let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
     for (known, incident) in matched.into_iter().zip(current) {
         let undone = if incident.has_undone_move() { ", move undone" } else { "" };
-        let announced =
-            format!("{}{undone}; {}", incident.title(), describe_answer(&incident.effect()));
+        let announced = format!("{}{undone}; {}", incident.title(), incident.effect().describe());
         let cause = incident.cause.clone();
         // The released format stores the announced effect only as text.
         let begins_harm = |known: &OpenIncident| {
-            !incident.effect().is_healthy()
-                && known.announced.ends_with(describe_answer(&AnswerState::Ok))
+            incident.effect().is_harm() && known.announced.ends_with(Effect::Served.describe())
         };
         let (phase, id, started_ms) = match known {
             Some(known)

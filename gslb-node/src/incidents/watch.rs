@@ -54,6 +54,7 @@ impl Incidents {
             drop(view);
             if (is_current || is_alone) && !state.nodes.is_empty() {
                 let (revision, measures) = (state.revision(), Arc::clone(&measures));
+                writer.recorder.region_rates = Arc::clone(&self.region_rates.borrow());
                 let work = spawn_blocking(move || {
                     // Probes are timed by this node's clock, which cluster time can be ahead of.
                     let now_ms = now_ms(&state);
@@ -69,6 +70,7 @@ impl Incidents {
                     writer
                 });
                 writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
+                self.requests.send_replace(Arc::clone(&writer.recorder.requests));
                 if is_current {
                     let incidents = &writer.recorder.incidents;
                     self.sightings.send_if_modified(|seen| seen.note(revision, incidents));
@@ -86,7 +88,7 @@ impl Incidents {
 pub(super) struct Writer {
     history: Arc<History>,
     age_guard: AgeGuard,
-    recorder: Recorder,
+    pub(super) recorder: Recorder,
     /// The end of the current period, which is not noted on disk yet. `None` without a quorum and after an error.
     unwritten: Option<Span>,
     was_alone: bool,

@@ -487,6 +487,11 @@ impl RunningNode {
             let watch = Arc::clone(incidents).watch(Arc::clone(&probes.measures));
             self.tasks.spawn_deferred(removal::once_accepted(self.cluster(), watch));
             self.tasks.spawn(Arc::clone(incidents).fill_gaps());
+            self.tasks.spawn(crate::outcomes::balancers::watch(
+                Arc::clone(context),
+                Arc::clone(capacity),
+                incidents.region_rates.clone(),
+            ));
             self.tasks
                 .spawn(crate::webhooks::queue::run(Arc::clone(context), Arc::clone(incidents)));
             self.tasks.spawn(crate::webhooks::quorum::watch(Arc::clone(context)));

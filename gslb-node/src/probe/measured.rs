@@ -125,19 +125,21 @@ impl Window {
         };
         let failures = self.results.len() - times.len();
         let permille = failures * 1_000 / self.results.len().max(1);
-        let load_age = self.load_reported_at.map(|at| clock::now().saturating_duration_since(at));
-        // Drop an outdated load value, which occurs while probes are paused.
-        let load = self.known.load.zip(load_age).filter(|(_, age)| *age < LOAD_MAX_AGE);
         Measured {
             rtt_us_p50: at(50),
             rtt_us_p99: at(99),
             errors_permille: u16::try_from(permille).unwrap_or(1_000),
-            load: load.map(|(load, age)| BalancerLoad {
-                latest_errors: load.latest_errors.map(|errors| aged(errors, age)),
-                ..load
-            }),
+            load: self.load(),
             ..self.known.clone()
         }
+    }
+
+    /// Returns the last reported load, unless it is outdated, as it is while probes are paused.
+    fn load(&self) -> Option<BalancerLoad> {
+        let load = self.known.load?;
+        let age = clock::now().saturating_duration_since(self.load_reported_at?);
+        let latest_errors = load.latest_errors.map(|errors| aged(errors, age));
+        (age < LOAD_MAX_AGE).then_some(BalancerLoad { latest_errors, ..load })
     }
 }
 
@@ -230,6 +232,21 @@ impl Measures {
                 }
             }
             all
+        })
+    }
+
+    /// Returns the load of each load balancer that this node reads. That is much cheaper than [`Self::all`].
+    pub(crate) fn loads(&self) -> BTreeMap<TargetId, BalancerLoad> {
+        self.with(|targets| {
+            let mut loads = BTreeMap::new();
+            for ((subject, monitor), window) in targets.iter() {
+                if subject.address.is_none()
+                    && let Some(load) = window.load()
+                {
+                    loads.insert((subject.endpoint.clone(), monitor.clone()), load);
+                }
+            }
+            loads
         })
     }
 

@@ -193,16 +193,16 @@ impl StatusReply {
 
     /// Returns whether clients get endpoints that are up, but are slow or fail requests.
     pub fn has_partial_failures(&self) -> bool {
-        [WarningCode::DegradedServed, WarningCode::BalancerErrors]
+        [WarningCode::DegradedServed, WarningCode::BalancerErrors, WarningCode::RequestsFail]
             .iter()
             .any(|code| self.codes.contains(code))
     }
 
-    /// Returns whether some clients get failing endpoints or SERVFAIL, or have lost answers through an unconfirmed
-    /// apply.
+    /// Returns whether some clients are harmed, get SERVFAIL, or have lost answers through an unconfirmed apply.
     pub fn has_failing_clients(&self) -> bool {
-        self.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Failing)
-            || self.codes.contains(&WarningCode::UnconfirmedLoss)
+        self.clients.as_ref().is_some_and(|clients| {
+            clients.state == ClientsState::Failing || clients.harmed_names > 0
+        }) || self.codes.contains(&WarningCode::UnconfirmedLoss)
             || self.codes.contains(&WarningCode::Servfail)
     }
 }
@@ -364,6 +364,7 @@ string_enum! {
         TierShort = "tier_short",
         Capacity = "capacity",
         BalancerErrors = "balancer_errors",
+        RequestsFail = "requests_fail",
         RegionUnreachable = "region_unreachable",
         Leader = "leader",
         RateLimited = "rate_limited",

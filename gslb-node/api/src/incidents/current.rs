@@ -1,6 +1,6 @@
 //! The current incidents.
 
-use crate::AnswerState;
+use crate::{AnswerState, OutcomeCause};
 use gslb_model::{AppId, DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +23,10 @@ pub struct IncidentLine {
     /// The worst answer that clients get: `servfail`, `nodata`, `failing`, `fallback`, or `degraded` if all clients get
     /// working endpoints.
     pub effect: AnswerState,
+    /// The worst harm to clients: `servfail`, `no_address`, `failing_endpoints`, `no_leader`, `fallback` or
+    /// `failing_requests`. Absent if all clients are served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harm: Option<OutcomeCause>,
     /// The time of the oldest failure, in ms since 1970; 0 if it is unknown.
     pub since_ms: u64,
     /// The sites of the failures. A pool that has no leader, or several, adds none.
@@ -54,9 +58,9 @@ pub struct NextStep {
 }
 
 impl IncidentLine {
-    /// Returns whether some clients get no working endpoint.
+    /// Returns whether some clients get no working endpoint, or their requests fail.
     pub fn harms_clients(&self) -> bool {
-        !self.effect.is_healthy()
+        self.harm.is_some() || !self.effect.is_healthy()
     }
 }
 

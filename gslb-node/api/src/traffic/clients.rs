@@ -41,6 +41,13 @@ pub struct ClientsNow {
     /// True if the percentages are based on the queries of the last few minutes. If false, all names and countries have
     /// the same weight.
     pub measured: bool,
+    /// The number of names whose clients are harmed, by their answers or by failing requests.
+    #[serde(default)]
+    pub harmed_names: usize,
+    /// The present percentage of all counted requests that end with a server error. Absent unless load balancers count
+    /// enough requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_requests: Option<f64>,
 }
 
 impl ClientsNow {

@@ -1,7 +1,7 @@
 //! JSON types that show where clients are routed, and why.
 //!
 //! The inputs of routing are `weights`, `geoip` and `latency`. `explanation` and `decision` trace the answer for one
-//! client. `clients`, `countries`, `load`, `last_hour`, `names` and `queries` report the resulting traffic.
+//! client. `clients`, `countries`, `load`, `last_hour`, `names`, `outcome` and `queries` report the resulting traffic.
 //! `region_loss` forecasts the traffic after a failure.
 
 mod clients;
@@ -14,6 +14,7 @@ mod last_hour;
 mod latency;
 mod load;
 mod names;
+mod outcome;
 mod queries;
 mod region_loss;
 mod settings;
@@ -30,6 +31,7 @@ pub use last_hour::*;
 pub use latency::*;
 pub use load::*;
 pub use names::*;
+pub use outcome::*;
 pub use queries::*;
 pub use region_loss::*;
 pub use settings::*;

@@ -1,6 +1,6 @@
 //! The status of each steered name and pool, and the names that answer SERVFAIL.
 
-use crate::{Consistency, ReadLabel, RevisionText};
+use crate::{ClientOutcome, Consistency, ReadLabel, RevisionText};
 use gslb_model::AppId;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::Revision;
@@ -21,7 +21,7 @@ pub struct NamesParams {
     /// Returns only these pools or their names, separated by commas.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub pool: String,
-    /// Whether to omit the entries whose state is `ok`.
+    /// Whether to omit the entries that have no `problem`.
     #[serde(default)]
     pub problems: bool,
     /// Returns only the names or pools of this app.
@@ -187,8 +187,12 @@ pub struct AnswerStatus {
     /// `fallback`, `degraded` (healthy endpoints while others are down or out of service, or a name that its secondary
     /// zone hides) or `ok`.
     pub state: AnswerState,
-    /// A description of the problem; null if the state is `ok`.
+    /// A description of the problem; null if the state is `ok` and no requests fail.
     pub problem: Option<String>,
+    /// How the clients are doing, including their requests. A pool has the result of its worst name. Absent for a pool
+    /// without names, and from a node of version 0.8.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clients: Option<ClientOutcome>,
     /// The regions that clients are sent to.
     pub regions: Vec<String>,
     /// The addresses and CNAME targets that clients get, at most 16.
@@ -199,6 +203,13 @@ pub struct AnswerStatus {
     pub queries: f64,
     /// The queries per second by response code, such as `NOERROR`.
     pub rcodes: BTreeMap<String, f64>,
+}
+
+impl AnswerStatus {
+    /// Returns whether some clients get no working endpoint, or their requests fail.
+    pub fn is_harmed(&self) -> bool {
+        !self.state.is_healthy() || self.clients.as_ref().is_some_and(ClientOutcome::is_harmed)
+    }
 }
 
 string_enum! {

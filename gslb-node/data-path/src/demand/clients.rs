@@ -4,7 +4,7 @@
 use super::cells::Cells;
 use crate::compile::{Group, names_by_group};
 use crate::outlook::ClientClass;
-use crate::outlook::{Answer, AnswerQuality, Outlooks, baseline_state, share_of};
+use crate::outlook::{Answer, AnswerQuality, Outlook, Outlooks, baseline_state, share_of};
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +34,46 @@ impl ClientShares {
             [healthy, failing, unchecked, fallback, unanswered, away].map(f);
         Self { healthy, failing, unchecked, fallback, unanswered, away }
     }
+
+    /// Returns the fraction of queries that get failing endpoints, the fallback or no address.
+    pub fn harmed(&self) -> f64 {
+        self.failing + self.fallback + self.unanswered
+    }
+
+    fn add(&mut self, other: Self) {
+        self.healthy += other.healthy;
+        self.failing += other.failing;
+        self.unchecked += other.unchecked;
+        self.fallback += other.fallback;
+        self.unanswered += other.unanswered;
+        self.away += other.away;
+    }
+
+    fn count(&mut self, answer: &Answer<'_>, checks: &Checks, part: f64) {
+        for (quality, share) in answer.qualities(checks) {
+            *match quality {
+                AnswerQuality::Healthy => &mut self.healthy,
+                AnswerQuality::Unchecked => &mut self.unchecked,
+                AnswerQuality::Fallback => &mut self.fallback,
+                AnswerQuality::Failing => &mut self.failing,
+                AnswerQuality::Nodata | AnswerQuality::Servfail => &mut self.unanswered,
+            } += part * share;
+        }
+    }
+}
+
+/// Smaller fractions are rounding errors.
+const SHARE_MIN: f64 = 1e-9;
+
+/// The names of which some clients get no working endpoint, or are away from their normal region.
+pub type AffectedNames = BTreeMap<DnsName, AffectedName>;
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct AffectedName {
+    /// The fractions of the name's own queries.
+    pub shares: ClientShares,
+    /// The normal regions that have lost clients.
+    pub left: BTreeSet<RegionId>,
 }
 
 /// A summary of the answers that clients get in one state.
@@ -42,6 +82,7 @@ pub struct ClientAnswers {
     pub shares: ClientShares,
     /// The endpoints that are served although they fail their health checks.
     pub failing: BTreeSet<EndpointId>,
+    pub names: AffectedNames,
 }
 
 impl ClientAnswers {
@@ -53,84 +94,151 @@ impl ClientAnswers {
         checks: &Checks,
         servfail: &BTreeSet<DnsName>,
     ) -> Option<Self> {
-        Self::summarize(cells, state, checks, servfail, Some(&baseline_state(state)))
+        let all = cells.queries();
+        if all <= 0.0 {
+            return None;
+        }
+
+        let groups = answers_by_group(cells, state, checks, Some(&baseline_state(state)));
+        let refused = fraction_in_zones(state, servfail);
+        let mut found = Self { names: affected_names(state, &groups), ..Self::default() };
+        for (group, answers) in groups {
+            let refused = refused.get(&group).copied().unwrap_or_default();
+            found.shares.add(answers.rates.map(|rate| rate * (1.0 - refused) / all));
+            found.shares.unanswered += answers.queries * refused / all;
+            found.failing.extend(answers.failing);
+        }
+        Some(found)
     }
 
     /// Returns the shares with the committed health. Leaves out `away`, which takes as long as all other shares.
     pub fn shares_by_quality(cells: &Cells, state: &State) -> ClientShares {
-        let found =
-            Self::summarize(cells, state, &Checks::from_state(state), &BTreeSet::new(), None);
-        found.unwrap_or_default().shares
-    }
-
-    fn summarize(
-        cells: &Cells,
-        state: &State,
-        checks: &Checks,
-        servfail: &BTreeSet<DnsName>,
-        baseline: Option<&State>,
-    ) -> Option<Self> {
         let all = cells.queries();
-        let refused = fraction_in_zones(state, servfail);
-        let mut found = Self::default();
-        let (mut outlooks, mut baseline) =
-            (Outlooks::for_load(state), baseline.map(Outlooks::for_load));
-        for (group, classes) in cells.classes() {
-            let Some(pool) = state.config.pools.get(group.pool) else { continue };
-            let refused = refused.get(&group).copied().unwrap_or_default();
-            // Resolved aliases and nested names can fail although their own pool is healthy.
-            if !group.is_resolved
-                && group.split.is_none()
-                && pool.endpoints.iter().all(|it| state.steered_target(it).is_none())
-                && is_checked_alike(pool)
-                && is_fully_healthy(state, pool, checks)
-            {
-                let part = classes.iter().map(|(_, rate)| rate).sum::<f64>() / all;
-                let shares = &mut found.shares;
-                shares.unanswered += part * refused;
-                let is_checked = pool.monitor.is_some();
-                *if is_checked { &mut shares.healthy } else { &mut shares.unchecked } +=
-                    part * (1.0 - refused);
-                continue;
-            }
-            let Some(now) = outlooks.get(group) else { continue };
-            let before = baseline.as_mut().and_then(|usual| usual.get(group));
-            for (ranks, queries) in classes {
-                found.shares.unanswered += queries / all * refused;
-                let part = queries / all * (1.0 - refused);
-                // A dual-stack client queries all address families.
-                let answers = now.answers(ranks);
-                answers.iter().for_each(|it| found.count(it, checks, part / answers.len() as f64));
-                // An endpoint behind a broken path passes its checks.
-                let usual = ranks
-                    .continent
-                    .map(|_| now.answers(&ClientClass { continent: None, ..ranks.clone() }));
-                for answer in usual.unwrap_or(answers) {
-                    let rated = answer.endpoints.iter().zip(answer.qualities(checks));
-                    let failing = rated.filter(|(_, (it, _))| *it == AnswerQuality::Failing);
-                    found.failing.extend(failing.map(|((it, _), _)| it.id.clone()));
-                }
-                let Some(before) = before else { continue };
-                let (now, before) = (now.shares(ranks), before.shares(ranks));
-                let lost =
-                    before.iter().map(|(region, share)| (share - share_of(&now, region)).max(0.0));
-                found.shares.away += part * lost.sum::<f64>();
+        let mut shares = ClientShares::default();
+        if all > 0.0 {
+            let groups = answers_by_group(cells, state, &Checks::from_state(state), None);
+            for answers in groups.into_values() {
+                shares.add(answers.rates.map(|rate| rate / all));
             }
         }
-        (all > 0.0).then_some(found)
+        shares
+    }
+}
+
+/// The answers of the names that have the same pools and policy.
+#[derive(Default)]
+struct GroupAnswers {
+    /// The queries per second, and their parts.
+    queries: f64,
+    rates: ClientShares,
+    failing: BTreeSet<EndpointId>,
+    left: BTreeSet<RegionId>,
+}
+
+impl GroupAnswers {
+    fn is_affected(&self) -> bool {
+        self.rates.harmed() + self.rates.away > self.queries * SHARE_MIN
     }
 
-    fn count(&mut self, answer: &Answer<'_>, checks: &Checks, part: f64) {
-        for (quality, share) in answer.qualities(checks) {
-            *match quality {
-                AnswerQuality::Healthy => &mut self.shares.healthy,
-                AnswerQuality::Unchecked => &mut self.shares.unchecked,
-                AnswerQuality::Fallback => &mut self.shares.fallback,
-                AnswerQuality::Failing => &mut self.shares.failing,
-                AnswerQuality::Nodata | AnswerQuality::Servfail => &mut self.shares.unanswered,
-            } += part * share;
+    /// Adds the answers for one class of clients, which sends `queries` per second.
+    fn add_answers(&mut self, now: &Outlook, class: &ClientClass, queries: f64, checks: &Checks) {
+        // A dual-stack client queries all address families.
+        let answers = now.answers(class);
+        for answer in &answers {
+            self.rates.count(answer, checks, queries / answers.len() as f64);
+        }
+
+        // An endpoint behind a broken path passes its checks.
+        let usual = match class.continent {
+            Some(_) => now.answers(&ClientClass { continent: None, ..class.clone() }),
+            None => answers,
+        };
+        for answer in usual {
+            for ((endpoint, _), (quality, _)) in
+                answer.endpoints.iter().zip(answer.qualities(checks))
+            {
+                if quality == AnswerQuality::Failing {
+                    self.failing.insert(endpoint.id.clone());
+                }
+            }
         }
     }
+
+    /// Adds the queries of a class that have left the regions in which they were `before`.
+    fn add_moves(&mut self, now: &Outlook, before: &Outlook, class: &ClientClass, queries: f64) {
+        let current = now.shares(class);
+        for (region, share) in before.shares(class).iter() {
+            let lost = share - share_of(&current, region);
+            if lost > SHARE_MIN {
+                self.rates.away += queries * lost;
+                self.left.insert(region.clone());
+            }
+        }
+    }
+}
+
+/// Sums up the answers of each group that has queries. Without a `baseline`, no clients count as moved.
+fn answers_by_group<'c>(
+    cells: &'c Cells,
+    state: &State,
+    checks: &Checks,
+    baseline: Option<&State>,
+) -> BTreeMap<Group<'c>, GroupAnswers> {
+    let mut outlooks = Outlooks::for_load(state);
+    let mut baseline = baseline.map(Outlooks::for_load);
+    let mut groups = BTreeMap::new();
+    for (group, classes) in cells.classes() {
+        let Some(pool) = state.config.pools.get(group.pool) else { continue };
+        let queries = classes.iter().map(|(_, rate)| rate).sum();
+        let mut answers = GroupAnswers { queries, ..GroupAnswers::default() };
+
+        // Resolved aliases and nested names can fail although their own pool is healthy.
+        let is_plain = !group.is_resolved
+            && group.split.is_none()
+            && pool.endpoints.iter().all(|endpoint| state.steered_target(endpoint).is_none());
+        if is_plain && is_checked_alike(pool) && is_fully_healthy(state, pool, checks) {
+            if pool.monitor.is_some() {
+                answers.rates.healthy = queries;
+            } else {
+                answers.rates.unchecked = queries;
+            }
+        } else if let Some(now) = outlooks.get(group) {
+            let before = baseline.as_mut().and_then(|usual| usual.get(group));
+            for (class, queries) in classes {
+                answers.add_answers(now, class, *queries, checks);
+                if let Some(before) = before {
+                    answers.add_moves(now, before, class, *queries);
+                }
+            }
+        }
+        groups.insert(group, answers);
+    }
+    groups
+}
+
+/// Returns the shares of the names in the affected groups. A name with `sources` is in several groups.
+fn affected_names(state: &State, groups: &BTreeMap<Group<'_>, GroupAnswers>) -> AffectedNames {
+    let mut affected = AffectedNames::new();
+    if !groups.values().any(GroupAnswers::is_affected) {
+        return affected;
+    }
+
+    for steered in state.config.names.values() {
+        let own_groups = Group::all_of(steered, state.config.resolves_aliases(steered));
+        let own: Vec<&GroupAnswers> = own_groups.filter_map(|group| groups.get(&group)).collect();
+        if !own.iter().any(|answers| answers.is_affected()) {
+            continue;
+        }
+
+        let queries: f64 = own.iter().map(|answers| answers.queries).sum();
+        let mut name = AffectedName::default();
+        for answers in own {
+            name.shares.add(answers.rates.map(|rate| rate / queries));
+            name.left.extend(answers.left.iter().cloned());
+        }
+        affected.insert(steered.name.clone(), name);
+    }
+    affected
 }
 
 /// Returns, for each pool and policy, the fraction of its names that are in `zones`.

@@ -47,7 +47,7 @@ mod tally;
 
 pub use arrivals::Arrivals;
 pub use cells::{Cells, Loads};
-pub use clients::{ClientAnswers, ClientShares};
+pub use clients::{AffectedName, AffectedNames, ClientAnswers, ClientShares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;

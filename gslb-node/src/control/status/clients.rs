@@ -13,13 +13,17 @@
 
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::now_ms;
 use crate::features::Features;
-use crate::incidents::conditions::with_only;
 use crate::incidents::grouping::Incident;
 use crate::incidents::tracking::continued;
+use crate::outcomes::Evidence;
+use crate::outcomes::conditions::{Conditions, with_only};
+use crate::outcomes::names::{Outcomes, Shares, to_percent};
+use crate::outcomes::requests::Requests;
 use gslb_api::{ClientsNow, ClientsState};
 use gslb_data_path::demand::{
-    Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
+    AffectedNames, Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
 };
 use gslb_model::{AppId, DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
@@ -40,6 +44,9 @@ pub(crate) struct CurrentAnswers {
     pub(crate) clients: Option<ClientsNow>,
     /// Endpoints that are in answers although they fail their health checks.
     pub(crate) failing: BTreeSet<EndpointId>,
+    /// How the clients of each name are doing.
+    pub(crate) outcomes: Outcomes,
+    pub(crate) requests: Arc<Requests>,
     /// The app to which the state and the incidents are limited.
     pub(crate) app: Option<AppId>,
     /// The incidents, with the worst effect on clients first.
@@ -51,20 +58,23 @@ pub(crate) struct CurrentAnswers {
     /// The answers per second that `app` has in each region, and the measured time in seconds.
     pub(crate) app_loads: Option<(Loads, u64)>,
     pub(crate) tally: Option<Arc<Tally>>,
+    /// The parts that do not depend on the demand.
+    steady: Arc<Steady>,
+}
+
+#[derive(Default)]
+struct Steady {
+    /// The conditions of the troubled names.
+    conditions: Conditions,
+    /// The answers for equal demand on all names. They cover the names without recent queries, which may be queried at
+    /// any time. `None` if there is no steered name.
+    assumed: Option<ClientAnswers>,
 }
 
 impl CurrentAnswers {
     /// Computes the answers from a state alone, assuming equal demand from every country.
     pub(crate) fn from_state(state: &ServedState) -> Self {
-        let (own, cells, servfail) = Default::default();
-        let inputs = Inputs {
-            served: state.clone(),
-            own_verdicts: own,
-            cells,
-            tally: None,
-            open: Arc::default(),
-            servfail,
-        };
+        let inputs = Inputs { served: state.clone(), ..Inputs::default() };
         inputs.answers(None, |state| Arc::new(Cells::uniform(state)))
     }
 
@@ -80,10 +90,11 @@ impl CurrentAnswers {
         let cells = Cells::new(&tally, &state);
         let (measured, app_loads) =
             (answers_for(&cells), Some((cells.loads(&state), tally.covers_s)));
-        let clients = measured
-            .as_ref()
-            .or(answers.as_ref())
-            .map(|it| clients_now(&it.shares, measured.is_some()));
+        let outcomes = self.outcomes.within(&state);
+        let requests = Arc::new(self.requests.within(&state));
+        let clients = measured.as_ref().or(answers.as_ref()).map(|answers| {
+            with_requests(clients_now(&answers.shares, measured.is_some()), &outcomes, &requests)
+        });
         let incidents = self.incidents.iter().filter_map(|incident| incident.of_app(app)).collect();
         let (failing, rates) = (answers.unwrap_or_default().failing, self.rates.clone());
         Self {
@@ -91,16 +102,20 @@ impl CurrentAnswers {
             checks,
             clients,
             failing,
+            outcomes,
+            requests,
             app: Some(app.clone()),
             incidents,
             rates,
             loads: self.loads.clone(),
             app_loads,
             tally: None,
+            steady: Arc::default(),
         }
     }
 }
 
+#[derive(Default)]
 struct Inputs {
     served: ServedState,
     own_verdicts: BTreeMap<Subject, bool>,
@@ -110,11 +125,13 @@ struct Inputs {
     /// Zones for which this node answers every query with SERVFAIL.
     servfail: BTreeSet<DnsName>,
     open: Arc<[Incident]>,
+    requests: Arc<Requests>,
 }
 
 impl Inputs {
     fn has_same_demand(&self, other: &Self) -> bool {
         self.cells.as_ref().map(Arc::as_ptr) == other.cells.as_ref().map(Arc::as_ptr)
+            && Arc::ptr_eq(&self.requests, &other.requests)
     }
 
     fn has_same_answers(&self, other: &Self) -> bool {
@@ -122,6 +139,7 @@ impl Inputs {
             && self.own_verdicts == other.own_verdicts
             && self.servfail == other.servfail
             && self.open == other.open
+            && self.requests.differently_harmed(&other.requests).is_empty()
     }
 
     /// Computes the result. `last` is a result for the same answers and another demand, whose other parts are reused.
@@ -132,38 +150,59 @@ impl Inputs {
     ) -> CurrentAnswers {
         let state = self.served.clone();
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
-        let current_cells =
-            self.cells.clone().filter(|cells| cells.config == state.config_revision());
-        let answers_for =
-            |cells: &Cells| ClientAnswers::new(cells, &state, &checks, &self.servfail);
-        let measured = current_cells.as_deref().and_then(answers_for);
-        // If no demand was measured or any health check fails, also compute the answers for equal demand on all names.
-        // This finds the failing endpoints of names without recent queries, which may be queried at any time.
-        let uniform = match measured.is_none() || (last.is_none() && checks.have_failures()) {
-            true => answers_for(&uniform_demand(&state)),
-            false => None,
+        let evidence = Evidence {
+            state: &state,
+            checks: &checks,
+            requests: &self.requests,
+            now_ms: now_ms(&state),
         };
-        let shares = measured.as_ref().or(uniform.as_ref()).map(|answers| answers.shares);
-        let clients = shares.map(|shares| clients_now(&shares, measured.is_some()));
-        let rates = self.tally.as_deref().map(Tally::query_rates).unwrap_or_default();
-        let failing =
-            last.map_or_else(|| uniform.unwrap_or_default().failing, |it| it.failing.clone());
-        let cells = current_cells.filter(|_| measured.is_some() && !capacities(&state).is_empty());
-        let loads = cells.map(|cells| cells.loads(&state));
-        let incidents =
-            last.map_or_else(|| continued(&state, &checks, &self.open), |it| it.incidents.clone());
+        let steady = match last {
+            Some(last) => Arc::clone(&last.steady),
+            None => Arc::new(Steady {
+                conditions: evidence.troubled_conditions(),
+                assumed: self.answers_for(&uniform_demand(&state), &checks),
+            }),
+        };
+
+        let cells = self.cells.as_deref().filter(|cells| cells.config == state.config_revision());
+        let measured = cells.and_then(|cells| self.answers_for(cells, &checks));
+        let unaffected = AffectedNames::new();
+        let shares = Shares {
+            measured: measured.as_ref().map_or(&unaffected, |answers| &answers.names),
+            assumed: steady.assumed.as_ref().map_or(&unaffected, |answers| &answers.names),
+        };
+        let outcomes = Outcomes::new(evidence, &steady.conditions, shares);
+        let clients = measured.as_ref().or(steady.assumed.as_ref()).map(|answers| {
+            let by_answers = clients_now(&answers.shares, measured.is_some());
+            with_requests(by_answers, &outcomes, &self.requests)
+        });
+
+        // An incident with failing requests has their present share.
+        let incidents = match last {
+            Some(last) if self.requests.harmed().next().is_none() => last.incidents.clone(),
+            _ => continued(evidence, &steady.conditions, &self.open),
+        };
+        let has_loads = measured.is_some() && !capacities(&state).is_empty();
+        let loads = if has_loads { cells.map(|cells| cells.loads(&state)) } else { None };
         CurrentAnswers {
             state,
             checks,
             clients,
-            failing,
+            failing: steady.assumed.iter().flat_map(|answers| &answers.failing).cloned().collect(),
+            outcomes,
+            requests: Arc::clone(&self.requests),
             app: None,
             incidents,
-            rates,
+            rates: self.tally.as_deref().map(Tally::query_rates).unwrap_or_default(),
             loads,
             app_loads: None,
             tally: self.tally.clone(),
+            steady,
         }
+    }
+
+    fn answers_for(&self, cells: &Cells, checks: &Checks) -> Option<ClientAnswers> {
+        ClientAnswers::new(cells, &self.served, checks, &self.servfail)
     }
 }
 
@@ -180,10 +219,10 @@ impl Clients {
         Self { features, last_answers: Mutex::default(), recent_changes: Arc::default() }
     }
 
-    /// Returns the client shares that were computed last, for a metrics scrape.
-    pub(crate) fn last_clients(&self) -> Option<ClientsNow> {
+    /// Returns the result that was computed last, for a metrics scrape.
+    pub(crate) fn last_answers(&self) -> Arc<CurrentAnswers> {
         let last = self.last_answers.lock();
-        last.as_ref()?.1.clients.clone()
+        last.as_ref().map(|(_, answers)| Arc::clone(answers)).unwrap_or_default()
     }
 
     pub(crate) async fn current_answers(
@@ -209,6 +248,7 @@ impl Clients {
             tally,
             servfail,
             open: self.features.incidents.sightings.borrow().open(),
+            requests: self.features.incidents.requests(),
         };
         let last = match &*self.last_answers.lock() {
             Some((cached, answers)) if cached.has_same_answers(&inputs) => {
@@ -240,7 +280,27 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
         () if away > 0.0 => ClientsState::Moved,
         () => ClientsState::Well,
     };
-    ClientsNow { state, healthy, failing, unchecked, fallback, unanswered, away, measured }
+    ClientsNow {
+        state,
+        healthy,
+        failing,
+        unchecked,
+        fallback,
+        unanswered,
+        away,
+        measured,
+        harmed_names: 0,
+        failed_requests: None,
+    }
+}
+
+/// Adds the harmed names and the failed requests to the shares of the answers.
+fn with_requests(clients: ClientsNow, outcomes: &Outcomes, requests: &Requests) -> ClientsNow {
+    ClientsNow {
+        harmed_names: outcomes.harmed().count(),
+        failed_requests: requests.total().failed_ratio().map(to_percent),
+        ..clients
+    }
 }
 
 /// Raises the share of clients without an address to `servfail`, the measured share of the queries that get SERVFAIL.
@@ -252,16 +312,10 @@ pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
     }
     let scale = (1.0 - servfail) / (100.0 - unanswered);
     let shares = ClientShares { healthy, failing, unchecked, fallback, unanswered, away };
-    clients_now(&ClientShares { unanswered: servfail, ..shares.map(|part| part * scale) }, true)
-}
-
-/// Converts a share to a percentage with one decimal. Never rounds to 0 or 100 unless the share is 0 or 1.
-fn to_percent(share: f64) -> f64 {
-    /// Tolerance for floating-point error in sums of shares.
-    const EPSILON: f64 = 1e-9;
-    match (share * 1_000.0).round() / 10.0 {
-        _ if share < EPSILON => 0.0,
-        _ if share > 1.0 - EPSILON => 100.0,
-        percent => percent.clamp(0.1, 99.9),
+    let shares = ClientShares { unanswered: servfail, ..shares.map(|part| part * scale) };
+    ClientsNow {
+        harmed_names: clients.harmed_names,
+        failed_requests: clients.failed_requests,
+        ..clients_now(&shares, true)
     }
 }

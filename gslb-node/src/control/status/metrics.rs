@@ -11,7 +11,9 @@ use crate::control::admission::alarm;
 use crate::features::Features;
 use crate::sso::Sso;
 use crate::telemetry::{Exposition, Source, by};
-use crate::{capacity, certificates, dns, drills, emergency, health, members, rollback, takeover};
+use crate::{
+    capacity, certificates, dns, drills, emergency, health, members, outcomes, rollback, takeover,
+};
 use gslb_data_path::answer::Staleness;
 
 pub(crate) struct FeatureMetrics {
@@ -48,7 +50,10 @@ impl Source for FeatureMetrics {
 
 impl FeatureMetrics {
     fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
-        let clients = self.clients.last_clients();
+        let answers = self.clients.last_answers();
+        outcomes::metrics::write(&answers.state, &answers.outcomes, &answers.requests, out)?;
+
+        let clients = answers.clients.as_ref();
         let parts = clients.iter().flat_map(|shares| {
             [
                 ("healthy", shares.healthy / 100.0),

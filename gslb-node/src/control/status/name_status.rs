@@ -4,10 +4,15 @@ use crate::control::warnings::fences;
 use crate::dns::cluster_servfail::{ClusterFailure, ClusterServfail, describe_servfail};
 use crate::health::active_sites::active_line;
 use crate::health::move_metrics::shed_shares;
-use gslb_api::{AnswerState, AnswerStatus, NameLine, NamePool, PoolLine};
+use crate::outcomes::conditions::answer_state;
+use crate::outcomes::effect::Effect;
+use crate::outcomes::names::Outcomes;
+use gslb_api::{
+    AnswerState, AnswerStatus, ClientOutcome, NameLine, NamePool, OutcomeCause, OutcomeState,
+    PoolLine,
+};
 use gslb_data_path::compile::pool_shares;
 use gslb_data_path::demand::{Cells, PossibleAnswers, QueryRates, RegionShares, possible_answers};
-use gslb_data_path::outlook::AnswerQuality;
 use gslb_data_path::wire::code::rcode;
 use gslb_model::{DnsName, Pool, PoolEntry, PoolId, RegionId, SteeredName, Target};
 use gslb_state::{
@@ -21,6 +26,7 @@ const ANSWERS_LISTED_MAX: usize = 16;
 pub(super) struct Inputs<'a> {
     pub(super) state: &'a ServedState,
     pub(super) checks: &'a Checks,
+    pub(super) outcomes: &'a Outcomes,
     pub(super) uniform: &'a Cells,
     pub(super) measured: &'a Cells,
     pub(super) rates: &'a QueryRates,
@@ -71,7 +77,8 @@ impl Inputs<'_> {
             let unused = declared.into_iter().filter(|region| !group.regions.contains(*region));
             let unused_regions: Vec<String> = unused.map(ToString::to_string).collect();
             for steered in &group.names {
-                let (name, mut status) = (&steered.name, shared.clone());
+                let name = &steered.name;
+                let mut status = with_outcome(shared.clone(), self.outcomes.of(name));
                 let zone = config.zone_of(name).map_or(name, |zone| &zone.name);
                 let seen = observed.get(&(true, zone)).or_else(|| observed.get(&(false, name)));
                 match zone_failures.entry(zone).or_insert_with(|| zone_failure(zone)) {
@@ -172,7 +179,8 @@ impl Inputs<'_> {
         let zone = self.state.secondary_zones.get(apex)?.zone.as_ref()?;
         let problem = format!("not steered: hidden by {}", self.state.occluder_of(zone, name)?);
         let state = AnswerState::Degraded;
-        Some(AnswerStatus { state, problem: Some(problem), ..AnswerStatus::default() })
+        let clients = Some(ClientOutcome::WELL);
+        Some(AnswerStatus { state, problem: Some(problem), clients, ..AnswerStatus::default() })
     }
 
     fn pool_sum(&self, pool: &Pool, is_shedding: bool) -> PoolSum {
@@ -252,7 +260,34 @@ fn with_other_clients(mut line: NameLine, other: NameLine) -> NameLine {
 }
 
 fn servfail_status(problem: String, status: AnswerStatus) -> AnswerStatus {
-    AnswerStatus { state: AnswerState::Servfail, problem: Some(problem), ..status }
+    // A zone can fail as a whole, whatever the answers of its names would be.
+    let of_zone = ClientOutcome {
+        state: OutcomeState::Harmed,
+        percent: 100.0,
+        cause: Some(OutcomeCause::Servfail),
+        ..ClientOutcome::WELL
+    };
+    AnswerStatus {
+        state: AnswerState::Servfail,
+        problem: Some(problem),
+        clients: Some(of_zone),
+        ..status
+    }
+}
+
+/// Adds the outcome of a name to the status of its answers. Harm that the answers do not show starts the problem.
+fn with_outcome(mut status: AnswerStatus, outcome: ClientOutcome) -> AnswerStatus {
+    if outcome.is_harmed() && status.state.is_healthy() {
+        let parts: Vec<String> = outcome.describe().into_iter().chain(status.problem).collect();
+        status.problem = Some(parts.join(": "));
+    }
+    status.clients = Some(outcome);
+    status
+}
+
+/// Returns a key that is greater for a worse outcome.
+fn badness(outcome: Option<&ClientOutcome>) -> Option<(bool, f64)> {
+    outcome.map(|outcome| (outcome.is_harmed(), outcome.percent))
 }
 
 fn with_answers(
@@ -282,18 +317,13 @@ impl PoolSum {
                 false => cause.clone(),
             }
         });
-        let problem = |state, answer: &str| {
-            let cause = cause.as_ref().map_or_else(String::new, |cause| format!(": {cause}"));
-            (state, Some(format!("clients get {answer}{cause}")))
-        };
-        let (state, problem) = match group.worst {
-            AnswerQuality::Healthy | AnswerQuality::Unchecked => {
-                (self.base.0.clone(), cause.clone())
-            }
-            AnswerQuality::Fallback => problem(AnswerState::Fallback, "the fallback"),
-            AnswerQuality::Failing => problem(AnswerState::Failing, "failing endpoints"),
-            AnswerQuality::Nodata => problem(AnswerState::Nodata, "no address"),
-            AnswerQuality::Servfail => problem(AnswerState::Servfail, "SERVFAIL"),
+        let answer = answer_state(group.worst);
+        let (state, problem) = if answer.is_healthy() {
+            (self.base.0.clone(), cause)
+        } else {
+            let gets = Effect::of_answer(&answer).describe();
+            let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
+            (answer, Some(format!("clients get {gets}{cause}")))
         };
         let problem = problem.map(|general| fenced.cloned().unwrap_or(general));
         let status = AnswerStatus { state, problem, ..AnswerStatus::default() };
@@ -308,6 +338,12 @@ impl PoolSum {
             && (is_alone || name.state != AnswerState::Degraded)
         {
             (status.state, status.problem) = (name.state.clone(), name.problem.clone());
+        }
+        if badness(name.clients.as_ref()) > badness(status.clients.as_ref()) {
+            status.clients.clone_from(&name.clients);
+            if name.is_harmed() && status.state.is_healthy() {
+                status.problem.clone_from(&name.problem);
+            }
         }
         status.queries += name.queries * share;
         for (code, rate) in &name.rcodes {
@@ -359,6 +395,7 @@ mod tests {
         let inputs = Inputs {
             state: &ServedState::without_additions(state.clone()),
             checks: &Checks::from_state(state),
+            outcomes: &Outcomes::default(),
             uniform: &Cells::uniform(state),
             measured: &Cells::default(),
             rates: &rates

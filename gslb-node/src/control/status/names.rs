@@ -9,7 +9,7 @@ use crate::context::{Params, Result};
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use axum::Json;
-use gslb_api::{AnswerState, AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
+use gslb_api::{AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
 use gslb_data_path::demand::{Cells, measured_name_shares};
 use gslb_model::PoolId;
 use gslb_state::Revision;
@@ -48,7 +48,8 @@ pub(crate) async fn pools(
 }
 
 fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
-    a.state.rank().cmp(&b.state.rank()).then(b.queries.total_cmp(&a.queries))
+    let by_harm = b.is_harmed().cmp(&a.is_harmed());
+    by_harm.then(a.state.rank().cmp(&b.state.rank())).then(b.queries.total_cmp(&a.queries))
 }
 
 /// The status of all names and pools, and the filter of a request.
@@ -85,6 +86,7 @@ impl Listing {
             let inputs = Inputs {
                 state,
                 checks: &answers.checks,
+                outcomes: &answers.outcomes,
                 uniform: &features.capacity.uniform_demand.cells(state),
                 measured: if is_current { &demand.cells } else { &outdated },
                 rates: &demand.tally.query_rates(),
@@ -118,6 +120,6 @@ impl Filter {
                 .pools
                 .as_ref()
                 .is_none_or(|selected| pools.any(|pool| selected.contains(pool.as_str())))
-            && !(self.only_problems && status.state == AnswerState::Ok)
+            && !(self.only_problems && status.problem.is_none())
     }
 }

@@ -90,6 +90,7 @@ pub(crate) async fn status(
         serving: &serving,
         stays: &stays,
         failing: &answers.failing,
+        requests: &answers.requests,
         emergency: &emergency,
         suspects: &suspects,
         failed_copies: &failed_copies,

@@ -26,7 +26,8 @@ use std::collections::BTreeSet;
 /// Maximum number of regions that the summary lists by name.
 pub(super) const LISTED_REGIONS_MAX: usize = 3;
 /// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 11] = [
+const CLIENT_AFFECTING: [WarningCode; 12] = [
+    WarningCode::RequestsFail,
     WarningCode::SecondaryAnswers,
     WarningCode::DegradedServed,
     WarningCode::BalancerErrors,
@@ -144,6 +145,7 @@ impl SummaryInputs<'_> {
             Self::without_key,
             Self::zone_servfail,
             Self::failing_names,
+            Self::unclear_leader,
             Self::harmful_detour,
             Self::bypassed,
             Self::moved,
@@ -248,10 +250,38 @@ impl SummaryInputs<'_> {
     fn failing_names(&self) -> Option<String> {
         let all_down = self.all_down();
         self.servfail.summary().filter(|_| all_down.is_none()).or_else(|| {
-            let problems =
-                [all_down, self.fenced(), self.frozen(), self.failing()].into_iter().flatten();
-            describe_busiest(&problems.collect::<Vec<_>>(), &self.answers.rates)
+            let mut problems: Vec<Problem<'_>> =
+                [all_down, self.fenced(), self.frozen(), self.failing()]
+                    .into_iter()
+                    .flatten()
+                    .collect();
+            problems.extend(self.other_harm(&problems));
+            describe_busiest(&problems, &self.answers.rates)
         })
+    }
+
+    /// Describes the harmed names that none of the `described` problems has, such as those whose requests fail.
+    fn other_harm(&self, described: &[Problem<'_>]) -> Option<Problem<'_>> {
+        let CurrentAnswers { outcomes, incidents, rates, .. } = self.answers;
+        let described: BTreeSet<&DnsName> =
+            described.iter().flat_map(|problem| problem.names.iter().copied()).collect();
+        let harmed = outcomes.harmed().map(|(name, _)| name);
+        let mut names = busiest_first(harmed.filter(|name| !described.contains(name)), rates);
+
+        let first = *names.first()?;
+        let outcome = outcomes.of(first);
+        names.retain(|name| outcomes.of(name).cause == outcome.cause);
+        let incident = incidents.iter().find(|incident| incident.harms(first));
+        let cause = incident.map(|incident| format!(": {}", incident.title())).unwrap_or_default();
+        let sentence = format!("For {}, {}{cause}.", format_leading(&names), outcome.describe()?);
+        Some(Problem { names, sentence })
+    }
+
+    /// Describes a pool with several leaders. Its clients keep one of them, but the others may accept writes too.
+    fn unclear_leader(&self) -> Option<String> {
+        let mut incidents = self.answers.incidents.iter();
+        let incident = incidents.find(|incident| incident.has_failed_election())?;
+        Some(format!("Clients may get the wrong server: {}.", incident.title()))
     }
 
     fn all_down(&self) -> Option<Problem<'_>> {

@@ -3,7 +3,7 @@
 use super::affected_names::{busiest_first, format_names};
 use super::summary::{LISTED_REGIONS_MAX, SummaryInputs, set_by};
 use crate::context::text::{awaits_failback, first_and_more, format_list, format_span};
-use crate::incidents::conditions::outer_names;
+use crate::outcomes::conditions::outer_names;
 use gslb_api::{HealthState, RegionStatus};
 use gslb_data_path::compile::{Cause, Reason};
 use gslb_data_path::outlook::moved;

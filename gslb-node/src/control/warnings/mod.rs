@@ -23,6 +23,8 @@ use crate::health::degraded::DegradedGroups;
 use crate::health::{lost_paths, site_warnings};
 use crate::incidents::grouping::{Incident, incidents_by_subject};
 use crate::members::Members;
+use crate::outcomes::requests::Requests;
+use crate::outcomes::warnings::failing_requests;
 use crate::takeover::overview::Overview;
 use crate::{
     anycast, capacity, certificates, dns, dnssec, drills, emergency, geoip, health, hosts, members,
@@ -39,7 +41,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use suspects::Suspects;
 
 /// The findings that the status of one app has. They follow from the names and pools in the state.
-const ABOUT_AN_APP: [WarningCode; 17] = [
+const ABOUT_AN_APP: [WarningCode; 18] = [
+    WarningCode::RequestsFail,
     WarningCode::Diverted,
     WarningCode::Leader,
     WarningCode::SecondaryAnswers,
@@ -78,6 +81,7 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) stays: &'a [StayingNames],
     /// The endpoints that clients get although they fail.
     pub(crate) failing: &'a BTreeSet<EndpointId>,
+    pub(crate) requests: &'a Requests,
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
     pub(crate) failed_copies: &'a zones::primary::failed_copies::FailedCopies,
@@ -130,6 +134,7 @@ impl ClusterView<'_> {
             group(WarningCode::HostNames, features.host_names.deleted_alias_warnings(state)),
             group(WarningCode::ParentDs, parents),
             group(WarningCode::VerdictsFrozen, frozen),
+            group(WarningCode::RequestsFail, failing_requests(state, self.requests)),
             group(
                 WarningCode::BalancerErrors,
                 balancer_errors::warnings(state, self.balancer_probes),

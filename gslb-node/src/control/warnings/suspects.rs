@@ -3,8 +3,8 @@
 use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span};
 use crate::control::status::clients::CurrentAnswers;
-use crate::incidents::conditions::taken_out_since;
 use crate::incidents::grouping::Incident;
+use crate::outcomes::conditions::taken_out_since;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};

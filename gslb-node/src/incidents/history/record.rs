@@ -1,7 +1,7 @@
 //! The records of the history. Their JSON form is stored, so fields and variants can only be added.
 
-use crate::incidents::conditions::{Condition, Conditions};
 use crate::incidents::tracking::Phase;
+use crate::outcomes::conditions::{Condition, Conditions};
 use gslb_model::{AppId, DnsName, EndpointId, PoolId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -110,7 +110,7 @@ impl Fact {
     pub(super) fn is_failed(&self) -> bool {
         match self {
             Self::Name { condition, .. } => {
-                condition.as_ref().is_some_and(|it| !it.state.is_healthy())
+                condition.as_ref().is_some_and(|condition| condition.effect().is_harm())
             }
             Self::Endpoint { is_failing, .. } => *is_failing,
             Self::Incident { phase, .. } => *phase != Phase::Resolved,

@@ -3,13 +3,16 @@
 use super::flapping::Subject;
 use super::record::{Fact, Failover, Record, Scope};
 use crate::context::text::{first_and_more, node_name};
-use crate::incidents::conditions::taken_out_since;
-use crate::incidents::conditions::{Condition, Conditions, conditions, is_failing, pools_of};
-use crate::incidents::grouping::{Failure, Incident, error_of, is_among, with_conditions};
+use crate::incidents::grouping::{Failure, Incident, error_of, group, is_among};
 use crate::incidents::leaders::unclear_pools;
 use crate::incidents::tracking::KnownIds;
 use crate::incidents::tracking::identify;
 use crate::incidents::tracking::{Phase, follow};
+use crate::outcomes::Evidence;
+use crate::outcomes::balancers::RegionRates;
+use crate::outcomes::conditions::taken_out_since;
+use crate::outcomes::conditions::{Condition, Conditions, is_failing, pools_of};
+use crate::outcomes::requests::Requests;
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Cause, Group, Reason, changed_pools};
 use gslb_model::moment::format_timestamps;
@@ -36,12 +39,39 @@ pub(crate) struct Recorder {
     failing: BTreeSet<EndpointId>,
     /// The pools that had no leader, or several, at the last examination.
     unclear_pools: BTreeSet<PoolId>,
+    /// The measurement that the next examination uses.
+    pub(crate) region_rates: Arc<RegionRates>,
+    pub(crate) requests: Arc<Requests>,
     pub(crate) incidents: Arc<[Incident]>,
     open: Vec<OpenIncident>,
     /// The first cause of each open incident, and all pools that it has affected.
     affected: BTreeMap<String, (Subject, Scope)>,
     /// The new facts, each with the subject for which flapping is summarised.
     facts: Vec<(Option<Subject>, Fact)>,
+}
+
+/// The pools and names that must be examined again.
+struct Changed {
+    pools: BTreeSet<PoolId>,
+    names: BTreeSet<DnsName>,
+}
+
+impl Changed {
+    /// Adds what differs between two states. Without a `last` state, that is every pool.
+    fn add_differences(&mut self, last: Option<&State>, state: &State) {
+        match last.and_then(|last| changed_pools(last, state)) {
+            Some(pools) => self.pools.extend(pools),
+            None => self.pools.extend(state.config.pools.keys().cloned()),
+        }
+        // The mass-failure brake hides failures from the committed health.
+        self.pools.extend(state.brakes.pools.keys().cloned());
+
+        let Some(last) = last else { return };
+        self.pools.extend(last.brakes.pools.keys().cloned());
+        let declarations = differing(&last.config.names, &state.config.names);
+        let owners = differing(&last.apps.owners.names, &state.apps.owners.names);
+        self.names.extend(declarations.into_iter().chain(owners).cloned());
+    }
 }
 
 /// An endpoint that has failed or recovered.
@@ -60,19 +90,22 @@ impl Recorder {
         first_failures: FirstFailures<'_>,
     ) -> Vec<(Option<Subject>, Record)> {
         let last = self.last.replace(Arc::clone(state));
+        let mut changed = self.changed_by_time(state, now_ms);
         if last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, state)) {
-            self.compare(last.as_deref(), state, now_ms, first_failures);
+            changed.add_differences(last.as_deref(), state);
+            let splits = last.iter().flat_map(|last| splits(last, state));
+            self.facts.extend(splits.map(|fact| (None, fact)));
+        }
+
+        if !changed.pools.is_empty() || !changed.names.is_empty() {
+            let requests = Arc::clone(&self.requests);
+            let checks = Checks::from_state(state);
+            let evidence = Evidence { state, checks: &checks, requests: &requests, now_ms };
+            self.compare(last.as_deref(), evidence, changed, first_failures);
+            self.incidents = self.incidents_in(evidence, last.is_none()).into();
         }
         if last.is_none() {
             self.facts.clear();
-        }
-
-        // The detection time of an election ends without a change of the state.
-        let unclear: BTreeSet<PoolId> = unclear_pools(state, now_ms).cloned().collect();
-        if unclear != self.unclear_pools {
-            self.unclear_pools = unclear;
-            let checks = Checks::from_state(state);
-            self.incidents = self.incidents_in(state, &checks, now_ms, last.is_none()).into();
         }
 
         self.note_incidents(now_ms, last.is_none());
@@ -94,40 +127,46 @@ impl Recorder {
         }
     }
 
+    /// Returns the pools and names that have changed although the state has not, because requests have begun or ceased
+    /// to fail, or the detection time of an election has ended.
+    fn changed_by_time(&mut self, state: &ServedState, now_ms: u64) -> Changed {
+        let unclear: BTreeSet<PoolId> = unclear_pools(state, now_ms).cloned().collect();
+        let mut pools = &unclear ^ &self.unclear_pools;
+        if !pools.is_empty() {
+            state.add_outer_pools(&mut pools);
+        }
+        self.unclear_pools = unclear;
+
+        let rates = Arc::clone(&self.region_rates);
+        let requests = self.requests.next(rates, &self.conditions, now_ms);
+        let names = requests.differently_harmed(&self.requests).into_iter().cloned().collect();
+        if requests != *self.requests {
+            self.requests = Arc::new(requests);
+        }
+        Changed { pools, names }
+    }
+
+    /// Notes the facts about the `changed` pools and names, and updates the conditions of the names.
     fn compare(
         &mut self,
         last: Option<&State>,
-        state: &ServedState,
-        now_ms: u64,
+        evidence: Evidence<'_>,
+        changed: Changed,
         first_failures: FirstFailures<'_>,
     ) {
+        let Evidence { state, checks, now_ms, .. } = evidence;
         let config = &*state.config;
-        self.facts
-            .extend(last.into_iter().flat_map(|last| splits(last, state)).map(|it| (None, it)));
-        let mut pools = last
-            .and_then(|last| changed_pools(last, state))
-            .unwrap_or_else(|| config.pools.keys().cloned().collect());
-        // The mass-failure brake hides failures from the committed health.
-        pools.extend(last.into_iter().flat_map(|last| last.brakes.pools.keys().cloned()));
-        pools.extend(state.brakes.pools.keys().cloned());
-        let mut names = BTreeSet::new();
-        if let Some(last) = last {
-            names.extend(differing(&last.config.names, &config.names));
-            names.extend(differing(&last.apps.owners.names, &state.apps.owners.names));
-        }
-        if pools.is_empty() && names.is_empty() {
-            return;
-        }
+        let pools = changed.pools;
+        let mut names: BTreeSet<&DnsName> = changed.names.iter().collect();
         let changes = last.map(|last| self.note_changes(last, state, &pools)).unwrap_or_default();
         last.into_iter().for_each(|last| self.note_leaders(last, state, &pools));
-        let checks = Checks::from_state(state);
-        let turns = self.note_endpoints(state, &checks, &pools);
+        let turns = self.note_endpoints(state, checks, &pools);
         let users = config
             .names
             .values()
             .filter(|name| pools_of(config, name).any(|id| pools.contains(id)));
         names.extend(users.map(|name| &name.name));
-        let mut new = conditions(state, &checks, names.iter().copied());
+        let mut new = evidence.conditions(names.iter().copied());
         let first_failures = LazyCell::new(first_failures);
         for &name in &names {
             let (before, condition) = (self.conditions.get(name), new.get(name));
@@ -165,16 +204,10 @@ impl Recorder {
                 None => self.conditions.remove(name),
             };
         }
-        self.incidents = self.incidents_in(state, &checks, now_ms, last.is_none()).into();
     }
 
-    fn incidents_in(
-        &self,
-        state: &ServedState,
-        checks: &Checks,
-        now_ms: u64,
-        is_first: bool,
-    ) -> Vec<Incident> {
+    fn incidents_in(&self, evidence: Evidence<'_>, is_first: bool) -> Vec<Incident> {
+        let state = evidence.state;
         // After a restart, only the outboxes of the webhooks know the open incidents.
         let announced = state.outboxes.values().filter(|_| is_first).flat_map(|it| &it.open);
         let (ids, was_seen) =
@@ -182,7 +215,7 @@ impl Recorder {
         let is_known = |it: &Failure| {
             was_seen(it) || (is_first && ids.iter().any(|(cause, _)| it.is_of(cause)))
         };
-        identify(with_conditions(state, checks, &self.conditions, now_ms, &is_known), ids)
+        identify(group(evidence, &self.conditions, &is_known), ids)
     }
 
     /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.

@@ -6,7 +6,7 @@ use super::record::{Fact, Flapping, Record};
 use super::spans::Spans;
 use super::timeline::Selection;
 use crate::context::text::format_span;
-use crate::incidents::conditions::Condition;
+use crate::outcomes::conditions::Condition;
 use gslb_api::{Availability, AvailabilityReply};
 use gslb_model::{AppId, DnsName};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,9 +5,8 @@ use super::record::{Fact, Flapping, Record, Scope};
 use super::store::Kind;
 use super::{DAY_MS, History, Span};
 use crate::context::text::{format_list, format_span, without_dot};
-use crate::incidents::conditions::{Condition, Conditions};
-use crate::incidents::describe::describe_answer;
 use crate::incidents::tracking::Phase;
+use crate::outcomes::conditions::{Condition, Conditions};
 use gslb_api::{EventsReply, PastAnswers, PastEvent, PastEventKind};
 use gslb_model::moment::utc;
 use gslb_model::{AppId, DnsName, RegionId};
@@ -284,9 +283,11 @@ fn describe(Record { at_ms, fact, alone, flapping }: Record) -> Option<PastEvent
 
 fn describe_condition(name: &DnsName, condition: Option<Condition>) -> String {
     let name = without_dot(name);
-    let Some(Condition { state, regions, pools, idle, .. }) = condition else {
+    let Some(condition) = condition else {
         return format!("{name} is no longer steered");
     };
+    let effect = condition.effect();
+    let Condition { regions, pools, idle, .. } = condition;
     let regions = match regions.is_empty() {
         true => String::new(),
         false => format!(" in {}", format_list(&Vec::from_iter(regions), "and", "regions")),
@@ -297,5 +298,5 @@ fn describe_condition(name: &DnsName, condition: Option<Condition>) -> String {
     } else {
         String::new()
     };
-    format!("clients of {name} get {}{pools}{regions}", describe_answer(&state))
+    format!("clients of {name} get {}{pools}{regions}", effect.describe())
 }

@@ -1,0 +1,110 @@
+//! The failures that only their harm reveals: failing requests, and bad answers without a failed region.
+
+use super::grouping::{Failure, FailureKind, application};
+use crate::outcomes::Evidence;
+use crate::outcomes::conditions::{Condition, Conditions, is_failing};
+use crate::outcomes::effect::Effect;
+use crate::outcomes::names::to_percent;
+use gslb_api::percent;
+use gslb_data_path::compile::Group;
+use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId};
+use gslb_state::{EndpointState, State};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns a failure for each region of a pool in which the requests of a harmed name fail.
+pub(super) fn request_failures(evidence: Evidence<'_>, conditions: &Conditions) -> Vec<Failure> {
+    let Evidence { state, requests, .. } = evidence;
+    let mut by_region: BTreeMap<&(PoolId, RegionId), Vec<(&DnsName, u64)>> = BTreeMap::new();
+    for (name, of_name) in requests.harmed().filter(|(name, _)| conditions.contains_key(*name)) {
+        let since_ms = of_name.failing_since_ms.unwrap_or(0);
+        for key in &of_name.harmed_in {
+            by_region.entry(key).or_default().push((name, since_ms));
+        }
+    }
+
+    let mut failures = Vec::new();
+    for ((pool, region), names) in by_region {
+        let Some(pool) = state.config.pools.get(pool) else { continue };
+        let in_region = pool.endpoints.iter().find(|endpoint| endpoint.region == *region);
+        let Some(endpoint) = in_region else { continue };
+
+        let ratio = requests.in_region(&pool.id, region).and_then(|rate| rate.failed_ratio());
+        let share = ratio.map_or_else(|| "many".to_owned(), |ratio| percent(to_percent(ratio)));
+        failures.push(Failure {
+            since_ms: names.iter().map(|(_, since_ms)| *since_ms).min().unwrap_or(0),
+            error: format!("{share} of the requests in {region} fail"),
+            names: names.iter().map(|&(name, _)| (name.clone(), Effect::FailingRequests)).collect(),
+            ..bare_failure(state, pool, endpoint, FailureKind::Requests)
+        });
+    }
+    failures
+}
+
+/// Returns a failure for each pool with harmed names that none of the `known` failures harms.
+pub(super) fn unexplained_failures(
+    evidence: Evidence<'_>,
+    conditions: &Conditions,
+    known: &[Failure],
+) -> Vec<Failure> {
+    let state = evidence.state;
+    let explained: BTreeSet<&DnsName> = known.iter().flat_map(Failure::harmed_names).collect();
+    let mut by_pool: BTreeMap<&PoolId, Vec<(&DnsName, &Condition)>> = BTreeMap::new();
+    for (name, condition) in conditions {
+        if condition.effect().is_harm()
+            && !explained.contains(name)
+            && let Some(steered) = state.config.names.get(name)
+        {
+            by_pool.entry(&steered.pool).or_default().push((name, condition));
+        }
+    }
+
+    let mut failures = Vec::new();
+    for (pool, names) in by_pool {
+        let Some(pool) = state.config.pools.get(pool) else { continue };
+        let Some(endpoint) = pool.endpoints.first() else { continue };
+        let Some(&(first, _)) = names.first() else { continue };
+        failures.push(Failure {
+            error: explain(evidence, pool, first).unwrap_or_default(),
+            names: names
+                .iter()
+                .map(|&(name, condition)| (name.clone(), condition.effect()))
+                .collect(),
+            ..bare_failure(state, pool, endpoint, FailureKind::Answers)
+        });
+    }
+    failures
+}
+
+/// Returns a failure that has no time, error or names yet.
+fn bare_failure(state: &State, pool: &Pool, endpoint: &Endpoint, kind: FailureKind) -> Failure {
+    Failure {
+        since_ms: 0,
+        pool: pool.id.clone(),
+        site: endpoint.physical_region().clone(),
+        region: endpoint.region.clone(),
+        kind,
+        degradation: None,
+        continents: BTreeSet::new(),
+        application: application(state, &pool.id),
+        error: String::new(),
+        is_secondary: false,
+        names: [].into(),
+    }
+}
+
+/// Names an endpoint that stays in service although it fails, or else the first one that a name passes over.
+fn explain(evidence: Evidence<'_>, pool: &Pool, name: &DnsName) -> Option<String> {
+    let Evidence { state, checks, .. } = evidence;
+    let kept = pool.endpoints.iter().find(|endpoint| {
+        state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+            && is_failing(state, checks, pool, endpoint)
+    });
+    if let Some(kept) = kept {
+        return Some(format!("{} fails its health checks, but stays in the answers", kept.id));
+    }
+
+    let steered = state.config.names.get(name)?;
+    let group = Group::all_of(steered, state.config.resolves_aliases(steered)).next()?;
+    let cause = group.causes(state).into_values().flatten().min()?;
+    Some(cause.to_string())
+}

@@ -1,0 +1,45 @@
+//! The metrics about the clients of each name.
+
+use super::names::Outcomes;
+use super::requests::Requests;
+use crate::context::text::without_dot;
+use crate::telemetry::{Exposition, Labels};
+use gslb_model::DnsName;
+use gslb_state::State;
+use std::fmt;
+
+pub(crate) fn write(
+    state: &State,
+    outcomes: &Outcomes,
+    requests: &Requests,
+    out: &mut Exposition<'_>,
+) -> fmt::Result {
+    let mut harmed = Vec::new();
+    for (name, outcome) in outcomes.harmed() {
+        let mut labels = labels_of(state, name);
+        labels.extend(outcome.cause.as_ref().map(|cause| ("cause", cause.to_string())));
+        harmed.push((labels, outcome.percent / 100.0));
+    }
+    let help = "Share of a name's clients that are harmed, by cause. Other names have no series";
+    out.gauges("name_harmed_ratio", help, harmed)?;
+
+    let mut failed = Vec::new();
+    let mut counted = Vec::new();
+    for (name, of_name) in &requests.names {
+        let Some(ratio) = of_name.rate.failed_ratio() else { continue };
+        let labels = labels_of(state, name);
+        failed.push((labels.clone(), ratio));
+        counted.push((labels, of_name.rate.counted as f64));
+    }
+    let help =
+        "Present share of a name's requests that end with a server error at its load balancers";
+    out.gauges("name_failed_requests_ratio", help, failed)?;
+    let help = "Number of recent requests on which gslb_name_failed_requests_ratio is based";
+    out.gauges("name_counted_requests", help, counted)
+}
+
+fn labels_of(state: &State, name: &DnsName) -> Labels {
+    let mut labels = vec![("name", without_dot(name))];
+    labels.extend(state.apps.owners.names.get(name).map(|app| ("app", app.to_string())));
+    labels
+}

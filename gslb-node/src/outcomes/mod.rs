@@ -1,0 +1,32 @@
+//! How the clients of each steered name are doing: harmed, moved or well. `status`, `names`, incidents, webhooks, the
+//! metrics, the history and the console all take it from here.
+//!
+//! ```text
+//! load balancers --> balancers: rates by pool and region --> requests: rates by name, and for how long --+
+//! served state --> conditions: the worst effect on each name <--------------------------------------------'
+//!                      |--> incidents and their history
+//!                      `--> names: with the share, the cause, and whether it is planned --> screens, metrics
+//! ```
+//!
+//! [`conditions::Condition::effect`] is the only place that decides whether a name is harmed.
+
+pub(crate) mod balancers;
+pub(crate) mod conditions;
+pub(crate) mod effect;
+pub(crate) mod metrics;
+pub(crate) mod names;
+pub(crate) mod requests;
+pub(crate) mod warnings;
+
+use gslb_state::{Checks, ServedState};
+use requests::Requests;
+
+/// Everything from which the clients of a name are judged.
+#[derive(Clone, Copy)]
+pub(crate) struct Evidence<'e> {
+    pub(crate) state: &'e ServedState,
+    pub(crate) checks: &'e Checks,
+    pub(crate) requests: &'e Requests,
+    /// The present cluster time, in ms since 1970.
+    pub(crate) now_ms: u64,
+}
