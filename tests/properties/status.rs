@@ -177,6 +177,7 @@ fn parse_step(line: &str) -> Option<Command> {
             pool: pool.parse().ok(),
             app: None,
             reason,
+            clear: false,
         }),
         _ => panic!("unknown step: {line}"),
     })

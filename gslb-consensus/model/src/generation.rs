@@ -186,6 +186,7 @@ generations! {
         FirstLeaders: "The probes before an apply also choose the leader of a pool with `expect = \"one\"`.",
         LeadersInCopies: "Secondary servers follow the leader of a pool with `expect = \"one\"`.",
         StandbyTransitions: "A health transition states that an endpoint is up only as a standby.",
+        ClearedRelearning: "`relearn --clear` ends an accepted error rate.",
     ]
 }
 

@@ -87,8 +87,10 @@ pub(crate) fn accepted_notes(state: &State) -> Vec<String> {
     let mut notes = Vec::new();
     for ((pool, region), rate) in accepted.filter(|(_, rate)| *rate > 0) {
         let limit = format_per_mille(automatic_limit(rate));
+        let command = format!("gslbctl relearn {region} --pool {pool} --clear");
         let note = format!(
-            "for a day after `relearn`, up to {limit} of the requests of pool {pool} may fail in {region}"
+            "for a day after `relearn`, pool {pool} sheds no traffic in {region} while up to {limit} of the requests \
+             fail. To end this: {command}"
         );
         notes.push(note);
     }

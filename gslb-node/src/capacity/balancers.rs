@@ -12,8 +12,11 @@ use tokio::time::Instant;
 
 /// Maximum age of the cached probe results.
 const CACHE_MAX_AGE: Duration = Duration::from_secs(2);
+/// Maximum age of the cached probe results for a caller that must not wait for other nodes.
+const KNOWN_MAX_AGE: Duration = Duration::from_secs(30);
 
 pub(crate) type RegionLoads = BTreeMap<RegionId, BalancerLoad>;
+pub(crate) type KnownErrors = BTreeMap<(EndpointId, MonitorId), LatestErrors>;
 
 /// The parts of one node's probe result that describe a load balancer.
 pub(crate) struct ProbeResult {
@@ -42,7 +45,18 @@ impl ProbeResult {
 
 /// Cache of the latest probe results of all nodes.
 #[derive(Default)]
-pub(crate) struct ProbeCache(Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>);
+pub(crate) struct ProbeCache {
+    /// Held while the other nodes are polled.
+    polling: Mutex<()>,
+    latest: parking_lot::Mutex<Option<(Instant, Arc<Vec<ProbeResult>>)>>,
+}
+
+impl ProbeCache {
+    fn younger_than(&self, max_age: Duration) -> Option<Arc<Vec<ProbeResult>>> {
+        let (at, probes) = self.latest.lock().clone()?;
+        (at.elapsed() < max_age).then_some(probes)
+    }
+}
 
 impl Capacity {
     /// Returns the results of this node's own probes.
@@ -63,15 +77,15 @@ impl Capacity {
 
     /// Returns the probe results of all nodes. The results are cached for 2 s.
     pub(crate) async fn cluster_probes(&self) -> Arc<Vec<ProbeResult>> {
-        let mut last = self.cached_probes.0.lock().await;
-        if let Some((_, probes)) = last.as_ref().filter(|(at, _)| at.elapsed() < CACHE_MAX_AGE) {
-            return Arc::clone(probes);
+        let _polling = self.cached_probes.polling.lock().await;
+        if let Some(probes) = self.cached_probes.younger_than(CACHE_MAX_AGE) {
+            return probes;
         }
         let mut probes = self.own_probes();
         let lines = self.context.collect_from_peers("/v1/probes").await;
         probes.extend(lines.into_iter().filter_map(ProbeResult::from_peer));
         let probes = Arc::new(probes);
-        *last = Some((Instant::now(), Arc::clone(&probes)));
+        *self.cached_probes.latest.lock() = Some((Instant::now(), Arc::clone(&probes)));
         probes
     }
 
@@ -101,6 +115,26 @@ impl Capacity {
             load: Some(load),
         });
         Arc::new(results.collect())
+    }
+
+    /// Returns the latest error rate of each load balancer, without waiting for other nodes. Their last results stand
+    /// in for the load balancers that this node cannot read.
+    pub(crate) fn known_errors(&self, state: &State) -> KnownErrors {
+        let mut known = KnownErrors::new();
+        if !has_balancer_monitor(state) {
+            return known;
+        }
+
+        let cached = self.cached_probes.younger_than(KNOWN_MAX_AGE).unwrap_or_default();
+        for probe in cached.iter() {
+            if let Some(errors) = probe.load.and_then(|load| load.latest_errors) {
+                known.insert((probe.endpoint.clone(), probe.monitor.clone()), errors);
+            }
+        }
+        for (balancer, load) in self.probes.measures.loads() {
+            known.extend(load.latest_errors.map(|errors| (balancer, errors)));
+        }
+        known
     }
 
     /// Returns the load of each region's load balancers. Omits a region if the load of one of its balancers is unknown.

@@ -276,6 +276,7 @@ impl Command {
         let of_kind = Generation::of_kind(self.kind());
         match self {
             Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
+            Self::Relearn(relearn) if relearn.clear => Feature::ClearedRelearning.generation(),
             Self::Resume(resume) if resume.as_standby => Feature::Switchovers.generation(),
             Self::Resume(traffic::Resume { app: Some(_), .. })
             | Self::SetWeight(traffic::SetWeight { app: Some(_), .. })

@@ -2,6 +2,7 @@
 
 use super::Degradation;
 use crate::command::change::{Change, Scope, Sender};
+use crate::formats::optional;
 use crate::schedule::Trigger;
 use crate::settings::SettingTarget;
 use crate::{Generation, Reply, State};
@@ -19,6 +20,9 @@ pub struct Relearn {
     pub pool: Option<PoolId>,
     pub app: Option<AppId>,
     pub reason: String,
+    /// Whether the command only ends the accepted error rates.
+    #[serde(with = "optional")]
+    pub clear: bool,
 }
 
 /// The last [`Relearn`] of a region in a pool.
@@ -29,10 +33,21 @@ pub struct Relearned {
     pub errors_per_mille: u16,
 }
 
+impl Relearned {
+    /// Returns the cluster time at which the error rate is no longer accepted, in ms since 1970.
+    pub fn expires_ms(&self) -> u64 {
+        self.at_ms + ACCEPTED_MS
+    }
+}
+
 impl Change for Relearn {
     fn summary(&self, _: Generation) -> String {
         let target = SettingTarget::in_region(&self.region, self.pool.as_ref(), self.app.as_ref());
-        format!("relearn {target}")
+        if self.clear {
+            format!("clear the accepted error rate of {target}")
+        } else {
+            format!("relearn {target}")
+        }
     }
 
     /// Accepts the region's error rate and response times in the selected pools, and forgets their undone moves.
@@ -50,6 +65,11 @@ impl Change for Relearn {
         state.check_app_in(self.app.as_ref(), region)?;
 
         let pools = self.pools(state);
+        if self.clear {
+            state.clear_accepted_errors(&pools, region);
+            return Ok(None);
+        }
+
         let mut endpoints = BTreeSet::new();
         for pool in pools.iter().filter_map(|id| config.pools.get(id)) {
             state.record_relearned(&pool.id, region);
@@ -108,7 +128,7 @@ impl State {
     /// none, or if it has expired.
     pub fn accepted_errors(&self, key: &(PoolId, RegionId)) -> u16 {
         match self.relearned.get(key) {
-            Some(last) if self.time_ms < last.at_ms + ACCEPTED_MS => last.errors_per_mille,
+            Some(last) if self.time_ms < last.expires_ms() => last.errors_per_mille,
             _ => 0,
         }
     }
@@ -123,6 +143,19 @@ impl State {
         };
         let relearned = Relearned { at_ms: self.time_ms, errors_per_mille };
         Arc::make_mut(&mut self.relearned).insert(key, relearned);
+    }
+
+    /// Ends the accepted error rates of a region in some pools. The time of each `relearn` stays, because the learned
+    /// response times depend on it.
+    fn clear_accepted_errors(&mut self, pools: &BTreeSet<PoolId>, region: &RegionId) {
+        for pool in pools {
+            let key = (pool.clone(), region.clone());
+            if self.accepted_errors(&key) > 0
+                && let Some(last) = Arc::make_mut(&mut self.relearned).get_mut(&key)
+            {
+                last.errors_per_mille = 0;
+            }
+        }
     }
 
     /// Removes slowness and occasional errors from the votes. Each node does the same with its own verdict.

@@ -31,6 +31,27 @@ pub struct SettingsReply {
     pub now_ms: u64,
     /// The overrides, weights, shifts, drills and probe pauses, in this order.
     pub settings: Vec<SettingLine>,
+    /// The error rates that `relearn` has accepted.
+    #[serde(default)]
+    pub accepted_errors: Vec<AcceptedErrorsLine>,
+}
+
+/// An error rate that `relearn` has accepted for a pool in a region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct AcceptedErrorsLine {
+    /// The ID of the pool.
+    pub pool: String,
+    /// The ID of the region.
+    pub region: String,
+    /// The share of the requests that failed when the rate was accepted, per mille.
+    pub errors_permille: u16,
+    /// The share of failed requests up to which the region sheds no traffic, per mille.
+    pub limit_permille: u16,
+    /// The time at which the rate was last accepted, in ms since 1970.
+    pub since_ms: u64,
+    /// The time at which the rate is no longer accepted, in ms since 1970.
+    pub expires_ms: u64,
 }
 
 string_enum! {

@@ -24,6 +24,7 @@
 mod arrivals;
 mod cells;
 mod clients;
+mod endpoint_shares;
 mod flows;
 mod followed;
 mod forecast;
@@ -48,6 +49,7 @@ mod tally;
 pub use arrivals::Arrivals;
 pub use cells::{Cells, Loads};
 pub use clients::{AffectedName, AffectedNames, ClientAnswers, ClientShares};
+pub use endpoint_shares::{EndpointShares, endpoint_shares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;

@@ -219,6 +219,7 @@ impl ChangeForm {
                 region,
                 pool,
                 app,
+                clear: false,
                 reason,
                 override_safety,
             }),

@@ -14,7 +14,8 @@ The command ends the overrides of all authors. With --expect, it ends only the o
 
 If the region has a runtime weight but no drain or forced state, the command clears that weight, like `set-weight \
 --clear`. Another author's weight stays if your own last change to the region was a drain, `force` or `clear`. If \
-there is nothing to clear, the command succeeds and lists any other settings of the target.
+there is nothing to clear, the command succeeds and lists any other settings of the target. An accepted error rate \
+stays until `relearn --clear`.
 
 Examples:
   gslbctl clear fra --wait

@@ -1,12 +1,13 @@
 //! The `gslbctl overrides` command.
 
-use crate::print::{Cell, Table, Tone, ago, span};
+use crate::print::{Cell, Output, Table, Tone, ago, span};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::HealthParams;
 use gslb_api::operations::{GetHealth, ListOverrides, ListSettings};
 use gslb_api::{HealthReply, OverrideLine, OverrideWord, SettingsReply};
+use gslb_model::percent::format_per_mille;
 
 /// List the overrides (drains and forced states), and when they end.
 #[derive(Debug, Args)]
@@ -17,6 +18,8 @@ pool in the region, then that of the region. However, a drain or `force down` al
 
 A target has one row for each author. It stays out until the last drain or `force down` ends.
 
+A second table lists the error rates that `relearn` has accepted. To get them as JSON, add --accepted-errors.
+
 Examples:
   gslbctl overrides
   gslbctl overrides --all --app shop
@@ -25,6 +28,9 @@ pub struct Overrides {
     /// Also list weights, shifts, drills and paused probes.
     #[arg(long)]
     all: bool,
+    /// List only the error rates that `relearn` has accepted.
+    #[arg(long, conflicts_with = "all")]
+    accepted_errors: bool,
     #[command(flatten)]
     read: ReadSettings,
 }
@@ -32,10 +38,18 @@ pub struct Overrides {
 impl Overrides {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let (client, params) = (session.client()?, self.read.params());
+        if self.accepted_errors {
+            let reply: SettingsReply = client.get_with(ListSettings, &params).await?;
+            return session.output.show(&reply.accepted_errors, |o| {
+                o.table(&accepted_table(&reply));
+                print_staleness(o, reply.revision, &reply.read);
+            });
+        }
         if self.all {
             let reply: SettingsReply = client.get_with(ListSettings, &params).await?;
             return session.output.show(&reply.settings, |o| {
                 o.table(&all_settings(&reply));
+                print_accepted(o, &reply);
                 print_staleness(o, reply.revision, &reply.read);
             });
         }
@@ -50,11 +64,41 @@ impl Overrides {
         if params.app.is_some() {
             reply.overrides = client.get_with(ListOverrides, &params).await?;
         }
+        if session.output.json {
+            return session.output.show(&reply.overrides, |_| {});
+        }
+
+        let settings: SettingsReply = client.get_with(ListSettings, &params).await?;
         session.output.show(&reply.overrides, |o| {
             o.table(&table(&reply.overrides, reply.now_ms));
+            print_accepted(o, &settings);
             print_staleness(o, reply.revision, &reply.read);
         })
     }
+}
+
+/// Prints the accepted error rates below another table, if there are any.
+fn print_accepted(output: Output, reply: &SettingsReply) {
+    if !reply.accepted_errors.is_empty() {
+        output.line("");
+        output.table(&accepted_table(reply));
+    }
+}
+
+fn accepted_table(reply: &SettingsReply) -> Table {
+    let headings = ["TARGET", "ACCEPTED ERRORS", "LIMIT", "LEFT", "TO END IT"];
+    let mut table = Table::new(&headings).if_empty("no accepted error rates");
+    for line in &reply.accepted_errors {
+        let (pool, region) = (&line.pool, &line.region);
+        table.row(&[
+            &format!("pool {pool} in {region}"),
+            &Cell::new(Tone::Warn, format_per_mille(line.errors_permille)),
+            &format_per_mille(line.limit_permille),
+            &time_left(Some(line.expires_ms), reply.now_ms),
+            &format!("gslbctl relearn {region} --pool {pool} --clear"),
+        ]);
+    }
+    table
 }
 
 fn all_settings(reply: &SettingsReply) -> Table {

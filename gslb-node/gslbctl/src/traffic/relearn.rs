@@ -13,9 +13,13 @@ Use this command if degrade = \"auto\" has moved clients away from a region that
 and the nodes learn the response times again. The present error rate is accepted for a day. The region still loses its \
 clients if it fails, or exceeds a limit that the traffic file sets.
 
+`gslbctl overrides` lists the accepted error rates, and --clear ends them. A name still counts as harmed while over 5 % \
+of its requests fail.
+
 Examples:
   gslbctl relearn fra --pool web --plan
-  gslbctl relearn fra --pool web --reason \"slower health page\" --wait")]
+  gslbctl relearn fra --pool web --reason \"slower health page\" --wait
+  gslbctl relearn fra --pool web --clear")]
 pub struct Relearn {
     /// The region.
     region: RegionId,
@@ -25,6 +29,9 @@ pub struct Relearn {
     /// Relearn only in the pools of this app.
     #[arg(long, conflicts_with = "pool")]
     app: Option<AppId>,
+    /// End the accepted error rate now. The learned response times stay.
+    #[arg(long)]
+    clear: bool,
     /// The reason, for the audit trail.
     #[arg(long)]
     reason: Option<String>,
@@ -37,9 +44,9 @@ pub struct Relearn {
 
 impl Relearn {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let Self { region, pool, app, reason, override_safety, how } = self;
+        let Self { region, pool, app, clear, reason, override_safety, how } = self;
         let reason = reason.unwrap_or_default();
-        let request = RelearnRequest { region, pool, app, reason, override_safety };
+        let request = RelearnRequest { region, pool, app, clear, reason, override_safety };
         session.change(&ChangeRequest::Relearn(request), &how).await
     }
 }

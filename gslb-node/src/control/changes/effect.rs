@@ -157,7 +157,7 @@ pub(crate) fn affected_region(state: &State, command: &Command) -> Option<Region
     match command {
         Command::SetWeight(set) => Some(set.region.clone()),
         Command::Resume(resume) => Some(resume.region.clone()),
-        Command::Relearn(relearn) => Some(relearn.region.clone()),
+        Command::Relearn(relearn) if !relearn.clear => Some(relearn.region.clone()),
         Command::Switchover(switch) => Some(switch.region.clone()),
         Command::StartDrill(start) => Some(start.region.clone()),
         Command::SetOverride(set) => target_region(&set.target),

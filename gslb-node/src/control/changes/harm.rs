@@ -1,6 +1,8 @@
-//! Warns that a change sends clients to an address that fails, or to a name that does not exist. The warning refuses
-//! nothing, and a reply computes it after the commit.
+//! Warns that a change sends clients to an address that fails, to a name that does not exist, or to failing requests.
+//! The warning refuses nothing, and a reply computes it after the commit.
 
+use super::Changes;
+use super::failing_requests::FailingBalancers;
 use crate::capacity::projection::settled;
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
@@ -12,12 +14,13 @@ use gslb_state::Command;
 const LISTED_MAX: usize = 3;
 
 /// Returns the slow work that finds the warning for a checked change.
-pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> {
+pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Option<String> + use<> {
     let states = case.settled();
     // The checks do not apply a command that moves no traffic, so that its commit stays fast.
     let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
     let unapplied = (is_unapplied && may_change_addresses(&case.command))
         .then(|| (case.before.clone(), case.proposal.clone()));
+    let failing = FailingBalancers::new(changes.features.capacity.known_errors(&case.before));
     let dead_ends = move || {
         let [before, after] = states.or_else(|| {
             let (before, proposal) = unapplied?;
@@ -25,10 +28,13 @@ pub(crate) fn find_harm(case: &Case) -> impl FnOnce() -> Option<String> + use<> 
             Some(settled(&before, &after, &proposal.command))
         })?;
         let found = new_dead_ends(&before, &after);
-        let mut parts = Vec::from_iter(found.iter().take(LISTED_MAX).map(|(end, names)| {
+        let mut parts = Vec::from_iter(found.iter().map(|(end, names)| {
             format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
         }));
-        let more = found.len().saturating_sub(LISTED_MAX);
+        parts.extend(failing.describe_gains(&before, &after));
+
+        let more = parts.len().saturating_sub(LISTED_MAX);
+        parts.truncate(LISTED_MAX);
         parts.extend((more > 0).then(|| format!("and {more} more")));
         (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
     };

@@ -2,6 +2,7 @@
 //! and includes notes for the caller.
 
 use super::Changes;
+use super::accepted_errors::accepted_error_notes;
 use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{AlreadyRemoved, already_cleared, already_declared, already_removed};
 use super::effect::Summary;
@@ -92,7 +93,7 @@ pub(crate) async fn emergency_change(
     let before = receipt.plan.before;
     let (summary, harm, static_note) = tokio::join!(
         changes.summary_on(before.clone(), &case),
-        changes.summaries.compute(find_harm(&case)),
+        changes.summaries.compute(find_harm(changes, &case)),
         changes.static_note(Arc::clone(&before), &case.command)
     );
     case.report.notes.extend(static_note);
@@ -162,7 +163,7 @@ async fn commit_change(
     case.report.notes.extend(split_note(&changes.context));
     let (summary, harm, static_note) = tokio::join!(
         changes.summary(before, &case, revision),
-        changes.summaries.compute(find_harm(&case)),
+        changes.summaries.compute(find_harm(changes, &case)),
         changes.static_note(Arc::clone(&case.before), &case.command)
     );
     case.report.notes.extend(static_note);
@@ -230,6 +231,7 @@ pub(crate) fn notes(
         failback_notes(state, after, command),
         diversion_notes(state, after, command),
         shift_notes(state, after, command),
+        accepted_error_notes(state, after, command),
     ];
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
     let of_forcing = [permanent_notes(state, after), switched_notes(state, after)];

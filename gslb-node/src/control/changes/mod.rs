@@ -7,10 +7,12 @@
 //! plan ----------> admission -> preview
 //! ```
 
+mod accepted_errors;
 mod address_overrides;
 mod already_removed;
 pub(crate) mod drill;
 pub(crate) mod effect;
+mod failing_requests;
 pub(crate) mod forcing;
 pub(crate) mod harm;
 pub(crate) mod make;

@@ -112,8 +112,8 @@ async fn preview(
         let (now, after) = command.before_and_after(&now, after);
         plan.settings = Some(Settings { now, after });
     }
-    let harm =
-        run_low_priority("cannot preview the change: see the node's log", find_harm(&case)).await?;
+    let find = find_harm(changes, &case);
+    let harm = run_low_priority("cannot preview the change: see the node's log", find).await?;
     plan.harm = lead_with(harm, &mut plan.notes);
     plan.notes.extend(case.report.notes);
     Ok(plan)

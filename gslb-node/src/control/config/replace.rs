@@ -197,7 +197,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     case.report.notes.extend(resulting_notes(&case));
     let (summary, harm) = tokio::join!(
         changes.summaries.compute(consequences(&case)),
-        changes.summaries.compute(find_harm(&case))
+        changes.summaries.compute(find_harm(changes, &case))
     );
     let summary = summary.filter(|_| is_described);
     let is_harm_omitted = harm.is_none() && summary.is_some();
@@ -218,7 +218,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     case.admit(changes).await?;
     case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
-    let harm = run_low_priority("cannot preview the change", find_harm(&case)).await?;
+    let harm = run_low_priority("cannot preview the change", find_harm(changes, &case)).await?;
     reply.harm = lead_with(harm, &mut reply.notes);
     let (before, refused) = (&case.before, case.refused());
     match case.put() {

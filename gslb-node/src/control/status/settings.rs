@@ -1,8 +1,10 @@
 //! The API handler that lists all runtime settings.
 
+use crate::capacity::leader::errors::pools::automatic_limit;
 use crate::context::{Context, Params, Principal, Result, now_ms};
 use axum::{Extension, Json};
-use gslb_api::{SettingKind, SettingLine, SettingsParams, SettingsReply};
+use gslb_api::{AcceptedErrorsLine, SettingKind, SettingLine, SettingsParams, SettingsReply};
+use gslb_model::AppId;
 use gslb_state::settings::{Setting, SettingTarget, SettingValue};
 use gslb_state::{Grant, OverrideKind, OverrideTarget, State};
 use std::sync::Arc;
@@ -16,7 +18,33 @@ pub(crate) async fn runtime_settings(
     let (state, read) = context.read_settings(&params).await?;
     let settings =
         state.settings().into_iter().map(|setting| line(&state, &caller.grant, setting)).collect();
-    Ok(Json(SettingsReply { revision: state.revision(), read, now_ms: now_ms(&state), settings }))
+    Ok(Json(SettingsReply {
+        revision: state.revision(),
+        read,
+        now_ms: now_ms(&state),
+        settings,
+        accepted_errors: accepted_errors(&state, params.app.as_ref()),
+    }))
+}
+
+/// Returns the error rates that are accepted now, in all pools or in those of one app.
+fn accepted_errors(state: &State, app: Option<&AppId>) -> Vec<AcceptedErrorsLine> {
+    let mut lines = Vec::new();
+    for (key @ (pool, region), relearned) in state.relearned.iter() {
+        let errors_permille = state.accepted_errors(key);
+        let is_selected = app.is_none() || state.apps.owner_of_pool(pool) == app;
+        if errors_permille > 0 && is_selected {
+            lines.push(AcceptedErrorsLine {
+                pool: pool.to_string(),
+                region: region.to_string(),
+                errors_permille,
+                limit_permille: automatic_limit(errors_permille),
+                since_ms: relearned.at_ms,
+                expires_ms: relearned.expires_ms(),
+            });
+        }
+    }
+    lines
 }
 
 fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {

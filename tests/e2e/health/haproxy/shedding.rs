@@ -4,7 +4,9 @@ use super::instance::{HEALTHY_PORT, Haproxy};
 use crate::health::checks::base_file;
 use crate::health::degraded::run_next_step;
 use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::operator::Operator;
 use gslb_tests::{programs, traffic, wait};
+use serde_json::{Value, json};
 use std::net::IpAddr;
 
 /// Returns the proxies of a load balancer that fails every second request.
@@ -92,7 +94,8 @@ fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
     );
     assert!(output("names").contains("shedding traffic"));
     assert!(run_next_step(&cluster.operator).starts_with("drain fra "));
-    cluster.operator.run("force fra up --for 1h --reason test", &[]);
+    let forced = cluster.operator.json("force fra up --for 1h --reason test");
+    assert_warns(&forced, "of the requests fail");
     wait::until_matches(
         "all traffic",
         || output("explain www.shop.example --client 192.0.2.9"),
@@ -108,4 +111,37 @@ fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
     let end = probes().map(|count| count + 30);
     wait::until_matches("more probes", || (output("status"), probes()), |(_, count)| *count > end);
     assert!(!metrics().contains("gslb_pool_kept_ratio{"));
+
+    return_after_a_drain_gets_a_warning(&cluster.operator);
+    accepted_rate_is_listed_and_cleared(&cluster.operator);
+}
+
+/// Checks that a preview or reply starts with a warning about the requests in `fra`.
+fn assert_warns(reply: &Value, expected: &str) {
+    let start = "with this change, clients of www.shop.example get web-fra in fra, where ";
+    let harm = reply["harm"].as_str().unwrap_or_default();
+    assert!(harm.starts_with(start) && harm.contains(expected), "{reply}");
+    assert_eq!(reply["notes"][0], harm);
+}
+
+fn return_after_a_drain_gets_a_warning(operator: &Operator) {
+    let drained = operator.json("drain fra --for 1h --reason test");
+    assert!(drained["harm"].is_null(), "{drained}");
+    for command in ["clear fra --plan", "clear fra"] {
+        assert_warns(&operator.json(command), "the last known rate");
+    }
+}
+
+fn accepted_rate_is_listed_and_cleared(operator: &Operator) {
+    let command = "gslbctl relearn fra --pool web --clear";
+    for listing in ["overrides", "overrides --all", "clear fra --pool web"] {
+        let printed = operator.attempt(listing, &[]);
+        assert!(printed.out.contains(command) || printed.err.contains(command), "{listing}");
+    }
+
+    let accepted = || operator.json("overrides --accepted-errors");
+    operator.run("relearn fra --pool web --clear --plan", &[]);
+    assert_eq!(accepted()[0]["pool"], "web");
+    operator.run("relearn fra --pool web --clear", &[]);
+    assert_eq!(accepted(), json!([]));
 }

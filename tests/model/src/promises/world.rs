@@ -451,7 +451,8 @@ impl World {
     /// Ends the shedding for failed requests, as an operator does. In older formats, the leader ends it.
     fn relearn(&mut self) {
         for (pool, region) in Arc::clone(&self.committed().error_shares).keys().cloned() {
-            let relearn = Relearn { region, pool: Some(pool), app: None, reason: reason() };
+            let relearn =
+                Relearn { region, pool: Some(pool), app: None, reason: reason(), clear: false };
             if self.committed().has(Feature::Relearning) {
                 self.send(Command::Relearn(relearn));
             } else {

@@ -19,6 +19,9 @@ pub struct RelearnRequest {
     /// Limits the change to the pools of this app. Ignored if `pool` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
+    /// Ends the error rate that was accepted earlier, and changes nothing else.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub clear: bool,
     /// The reason for the change, recorded in the audit trail.
     #[serde(default)]
     pub reason: String,
@@ -30,9 +33,10 @@ pub struct RelearnRequest {
 
 impl RelearnRequest {
     pub(in crate::changes) fn command(self, _: &RequestContext<'_>) -> Result<Proposal> {
-        let Self { region, pool, app, reason, override_safety } = self;
+        let Self { region, pool, app, clear, reason, override_safety } = self;
         let override_safety = override_safety.then(|| reason.clone());
-        let relearn = Relearn { region, app: app.filter(|_| pool.is_none()), pool, reason };
+        let app = app.filter(|_| pool.is_none());
+        let relearn = Relearn { region, pool, app, reason, clear };
         Ok(Proposal { override_safety, ..Command::Relearn(relearn).into() })
     }
 }

@@ -170,11 +170,14 @@ fn accepted_errors_move_no_clients_until_they_rise() {
     let (pool, region) = ("web".parse().unwrap(), "fra".parse::<RegionId>().unwrap());
     let steps = vec![ErrorStep { key: (pool, region.clone()), kept: 50, errors_per_mille: 100 }];
     state = state.dry_run(Command::ShedErrors(ShedErrors { steps })).unwrap();
-    let relearn = Relearn { region, pool: None, app: None, reason: String::new() };
+    let relearn = Relearn { region, pool: None, app: None, reason: String::new(), clear: false };
+    let clear = Command::Relearn(Relearn { clear: true, ..relearn.clone() });
     state = state.dry_run(Command::Relearn(relearn)).unwrap();
     let lowest =
         |state, percent| run(state, 300, first_fails(percent, 300)).0.iter().map(|it| it[0]).min();
     assert_eq!([10, 30].map(|percent| lowest(state.clone(), percent)), [Some(1_000), Some(50)]);
+    assert_eq!(clear.generation().number(), 20);
+    assert_eq!(lowest(state.dry_run(clear).unwrap(), 10), Some(50));
     state.time_ms += 86_400_000;
     assert_eq!(lowest(state, 10), Some(50));
 }
