@@ -5,7 +5,7 @@ route:
   routes:
     - matchers: ['alertname =~ "Gslb.*"']
       # A pager does not ring again for an update, so each kind of alert and each region has its own page. The pools
-      # of a lost site share one.
+      # of a lost site share one, and so do the names of an alert.
       group_by: [job, cluster, alertname, region]
       group_wait: 10s
       group_interval: 1m
@@ -14,6 +14,10 @@ route:
         # A pool without any region or one leader must not join the acknowledged page of another pool.
         - matchers: ['alertname =~ "GslbEveryRegionDown|GslbLeaderUnclear"']
           group_by: [job, cluster, alertname, pool]
+          receiver: gslb-pager
+        # A region that keeps failing has one page, however long each failure lasts.
+        - matchers: ['alertname =~ "GslbRegionDown|GslbRegionFlapping"']
+          group_by: [job, cluster, region]
           receiver: gslb-pager
         - matchers: ['severity = "critical"']
           receiver: gslb-pager

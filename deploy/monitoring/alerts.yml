@@ -4,6 +4,17 @@
 groups:
   - name: gslb
     rules:
+      # The drained nodes, according to the nodes that have a quorum. A node that is down exports nothing, so its
+      # `instance` is found as its API address, as its name, or from its own metrics of the last week.
+      - record: instance:gslb_node_drained
+        expr: >-
+          group by (job, cluster, instance) (
+            label_replace(max by (job, cluster, node, api) (gslb_node_drained), "instance", "$1", "api", "(.+)")
+          ) or group by (job, cluster, instance) (
+            label_replace(max by (job, cluster, node, api) (gslb_node_drained), "instance", "$1", "node", "(.+)")
+          ) or group by (job, cluster, instance) (
+            last_over_time(gslb_node_info[7d]) and on (job, cluster, node) gslb_node_drained
+          )
       - alert: GslbEmergencyChange
         expr: "max by (job, cluster) (gslb_emergency_changes{state=\"active\"}) > 0"
         labels:
@@ -21,7 +32,7 @@ groups:
           description: "The nodes no longer serve these changes. Check `gslbctl emergency list`, repeat the changes that are still needed, and run `gslbctl emergency acknowledge`."
           runbook: docs/emergency-changes.md
       - alert: GslbEveryRegionDown
-        expr: "max by (job, cluster, pool) (gslb_all_down_names) > 0"
+        expr: "max by (job, cluster, pool) (gslb_all_down_names unless on (job, cluster, instance) instance:gslb_node_drained) > 0"
         labels:
           severity: critical
         annotations:
@@ -46,7 +57,7 @@ groups:
           description: "`gslbctl status` names the most queried answer. To go back: `gslbctl undo {{ $labels.revision }}`. The alert ends when the answers are back, or after 15 minutes."
           runbook: docs/runbooks/bad-apply.md
       - alert: GslbClientsGetFailing
-        expr: "sum by (job, cluster, instance) (gslb_clients_ratio{get=~\"failing|nothing\"}) > 0.01"
+        expr: "sum by (job, cluster, instance) (gslb_clients_ratio{get=~\"failing|nothing\"}) > 0.01 unless on (job, cluster, instance) instance:gslb_node_drained"
         for: 1m
         labels:
           severity: critical
@@ -54,6 +65,18 @@ groups:
           summary: "{{ $value | humanizePercentage }} of clients get failing endpoints or no address"
           description: "Based on the answers of node {{ $labels.instance }}. `gslbctl status` shows the affected names and the reason."
           runbook: docs/incidents.md
+      - alert: GslbNameFailsRequests
+        # The second term keeps a few errors among few requests from paging. To exempt a noisy name or app, write
+        # gslb_name_failed_requests_ratio{name!="beta.example.com",app!="batch"}. To raise its threshold instead, also copy
+        # the rule with {app="batch"} and another number in the place of 0.05.
+        expr: "max by (job, cluster, name, app) ((gslb_name_failed_requests_ratio > 0.05 + 8 / gslb_name_counted_requests) unless on (job, cluster, instance) (gslb_stale == 1))"
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.name }} fail"
+          description: "The load balancers count server errors. Look for a bad release, an overload, or a dependency that the regions share. `gslbctl status` shows the regions."
+          runbook: docs/runbooks/slow-region.md
       - alert: GslbQueriesGetServfail
         expr: "sum by (job, cluster, zone) (gslb_dns_failed_queries) > 0"
         for: 1m
@@ -65,7 +88,7 @@ groups:
           runbook: docs/incidents.md
       - alert: GslbRegionDown
         # Ignore stale nodes, because a node that is cut off from the cluster reports outdated health.
-        expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, cluster, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, cluster, instance) (gslb_stale == 1)) == 0"
+        expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance) == 0"
         for: 1m
         labels:
           severity: critical
@@ -73,14 +96,44 @@ groups:
           summary: "Pool {{ $labels.pool }} has lost region {{ $labels.region }}"
           description: "Too few of the pool's endpoints in this region pass their health checks. The region's clients are sent to other regions."
           runbook: docs/runbooks/region-down.md
+      - alert: GslbDrainedRegionDown
+        expr: "min by (job, cluster, pool, region) (gslb_region_up and on (job, cluster, instance, pool, region) gslb_region_maintenance unless on (job, cluster, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up and on (job, cluster, instance, pool, region) gslb_region_maintenance unless on (job, cluster, instance) (gslb_stale == 1)) == 0"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Pool {{ $labels.pool }} is down in the drained region {{ $labels.region }}"
+          description: "The failure is planned. `GslbRegionDown` fires if the region is still down when the drain ends. `gslbctl overrides` shows when it expires."
+          runbook: docs/runbooks/site-maintenance.md
+      - alert: GslbRegionFlapping
+        # The nodes have already counted several failures, each of which may be too short for GslbRegionDown.
+        expr: "max by (job, cluster, pool, region) (gslb_region_flapping unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance{endpoints=\"all\"}) == 1"
+        labels:
+          severity: critical
+        annotations:
+          summary: "Region {{ $labels.region }} of pool {{ $labels.pool }} keeps failing and recovering"
+          description: "Each failure costs requests until the clients have moved. `gslbctl events --since 1h` lists the failures, and `gslbctl status` has the next step."
+          runbook: docs/runbooks/region-down.md
       - alert: GslbRequestsFail
-        expr: "min by (job, cluster, pool, region) (gslb_pool_kept_ratio{cause=\"errors\"} unless on (job, cluster, instance) (gslb_stale == 1)) < 1"
+        # This region fails more requests than usual, even if most clients have left. GslbNameFailsRequests covers the
+        # errors that clients cannot escape.
+        expr: "min by (job, cluster, pool, region) (gslb_pool_kept_ratio{cause=\"errors\"} unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance{endpoints=\"all\"}) < 1"
         for: 2m
         labels:
           severity: critical
         annotations:
           summary: "Pool {{ $labels.pool }} fails requests in region {{ $labels.region }}, which keeps {{ $value | humanizePercentage }} of its traffic"
           description: "The clients that stay may still get errors. Look for a bad release or an overload."
+          runbook: docs/runbooks/slow-region.md
+      - alert: GslbRequestsAbandoned
+        # Long polling looks like hanging requests, so compare with the level that 90 % of the past day stayed below.
+        expr: "max by (job, cluster, region) (gslb_region_abandoned_ratio unless on (job, cluster, instance) (gslb_stale == 1)) > 0.05 + max by (job, cluster, region) (quantile_over_time(0.9, gslb_region_abandoned_ratio[1d] offset 15m))"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Clients abandon {{ $value | humanizePercentage }} of their requests in region {{ $labels.region }}, which is more than in the past day"
+          description: "The clients give up before any response arrives. Look for hanging servers or a slow dependency. No traffic moves for this reason."
           runbook: docs/runbooks/slow-region.md
       - alert: GslbRegionDegraded
         expr: "count by (job, cluster, pool, region) (gslb_endpoint_degraded{cause!=\"cooldown\"} unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
@@ -136,7 +189,8 @@ groups:
           description: "The cluster has fewer voters, and DNSSEC key rollovers are paused. Start the lost nodes, or remove them with `gslbctl node remove`."
           runbook: docs/two-sites.md
       - alert: GslbNodeDown
-        expr: "up{job=\"gslb\"} == 0"
+        # A drain does not end this alert, so a node that failed before its drain still pages.
+        expr: "up{job=\"gslb\"} == 0 unless on (job, cluster, instance) (instance:gslb_node_drained unless on (job, cluster, instance) ALERTS{alertname=\"GslbNodeDown\",alertstate=\"firing\"})"
         for: 1m
         labels:
           severity: critical
@@ -145,7 +199,7 @@ groups:
           description: "Prometheus cannot scrape the node. Resolvers use the other nodes."
           runbook: docs/incidents.md
       - alert: GslbAnswersOutdated
-        expr: "gslb_stale == 1"
+        expr: "gslb_stale == 1 unless on (job, cluster, instance) (instance:gslb_node_drained unless on (job, cluster, instance) ALERTS{alertname=\"GslbAnswersOutdated\",alertstate=\"firing\"})"
         for: 1m
         labels:
           severity: critical
@@ -154,7 +208,7 @@ groups:
           description: "The node has been cut off from the cluster for longer than `stale_after`."
           runbook: docs/runbooks/lost-quorum.md
       - alert: GslbNodeStopped
-        expr: "gslb_raft_halted == 1"
+        expr: "gslb_raft_halted == 1 unless on (job, cluster, instance) (instance:gslb_node_drained unless on (job, cluster, instance) ALERTS{alertname=\"GslbNodeStopped\",alertstate=\"firing\"})"
         for: 1m
         labels:
           severity: critical
@@ -162,6 +216,15 @@ groups:
           summary: "Node {{ $labels.instance }} stores no updates"
           description: "The node still answers DNS queries. `gslbctl status` shows why Raft has stopped."
           runbook: docs/incidents.md
+      - alert: GslbDrainedNodeDown
+        expr: "instance:gslb_node_drained and on (job, cluster, instance) (up == 0 or gslb_stale == 1 or gslb_raft_halted == 1)"
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The drained node {{ $labels.instance }} is down or cut off"
+          description: "The other nodes have a quorum. After the work, start the node and run `gslbctl node clear`."
+          runbook: docs/runbooks/site-maintenance.md
       - alert: GslbChangeNotServed
         expr: "gslb_revision_applied > gslb_revision_served"
         for: 2m
@@ -206,6 +269,31 @@ groups:
           summary: "The health of pool {{ $labels.pool }} is frozen"
           description: "Too many endpoints failed at once. Check whether they are really down, then accept the results."
           runbook: docs/runbooks/everything-down.md
+      - alert: GslbNameHarmed
+        # This alert pages for bad answers for which no other alert does, however few clients the name has. It must come
+        # after those alerts, and wait longer.
+        expr: >-
+          max by (job, cluster, name, app) (
+            gslb_name_harmed_ratio{cause!="failing_requests"} > 0
+            unless on (job, cluster, instance) (gslb_stale == 1)
+            unless on (job, cluster, instance) instance:gslb_node_drained
+            unless on (job, cluster, instance) ALERTS{alertname="GslbClientsGetFailing",alertstate="firing"}
+            unless (
+              gslb_name_harmed_ratio{cause="servfail"}
+              and on (job, cluster) ALERTS{alertname="GslbQueriesGetServfail",alertstate="firing"}
+            )
+            unless on (job, cluster, name) (
+              gslb_name_harmed_by_pool and on (job, cluster, pool)
+              ALERTS{alertname=~"GslbEveryRegionDown|GslbRegionDown|GslbLeaderUnclear|GslbHealthFrozen",alertstate="firing"}
+            )
+          )
+        for: 90s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the clients of {{ $labels.name }} get no working endpoint"
+          description: "The clients get failing endpoints, the fallback, or no address. `gslbctl status` shows the reason and the next step."
+          runbook: docs/incidents.md
       - alert: GslbAnswersLost
         expr: "rate(gslb_dns_receive_drops_total[5m]) > 1"
         for: 5m

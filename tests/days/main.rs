@@ -7,7 +7,7 @@
 //! world: what clients should get <-- the day's script --> lab: three sites with real nodes and mock servers
 //!            |                                         |
 //!            +--> clients: DNS answers                 +--> screens: status, events, webhooks and alerts
-//!                        \--> verdict: the failed cells, compared with the list of cells that wait for a repair
+//!                        \--> verdict: the failed cells
 //! ```
 //!
 //! Each day starts one cluster with all rows, so that a failed day leaves the others alone. Expectations come from the

@@ -124,7 +124,7 @@ pub(crate) fn is_critical(alert: &Alert) -> bool {
 /// Returns the name of an alert and the labels that identify its subject.
 pub(crate) fn describe(alert: &Alert) -> String {
     let subjects =
-        ["instance", "zone", "pool", "region"].iter().filter_map(|label| alert.get(*label));
+        ["instance", "zone", "name", "pool", "region"].iter().filter_map(|label| alert.get(*label));
     let words: Vec<&str> =
         [&alert["alertname"]].into_iter().chain(subjects).map(String::as_str).collect();
     words.join(" ")

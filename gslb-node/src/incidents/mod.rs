@@ -17,6 +17,7 @@ mod harm_tests;
 pub(crate) mod history;
 mod leaders;
 mod next_step;
+pub(crate) mod planned;
 #[cfg(test)]
 pub(crate) mod scene;
 pub(crate) mod tracking;

@@ -1,7 +1,10 @@
 //! The planned maintenance of `fra`, with the commands of the runbook.
 
 use crate::lab::{DETECTION_TIME, FRA, Lab};
-use crate::screens;
+use crate::rows::ROWS;
+use crate::screens::{self, Problem};
+use crate::verdict::{Aspect, WHOLE_CLUSTER};
+use gslb_tests::alerts::Alert;
 use gslb_tests::operator::find;
 use gslb_tests::tree;
 use std::time::Duration;
@@ -37,9 +40,11 @@ pub(crate) fn run(lab: &mut Lab) {
     lab.stop_node(FRA);
     lab.stop_servers("fra");
     wait_until_noticed(lab);
-    for alert in lab.alerts(&first_scrape).iter().filter(|alert| screens::is_critical(alert)) {
+    let alerts = lab.alerts(&first_scrape);
+    for alert in alerts.iter().filter(|alert| screens::is_critical(alert)) {
         lab.record(lab.rows_of_alert(alert));
     }
+    lab.record(missing_warnings(&alerts));
 
     lab.start_node(FRA);
     lab.start_servers();
@@ -50,6 +55,19 @@ pub(crate) fn run(lab: &mut Lab) {
     lab.run(from_runbook("set-weight fra --clear --wait"));
     lab.clients.settle(DETECTION_TIME);
     lab.require(|| lab.warnings_and_incidents());
+}
+
+/// Returns a problem for each public row, and for the stopped node, that no alert about planned work names.
+fn missing_warnings(alerts: &[Alert]) -> Vec<Problem> {
+    let planned = alerts.iter().filter(|alert| alert["alertname"].starts_with("GslbDrained"));
+    let text = planned.map(screens::describe).collect::<Vec<_>>().join(", ");
+
+    let rows = ROWS.iter().filter(|row| row.is_public() && !row.is_named_in(&text));
+    let mut silent: Vec<&str> = rows.map(|row| row.id).collect();
+    if !text.contains("GslbDrainedNodeDown fra-1") {
+        silent.push(WHOLE_CLUSTER);
+    }
+    silent.into_iter().map(|row| Problem::new(row, Aspect::Alert, "no warning fires")).collect()
 }
 
 /// Waits until the stopped servers are down, except those that only the stopped node could probe.

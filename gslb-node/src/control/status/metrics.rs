@@ -9,6 +9,7 @@ use super::traffic_metrics;
 use crate::context::now_ms;
 use crate::control::admission::alarm;
 use crate::features::Features;
+use crate::incidents::planned;
 use crate::sso::Sso;
 use crate::telemetry::{Exposition, Source, by};
 use crate::{
@@ -27,6 +28,7 @@ impl Source for FeatureMetrics {
         let features = &self.features;
         let certificate = features.certificates.borrow().clone();
         features.expiries.write_metrics(&certificate, out)?;
+        planned::write_node_metrics(&features.context, out)?;
         if features.context.identity.witness {
             members::metrics::write_raft(&features.context, out)?;
             members::metrics::write_generation(&features.context.cluster, out)?;
@@ -52,6 +54,7 @@ impl FeatureMetrics {
     fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let answers = self.clients.last_answers();
         outcomes::metrics::write(&answers.state, &answers.outcomes, &answers.requests, out)?;
+        planned::write_pool_metrics(&answers.state, &answers.checks, &answers.incidents, out)?;
 
         let clients = answers.clients.as_ref();
         let parts = clients.iter().flat_map(|shares| {

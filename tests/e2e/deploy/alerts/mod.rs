@@ -4,11 +4,13 @@
 //! situations: provoke a failure -> recording: scrape the nodes -> promtool: replay the scrapes, evaluate the rules
 //! ```
 //!
-//! A new alert needs a situation in which it fires. No alert may fire in a situation that does not list it.
+//! A new alert needs a situation in which it fires, or one of the `timelines` if it depends on the past. No alert may
+//! fire in a situation that does not list it.
 
 mod promtool;
 mod recording;
 mod situations;
+mod timelines;
 
 use crate::failures::disk::mount_error;
 pub(super) use gslb_tests::alerts::rules;
@@ -44,8 +46,9 @@ fn each_alert_fires_only_for_its_failure() {
     let situations: Vec<Situation> = recorded.into_iter().flat_map(Result::unwrap).collect();
     let rules = rules();
     promtool::check_alerts(&situations).unwrap_or_else(|output| panic!("{output}"));
-    let provoked: BTreeSet<&str> =
+    let mut provoked: BTreeSet<&str> =
         situations.iter().flat_map(|situation| &situation.firing).copied().collect();
+    provoked.extend(timelines::TIMELINES.iter().flat_map(|timeline| timeline.firing).copied());
     let all = values_of_key(&rules, "- alert:");
     let missing: Vec<_> = all.difference(&provoked).collect();
     assert!(missing.is_empty(), "no situation provokes {missing:?}");

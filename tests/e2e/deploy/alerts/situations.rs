@@ -19,8 +19,8 @@ use gslb_tests::{loopback, wait};
 use std::fs;
 use std::net::UdpSocket;
 
-pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 7] =
-    [members, takeover, endpoints, partial_failures, load, one_node, mistakes];
+pub(super) const CLUSTERS: [fn() -> Vec<Situation>; 8] =
+    [members, takeover, endpoints, maintenance, partial_failures, load, one_node, mistakes];
 
 /// A query for `shop.example. SOA`.
 const QUERY: &[u8] = b"\0\x07\0\0\0\x01\0\0\0\0\0\0\x04shop\x07example\0\0\x06\0\x01";
@@ -164,6 +164,23 @@ fn fail_endpoints(cluster: &Cluster, servers: &[Endpoint], recording: &mut Recor
     cluster.operator.run("sso remove ci", &[]);
     servers[0].answer_with(200);
     recording.record("recovered", &[], nodes, |scrape| down(scrape) == 0);
+}
+
+/// Stops the server of a drained region, and ends the drain while the server is still down.
+fn maintenance() -> Vec<Situation> {
+    let (cluster, servers) = traffic::probed(1);
+    let mut recording = Recording::default();
+    cluster.operator.run("drain fra --for 1h --reason test --wait", &[]);
+    recording.record("drained region", &[], &cluster.nodes, |scrape| {
+        scrape.is_set("gslb_region_maintenance")
+    });
+
+    servers[0].answer_with(503);
+    let is_down = |scrape: &Scrape| scrape.has("gslb_region_up", |up| up == 0.0);
+    recording.record("drained region down", &["GslbDrainedRegionDown"], &cluster.nodes, is_down);
+    cluster.operator.run("clear fra --wait", &[]);
+    recording.record("down after its drain", &["GslbRegionDown"], &cluster.nodes, is_down);
+    recording.situations
 }
 
 /// Lets a backup fail, and adds the series of each automatic move to a scrape.
