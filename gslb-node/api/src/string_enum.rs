@@ -161,7 +161,7 @@ mod tests {
              host_names, parent_ds, \
              verdicts_frozen, suspect_change, pool_out, region_out, degraded, degraded_served, names_stay, family_out, \
              address_down, partial_weight, probe, region_left, diverted, tier_short, \
-             capacity, balancer_errors, region_unreachable, leader, \
+             capacity, balancer_errors, requests_fail, requests_abandoned, region_unreachable, leader, \
              rate_limited, forced_up, cluster_split, lost_nodes, discarded_changes, \
              name_server, anycast, freeze, rollback_overdue, drill, \
              probes_paused, drill_skipped, override, old_weight, secret_headers, vantage_out, probes_differ, \

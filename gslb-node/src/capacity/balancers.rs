@@ -1,7 +1,7 @@
 //! The load that the load balancers of each region report, combined from the probes of all nodes.
 
 use super::Capacity;
-use gslb_api::{BalancerLoad, LatestErrors, ProbeLine, ProbePhase};
+use gslb_api::{AbandonedRequests, BalancerLoad, LatestErrors, ProbeLine, ProbePhase};
 use gslb_model::{Check, EndpointId, LoadLimits, MonitorId, RegionId};
 use gslb_state::State;
 use std::collections::BTreeMap;
@@ -251,7 +251,25 @@ fn combined(loads: &[BalancerLoad]) -> BalancerLoad {
         errors_permille: errors.and_then(|errors| errors.try_into().ok()),
         response_ms: mean(|load| load.response_ms),
         latest_errors: combined_errors(loads),
+        abandoned: combined_abandoned(loads),
     }
+}
+
+/// Combines the abandoned requests of several load balancers. The shares have their own request rates as weights,
+/// because Envoy's `requests_per_second` omits abandoned requests.
+fn combined_abandoned(loads: &[BalancerLoad]) -> Option<AbandonedRequests> {
+    let mut sum = AbandonedRequests::default();
+    let (mut total, mut weights) = (0_u128, 0_u128);
+    for abandoned in loads.iter().filter_map(|load| load.abandoned) {
+        let weight = u128::from(abandoned.requests_per_second.max(1));
+        total += u128::from(abandoned.permille) * weight;
+        weights += weight;
+        sum.count = sum.count.saturating_add(abandoned.count);
+        sum.requests_per_second =
+            sum.requests_per_second.saturating_add(abandoned.requests_per_second);
+    }
+    let permille = u16::try_from(total.checked_div(weights)?).ok()?;
+    Some(AbandonedRequests { permille, ..sum })
 }
 
 /// Combines the latest error rates of several load balancers. Idle balancers count only if all are idle.
@@ -354,6 +372,17 @@ mod tests {
         assert_eq!(summary(&probes), [fra(160, 20)]);
         probes[4] = probe_result("f2", "falling", None);
         assert_eq!(summary(&probes), []);
+    }
+
+    #[test]
+    fn abandoned_requests_are_weighted_by_all_requests() {
+        let load = |permille, count, requests_per_second| BalancerLoad {
+            abandoned: Some(AbandonedRequests { permille, count, requests_per_second }),
+            ..BalancerLoad::default()
+        };
+        let loads = [load(1_000, 300, 10), load(0, 0, 30), BalancerLoad::default()];
+        assert_eq!(combined(&loads).abandoned, load(250, 300, 40).abandoned);
+        assert_eq!(combined(&[BalancerLoad::default()]).abandoned, None);
     }
 
     #[test]

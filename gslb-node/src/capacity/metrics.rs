@@ -41,6 +41,8 @@ pub(crate) fn write_balancers(
     write("queue", help, 1.0, |load| load.queue)?;
     let help = "Fraction of the requests of a region that end with a server error";
     write("error_ratio", help, 1_000.0, |load| load.errors_permille.map(u64::from))?;
+    let help = "Fraction of the requests of a region that clients abandon before any response";
+    write("abandoned_ratio", help, 1_000.0, |load| load.abandoned.map(|it| it.permille.into()))?;
     let help = "Response time of the servers of a region";
     write("response_seconds", help, 1_000.0, |load| load.response_ms)
 }

@@ -9,6 +9,7 @@
 //! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
+pub(crate) mod abandoned;
 pub(crate) mod balancer_errors;
 pub(crate) mod balancers;
 pub(crate) mod demand;

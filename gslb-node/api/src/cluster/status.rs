@@ -365,6 +365,7 @@ string_enum! {
         Capacity = "capacity",
         BalancerErrors = "balancer_errors",
         RequestsFail = "requests_fail",
+        RequestsAbandoned = "requests_abandoned",
         RegionUnreachable = "region_unreachable",
         Leader = "leader",
         RateLimited = "rate_limited",

@@ -130,6 +130,23 @@ pub struct BalancerLoad {
     /// The error rate on which error limits act. Absent if the load balancer counts no requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub latest_errors: Option<LatestErrors>,
+    /// The recent requests that clients abandoned before any response. Absent if the load balancer does not show them,
+    /// or if there were too few requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub abandoned: Option<AbandonedRequests>,
+}
+
+/// The requests of about the last 30 s that clients abandoned before any response. They are not errors, and move no
+/// traffic.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct AbandonedRequests {
+    /// The share of all requests that were abandoned, per mille.
+    pub permille: u16,
+    /// The number of abandoned requests.
+    pub count: u64,
+    /// The rate of all requests that `permille` is based on, including the abandoned ones.
+    pub requests_per_second: u64,
 }
 
 /// The error rate of a load balancer's latest requests. It follows a clear change at once, and stays while there are no

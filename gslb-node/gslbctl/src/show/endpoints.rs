@@ -6,6 +6,7 @@ use gslb_api::{
     EndpointCause, EndpointHealth, HealthReply, HealthState, OverrideLine, OverrideScope,
     ProbeLine, ProbePhase, Recovery, VoteLine,
 };
+use gslb_model::percent::format_per_mille;
 use std::collections::{BTreeMap, HashMap};
 
 /// The filter options that the footer of a truncated table suggests.
@@ -273,11 +274,7 @@ impl<'r> HealthView<'r> {
             let phase = Cell::new(tone, probe.phase.as_str());
             let [mean, p50, p99] = [probe.rtt_us_ewma, probe.rtt_us_p50, probe.rtt_us_p99].map(ms);
             let errors = format!("{}.{}%", probe.errors_permille / 10, probe.errors_permille % 10);
-            let last = match (probe.reason.as_str(), &probe.warning) {
-                (reason, None) => reason.to_owned(),
-                ("", Some(warning)) => format!("no verdict: {warning}"),
-                (reason, Some(warning)) => format!("{reason}; warning: {warning}"),
-            };
+            let last = last_probe(probe);
             let (id, flaps, monitor) = (&id, &probe.flaps, &probe.monitor);
             let limit = probe.slow_above_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms}ms"));
             table.row(&[
@@ -285,6 +282,21 @@ impl<'r> HealthView<'r> {
             ]);
         }
         table
+    }
+}
+
+/// Describes the result of the last probe, with the requests that clients abandon and the probe's warning.
+fn last_probe(probe: &ProbeLine) -> String {
+    let mut reason = probe.reason.clone();
+    let abandoned = probe.load.and_then(|load| load.abandoned);
+    if let Some(abandoned) = abandoned.filter(|it| it.permille > 0) {
+        let share = format_per_mille(abandoned.permille);
+        reason.push_str(&format!(", {share} of the requests abandoned"));
+    }
+    match &probe.warning {
+        None => reason,
+        Some(warning) if reason.is_empty() => format!("no verdict: {warning}"),
+        Some(warning) => format!("{reason}; warning: {warning}"),
     }
 }
 
@@ -334,7 +346,10 @@ pub(super) fn state(state: HealthState) -> Cell {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_api::{Consistency, ElectionLine, ElectionRole, FrozenPool, ReadLabel, VantageLine};
+    use gslb_api::{
+        AbandonedRequests, BalancerLoad, Consistency, ElectionLine, ElectionRole, FrozenPool,
+        ReadLabel, VantageLine,
+    };
 
     fn probe(endpoint: &str, node: u64, phase: &str) -> ProbeLine {
         ProbeLine {
@@ -404,6 +419,18 @@ mod tests {
         let (o, page) = Output::on_page(screen);
         HealthView::new(reply).print(o, false);
         page.take()
+    }
+
+    #[test]
+    fn last_probe_shows_abandoned_requests() {
+        let described = |permille| {
+            let abandoned = Some(AbandonedRequests { permille, ..AbandonedRequests::default() });
+            let load = Some(BalancerLoad { abandoned, ..BalancerLoad::default() });
+            let reason = "2 of 2 servers up".to_owned();
+            last_probe(&ProbeLine { load, reason, ..ProbeLine::default() })
+        };
+        assert_eq!(described(0), "2 of 2 servers up");
+        assert_eq!(described(600), "2 of 2 servers up, 60.0 % of the requests abandoned");
     }
 
     #[test]

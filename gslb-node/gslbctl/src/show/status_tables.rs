@@ -8,6 +8,7 @@ use gslb_api::{
     Answers, DownEndpoint, MemberKind, NodeLine, NodeRole, NodeStatus, RegionPool, RegionStatus,
     RuntimeWeightLine,
 };
+use gslb_model::percent::format_per_mille;
 
 /// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
@@ -146,15 +147,22 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
         "QUEUE",
         "REQUESTS/S",
         "ERRORS",
+        "ABANDONED",
         "RESPONSE",
         "LIMIT",
     ];
-    let mut table = Table::new(&headings);
     let reporting = regions.iter().filter_map(|region| Some((region, region.balancers?)));
+    let has_abandoned =
+        reporting.clone().any(|(_, load)| load.abandoned.is_some_and(|it| it.permille > 0));
+    let table = Table::new(&headings);
+    let mut table =
+        if has_abandoned { table.optional(&["QUEUE"]) } else { table.wide(&["ABANDONED"]) };
     for (region, load) in reporting.clone() {
         let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
-        let errors = load.errors_permille.map(|errors| f64::from(errors) / 10.0);
-        let errors = errors.map_or_else(|| "-".to_owned(), |percent| format!("{percent:.1} %"));
+        let share =
+            |permille: Option<u16>| permille.map_or_else(|| "-".to_owned(), format_per_mille);
+        let errors = share(load.errors_permille);
+        let abandoned = share(load.abandoned.map(|it| it.permille));
         let response = load.response_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms"));
         let servers = load.servers_up.zip(load.servers);
         let servers = servers.map_or_else(|| "-".to_owned(), |(up, all)| format!("{up} of {all}"));
@@ -165,7 +173,17 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
             part => part.map_or_else(|| "-".to_owned(), |part| format!("{part} %")).into(),
         };
         let id = &region.id;
-        table.row(&[id, &servers, &connections, &queue, &requests, &errors, &response, &limit]);
+        table.row(&[
+            id,
+            &servers,
+            &connections,
+            &queue,
+            &requests,
+            &errors,
+            &abandoned,
+            &response,
+            &limit,
+        ]);
     }
     (reporting.count() > 0).then_some(table)
 }

@@ -265,6 +265,10 @@ impl ClusterView<'_> {
             ),
             group(WarningCode::Degraded, DegradedGroups::new(self.state).notes()),
             group(WarningCode::Degraded, balancer_errors::accepted_notes(self.state)),
+            group(
+                WarningCode::RequestsAbandoned,
+                capacity::abandoned::notes(self.state, self.balancer_probes),
+            ),
             group(WarningCode::PoolOut, pools::bypassed_findings(self.state, true)),
             group(WarningCode::RegionUnreachable, health::detours::findings(self.state, true)),
             group(WarningCode::NamesStay, self.staying(true)),

@@ -4,6 +4,7 @@ use gslb_api::BalancerLoad;
 use std::time::{Duration, Instant};
 
 use super::readings::{Age, Readings};
+use super::unanswered::Unanswered;
 use crate::probe::error_rate::{ErrorHistory, MIN_REQUESTS};
 
 /// Rates are averaged over a window of one to two times this duration, because a short sample is too noisy.
@@ -19,6 +20,8 @@ pub(in crate::probe) struct BalancerCounters {
     pub(super) time_ms: u64,
     /// The responses to the clients of all applications. Set only if `requests` and `errors` include retried attempts.
     pub(super) delivered: Option<Delivered>,
+    /// `None` if the page does not show abandoned requests.
+    pub(super) unanswered: Option<Unanswered>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,11 +42,13 @@ impl BalancerCounters {
             let responses = now.responses.checked_sub(earlier.responses)?;
             Some(Delivered { responses, errors: now.errors.checked_sub(earlier.errors)? })
         });
+        let unanswered = self.unanswered.zip(earlier.unanswered);
         Some(Self {
             requests: self.requests.checked_sub(earlier.requests)?,
             errors: self.errors.checked_sub(earlier.errors)?,
             time_ms: self.time_ms.checked_sub(earlier.time_ms)?,
             delivered,
+            unanswered: unanswered.map(|(now, earlier)| now.minus(earlier)),
         })
     }
 
@@ -56,6 +61,9 @@ impl BalancerCounters {
         self.requests = self.requests.saturating_add(added.requests - rescued);
         self.errors = self.errors.saturating_add(errors - rescued);
         self.time_ms = self.time_ms.saturating_add(added.time_ms);
+        if let Some(added) = added.unanswered {
+            self.unanswered = Some(self.unanswered.map_or(added, |sum| sum.plus(added)));
+        }
     }
 }
 
@@ -83,8 +91,8 @@ impl CounterHistory {
         self.readings.shows_replicas(now)
     }
 
-    /// Records the counters of a process of the given age, and fills in the request rate, error rate and response
-    /// time of `load`.
+    /// Records the counters of a process of the given age, and fills in the request rate, error rate, response time
+    /// and abandoned requests of `load`.
     pub(in crate::probe) fn update_rates(
         &mut self,
         at: Instant,
@@ -114,6 +122,12 @@ impl CounterHistory {
             self.total.since(old.total).unwrap_or_default();
         let counted_s = (now.counted_ms - old.counted_ms) / 1_000;
         load.requests_per_second = requests.checked_div(counted_s);
+
+        // The first sample has no sum yet.
+        let unanswered = self.total.unanswered.filter(|_| counters.unanswered.is_some());
+        let unanswered = unanswered.map(|sum| old.total.unanswered.map_or(sum, |it| sum.minus(it)));
+        load.abandoned = unanswered.and_then(|change| change.abandoned(counted_s));
+
         if requests >= MIN_REQUESTS {
             load.errors_permille = u16::try_from(errors.saturating_mul(1_000) / requests).ok();
             load.response_ms = load.response_ms.or((time_ms > 0).then_some(time_ms / requests));
@@ -134,8 +148,10 @@ mod tests {
         let (mut history, begin) = (CounterHistory::default(), Instant::now());
         let mut rates = |at_s, requests, errors| {
             let mut load = BalancerLoad::default();
-            let counters =
-                BalancerCounters { requests, errors, time_ms: requests * 7, delivered: None };
+            let counters = BalancerCounters {
+                time_ms: requests * 7,
+                ..BalancerCounters::new(requests, errors)
+            };
             history.update_rates(begin + Duration::from_secs(at_s), counters, None, &mut load);
             (load.requests_per_second, load.errors_permille, load.response_ms)
         };
@@ -174,14 +190,31 @@ mod tests {
                 let delivered =
                     Some(Delivered { responses: responses * round, errors: errors * round });
                 let counters = BalancerCounters {
-                    requests: 100 * round,
-                    errors: 40 * round,
-                    time_ms: 0,
                     delivered,
+                    ..BalancerCounters::new(100 * round, 40 * round)
                 };
                 history.update_rates(Instant::now(), counters, None, &mut load);
             }
             assert_eq!(load.errors_permille, Some(expected), "{responses} responses");
         }
+    }
+
+    #[test]
+    fn abandoned_requests_are_no_errors_and_leave_the_window() {
+        let (mut history, start) = (CounterHistory::default(), Instant::now());
+        let mut figures = |at_s, answered: i64, requests| {
+            let unanswered = Some(Unanswered { answered, requests, ..Unanswered::default() });
+            let counters = BalancerCounters {
+                unanswered,
+                ..BalancerCounters::new(answered.unsigned_abs(), 0)
+            };
+            let mut load = BalancerLoad::default();
+            history.update_rates(start + Duration::from_secs(at_s), counters, None, &mut load);
+            let abandoned = load.abandoned.map(|it| (it.permille, it.requests_per_second));
+            (abandoned, load.errors_permille)
+        };
+        assert_eq!(figures(0, 1_000, 900), (None, None), "the first sample has no baseline");
+        assert_eq!(figures(20, 1_080, 1_020), (Some((600, 10)), Some(0)));
+        assert_eq!(figures(40, 1_280, 1_010), (Some((0, 10)), Some(0)), "a fall is no restart");
     }
 }

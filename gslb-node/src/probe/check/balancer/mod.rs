@@ -7,6 +7,7 @@ mod haproxy;
 mod nginx;
 pub(in crate::probe) mod readings;
 mod stats;
+mod unanswered;
 mod upstreams;
 
 use futures::future::join_all;

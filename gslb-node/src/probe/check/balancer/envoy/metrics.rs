@@ -5,11 +5,12 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 use super::super::counted::BalancerCounters;
+use super::super::unanswered::{Unanswered, signed};
 use super::super::upstreams::{ServerState, Servers};
 use super::{Cluster, Page, STATES, State, items};
 
 /// The statistics of a cluster that are evaluated.
-pub(super) const CLUSTER_STATISTICS: [&str; 10] = [
+pub(super) const CLUSTER_STATISTICS: [&str; 14] = [
     "membership_total",
     "membership_healthy",
     "membership_degraded",
@@ -20,6 +21,10 @@ pub(super) const CLUSTER_STATISTICS: [&str; 10] = [
     "upstream_rq_5xx",
     "upstream_rq_xx",
     "upstream_rq_time_sum",
+    "upstream_rq_total",
+    "upstream_rq_active",
+    "upstream_rq_retry",
+    "upstream_internal_redirect_succeeded_total",
 ];
 
 #[derive(Default)]
@@ -196,7 +201,24 @@ impl Scope {
                 errors: value("upstream_rq_xx").max(value("upstream_rq_5xx")),
                 time_ms: value("upstream_rq_time_sum"),
                 delivered: None,
+                unanswered: self.unanswered(),
             },
+        })
+    }
+
+    /// Returns the figures that show the abandoned requests: the attempts that ended neither with a final response nor
+    /// with another attempt.
+    fn unanswered(&self) -> Option<Unanswered> {
+        let value = |statistic: &str| self.values.get(statistic).copied().map(signed);
+        // A TCP proxy counts each connection as an attempt, and never counts a response.
+        let answered = value("upstream_rq_completed").filter(|count| *count > 0)?;
+        let redirects = value("upstream_internal_redirect_succeeded_total").unwrap_or(0);
+        let repeated = value("upstream_rq_retry")?.saturating_add(redirects);
+        Some(Unanswered {
+            answered,
+            requests: value("upstream_rq_total")?.saturating_sub(answered).saturating_sub(repeated),
+            in_flight: value("upstream_rq_active")?,
+            client_aborts: None,
         })
     }
 }

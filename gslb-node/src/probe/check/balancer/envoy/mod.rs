@@ -19,6 +19,7 @@ use std::collections::BTreeMap;
 
 use super::counted::BalancerCounters;
 use super::stats::{Stats, out_of_service};
+use super::unanswered::Unanswered;
 use super::upstreams::{Backups, Servers, Tally, total};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
@@ -200,11 +201,13 @@ fn evaluate_clusters(
         queue: Some(sum(&counted, |cluster| cluster.queue)),
         ..BalancerLoad::default()
     };
+    let unanswered = counted.iter().filter_map(|cluster| cluster.counters.unanswered);
     stats.counters = BalancerCounters {
         requests: sum(&counted, |cluster| cluster.counters.requests),
         errors: sum(&counted, |cluster| cluster.counters.errors),
         time_ms: sum(&counted, |cluster| cluster.counters.time_ms),
         delivered: None,
+        unanswered: unanswered.reduce(Unanswered::plus),
     };
     stats.counts_errors = true;
     Ok(stats)

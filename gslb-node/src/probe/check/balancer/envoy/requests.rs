@@ -9,9 +9,17 @@ const MUST_ENCODE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'.');
 /// Matches the statistics that show whether Envoy accepts clients. In every format, a filter sees the dotted names.
 const STATE: &str = "server.(state|live|hot_restart_epoch)|listener_manager.(listener_stopped|total_listeners_active)";
 const CONNECTIONS: &str = "server.total_connections|listener.*downstream_cx_active";
-/// Matches the counters of final responses. `/clusters` counts attempts instead, and misses the requests that a circuit
-/// breaker rejects.
-const RESPONSES: [&str; 3] = ["membership_total", "upstream_rq_completed", "upstream_rq_5xx"];
+/// Matches the counters of final responses and of requests without one. `/clusters` counts attempts instead, and misses
+/// the requests that a circuit breaker rejects.
+const RESPONSES: [&str; 7] = [
+    "membership_total",
+    "upstream_rq_completed",
+    "upstream_rq_5xx",
+    "upstream_rq_total",
+    "upstream_rq_active",
+    "upstream_rq_retry",
+    "upstream_internal_redirect_succeeded_total",
+];
 
 /// Returns the path to request for a monitor's `path`, and the paths of the pages that add Envoy's state and counters.
 pub(in super::super) fn paths(

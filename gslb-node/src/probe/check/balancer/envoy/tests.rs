@@ -5,6 +5,7 @@ use proptest::test_runner::RngSeed;
 use serde_json::{Value, json};
 
 use super::super::stats::testing::{describe, load_of};
+use super::super::unanswered::testing::abandoned_between;
 use super::{not_ready, parse, paths};
 use crate::probe::failure::Evidence;
 use crate::probe::target::LegacyFigures;
@@ -159,6 +160,8 @@ fn only_the_needed_statistics_are_requested() {
         ("cluster.outbound|80||web;.membership_healthy", [true, true, false]),
         ("cluster.outbound|80||web.upstream_rq_5xx", [true, true, false]),
         ("cluster.outbound|80||web.upstream_rq_time", [true, true, false]),
+        ("cluster.outbound|80||web.upstream_rq_retry", [true, true, false]),
+        ("cluster.outbound|80||web.upstream_rq_retry_overflow", [false, false, false]),
         ("cluster.api.membership_total", [false, true, false]),
         ("cluster.outbound|80||web.upstream_rq_timeout", [false, false, false]),
     ] {
@@ -341,4 +344,48 @@ fn clusters_page_takes_the_final_responses_from_the_statistics() {
         assert_eq!((counters.requests, counters.errors), expected, "{backend}");
     }
     assert!(paths("/clusters", Some("web"), NEW).1[2].contains("upstream_rq_5xx"));
+}
+
+/// Returns `/stats` as text and in the format of Prometheus, for a cluster `web` with the given request counters.
+fn request_pages([total, completed, active, retries, redirects]: [u64; 5]) -> [String; 2] {
+    let [mut prometheus, mut text, _] = statistics(&[], &[("web", [1, 0, 0, 0])]);
+    for (name, value) in [
+        ("upstream_rq_total", total),
+        ("upstream_rq_completed", completed),
+        ("upstream_rq_active", active),
+        ("upstream_rq_retry", retries),
+        ("upstream_internal_redirect_succeeded_total", redirects),
+    ] {
+        text += &format!("cluster.web.{name}: {value}\n");
+        prometheus += &format!("envoy_cluster_{name}{{envoy_cluster_name=\"web\"}} {value}\n");
+    }
+    [text, prometheus]
+}
+
+#[test]
+fn only_requests_that_end_without_a_response_are_abandoned() {
+    // Envoy 1.40 counts this for ten requests of each kind. Thirty ordinary requests are added, and one earlier request.
+    let idle = [1, 1, 0, 0, 0];
+    let none = Some((0, 0));
+    let [clusters, _] = cluster_pages(&[("healthy", 1, 0)]);
+    for (kind, earlier, later, expected) in [
+        ("client gives up", idle, [41, 31, 0, 0, 0], Some((10, 250))),
+        ("response, or aborted download", idle, [41, 41, 0, 0, 0], none),
+        ("retry", idle, [47, 41, 0, 6, 0], none),
+        ("internal redirect", idle, [51, 41, 0, 0, 10], none),
+        ("request waits", idle, [41, 31, 10, 0, 0], none),
+        ("waiting request is answered", [11, 1, 10, 0, 0], [41, 41, 0, 0, 0], none),
+        ("download runs", idle, [41, 41, 10, 0, 0], none),
+        ("download ends", [11, 11, 10, 0, 0], [41, 41, 0, 0, 0], none),
+        ("TCP proxy", [0; 5], [40, 0, 0, 0, 0], None),
+    ] {
+        for (earlier, later) in request_pages(earlier).into_iter().zip(request_pages(later)) {
+            let direct = |page: &str| parse(page, None, None, NEW);
+            assert_eq!(abandoned_between(direct(&earlier), direct(&later)), expected, "{kind}");
+
+            let added = |page: &str| parse(&clusters, [page], None, NEW);
+            assert_eq!(abandoned_between(added(&earlier), added(&later)), expected, "{kind}");
+        }
+    }
+    assert!(paths("/clusters", Some("web"), NEW).1[2].contains("upstream_rq_active"));
 }

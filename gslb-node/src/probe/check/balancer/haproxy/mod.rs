@@ -17,6 +17,7 @@ use gslb_api::BalancerLoad;
 use super::counted::BalancerCounters;
 use super::readings::Age;
 use super::stats::{Stats, out_of_service};
+use super::unanswered::{Unanswered, signed};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
 use frontends::Frontends;
@@ -104,6 +105,7 @@ fn backend_load(proxies: &[&Proxy]) -> (BalancerLoad, BalancerCounters) {
     let counters = BalancerCounters {
         requests: backends().map(|backend| backend.responses).sum(),
         errors: backends().filter_map(|backend| backend.errors).sum(),
+        unanswered: proxies.iter().copied().filter_map(unanswered).reduce(Unanswered::plus),
         ..BalancerCounters::default()
     };
     // `rtime` is a backend's average over its last 1,024 requests. Weight it by the backend's request count.
@@ -116,4 +118,20 @@ fn backend_load(proxies: &[&Proxy]) -> (BalancerLoad, BalancerCounters) {
         ..BalancerLoad::default()
     };
     (load, counters)
+}
+
+/// Returns the figures that show the abandoned requests of a backend, or `None` in TCP mode.
+///
+/// An abandoned request is a client error of the backend that no server has sent, and also counts in `cli_abrt`. Neither
+/// figure is enough: the first includes HAProxy's own responses, and the second includes aborted downloads.
+fn unanswered(proxy: &Proxy) -> Option<Unanswered> {
+    let backend = proxy.backend.as_ref().filter(|backend| backend.errors.is_some())?;
+    let from_servers: u64 = proxy.servers.iter().map(|server| server.client_errors).sum();
+    let requests = signed(backend.client_errors) - signed(from_servers);
+    Some(Unanswered {
+        answered: signed(backend.responses).saturating_sub(requests),
+        requests,
+        in_flight: 0,
+        client_aborts: Some(signed(backend.client_aborts)),
+    })
 }

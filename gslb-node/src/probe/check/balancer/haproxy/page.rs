@@ -10,6 +10,9 @@ use crate::probe::failure::Failure;
 /// Upper bound for counters. The sum over all rows of a page then cannot overflow.
 const COUNTER_MAX: u64 = 1 << 40;
 
+/// The columns in which a backend counts an abandoned request. The choice depends on how the client has closed it.
+const CLIENT_ERRORS: [&str; 2] = ["hrsp_4xx", "hrsp_other"];
+
 /// The rows with one proxy name. A `listen` section has both a frontend and a backend.
 #[derive(Default)]
 pub(super) struct Proxy {
@@ -61,6 +64,10 @@ pub(super) struct Backend {
     pub(super) responses: u64,
     /// `None` in TCP mode.
     pub(super) errors: Option<u64>,
+    /// The requests that ended with a 4xx status or without a status, except those that a rule has denied.
+    pub(super) client_errors: u64,
+    /// The requests that clients have closed, before or during the response.
+    pub(super) client_aborts: u64,
     pub(super) response_ms: u64,
     /// The age of the process, according to this backend's timers.
     pub(super) age: Option<Age>,
@@ -83,6 +90,8 @@ pub(super) struct Server {
     pub(super) is_unchecked: bool,
     /// The ID of the server whose state this server follows.
     pub(super) tracked: Option<String>,
+    /// The responses that the server has sent with a 4xx status or an unknown status.
+    pub(super) client_errors: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -210,6 +219,8 @@ impl Row<'_> {
             queue: self.number("qcur"),
             responses: self.sum(&classes),
             errors: self.optional("hrsp_5xx"),
+            client_errors: self.sum(&CLIENT_ERRORS).saturating_sub(self.number("dreq")),
+            client_aborts: self.number("cli_abrt"),
             response_ms: self.number("rtime"),
             age,
         }
@@ -243,6 +254,7 @@ impl Row<'_> {
             is_unchecked: (is_initial("check_status") || is_initial("agent_status"))
                 && self.number("chkdown") == 0,
             tracked: Some(self.text("tracked")).filter(|id| !id.is_empty()).map(str::to_owned),
+            client_errors: self.sum(&CLIENT_ERRORS),
         }
     }
 }

@@ -1,12 +1,14 @@
 //! Tests of HAProxy pages. The end-to-end tests compare the same rules with requests through a real HAProxy.
 
 use super::super::stats::testing::{describe, load_of};
+use super::super::unanswered::testing::abandoned_between;
 use super::*;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
 const COLUMNS: &str = "pxname,svname,status,type,qcur,scur,stot,dreq,ereq,weight,uweight,bck,chkdown,tracked,\
-                       check_status,agent_status,hrsp_2xx,hrsp_4xx,hrsp_5xx,rtime,addr,intercepted,slim";
+                       check_status,agent_status,hrsp_2xx,hrsp_4xx,hrsp_5xx,rtime,addr,intercepted,slim,\
+                       hrsp_other,cli_abrt";
 
 const STATISTICS: &str =
     "stats,FRONTEND,OPEN,scur=1,intercepted=9,hrsp_2xx=8,hrsp_4xx=3,dreq=2,ereq=1,hrsp_5xx=4";
@@ -241,6 +243,39 @@ fn load_is_summed_over_backends() {
     ];
     assert_eq!(load_of(stats(&rows, None)), (Some(6), Some(4), Some(50), [400, 5, 0]));
     assert_eq!(load_of(stats(&rows, Some("a"))).2, Some(20));
+}
+
+#[test]
+fn only_requests_that_clients_close_before_the_response_are_abandoned() {
+    let page = |server: &str, backend: &str| {
+        let server = format!("web,a,UP,{server}");
+        // The first value of a column applies.
+        let backend = format!("web,BACKEND,UP,{backend},hrsp_5xx=0");
+        stats(&[&server, &backend], None)
+    };
+    // HAProxy 2.6 counts this for ten requests of each kind. Thirty ordinary requests are added to the backend.
+    for (kind, server, backend, expected) in [
+        ("idle keep-alive connection", "hrsp_2xx=10", "hrsp_2xx=40", 0),
+        ("close with abortonclose", "cli_abrt=10", "hrsp_4xx=10,cli_abrt=10", 10),
+        ("HTTP/2 cancel, or TCP reset", "cli_abrt=10", "hrsp_other=10,cli_abrt=10", 10),
+        ("TCP reset without abortonclose", "cli_abrt=10", "hrsp_5xx=10,cli_abrt=10", 0),
+        ("aborted download", "hrsp_2xx=10,cli_abrt=10", "hrsp_2xx=40,cli_abrt=10", 0),
+        ("404 of the server", "hrsp_4xx=10", "hrsp_4xx=10", 0),
+        ("404 of HAProxy", "", "hrsp_4xx=10", 0),
+        ("404 and aborted download", "hrsp_4xx=10", "hrsp_2xx=40,hrsp_4xx=10,cli_abrt=10", 0),
+        ("denial and aborted download", "", "hrsp_2xx=40,hrsp_4xx=10,dreq=10,cli_abrt=10", 0),
+    ] {
+        let later = page(server, &format!("{backend},hrsp_2xx=30"));
+        let share = if expected == 0 { 0 } else { 250 };
+        assert_eq!(abandoned_between(page("", ""), later), Some((expected, share)), "{kind}");
+    }
+
+    // Earlier responses of HAProxy itself do not turn later downloads into abandoned requests.
+    let later = page("", "hrsp_4xx=500,hrsp_2xx=40,cli_abrt=10");
+    assert_eq!(abandoned_between(page("", "hrsp_4xx=500"), later), Some((0, 0)));
+
+    let tcp_mode = stats(&["web,a,UP", "web,BACKEND,UP,stot=40,cli_abrt=40"], None);
+    assert_eq!(tcp_mode.ok().unwrap().counters.unanswered, None);
 }
 
 #[test]
