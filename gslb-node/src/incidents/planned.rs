@@ -67,7 +67,7 @@ pub(crate) fn write_node_metrics(context: &Context, out: &mut Exposition<'_>) ->
 
     let has_quorum = !has_lost_quorum(&context.cluster.status());
     let mut drained = Vec::new();
-    for (id, record) in &state.nodes {
+    for (id, record) in state.nodes.iter() {
         if has_quorum && state.desired_roles.role(*id).drained {
             let labels: Labels = vec![("node", record.name.clone()), ("api", record.api.clone())];
             drained.push((labels, 1.0));
