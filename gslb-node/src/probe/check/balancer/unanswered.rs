@@ -49,7 +49,7 @@ impl Unanswered {
     pub(super) fn abandoned(self, period_s: u64) -> Option<AbandonedRequests> {
         let at_least_zero = |number: i64| u64::try_from(number).unwrap_or(0);
 
-        // Additional open requests may still get a response. A fall is ignored, because downloads that end cause it too.
+        // Additional open requests may still get a response. A fall is ignored, because it includes downloads.
         let unanswered = at_least_zero(self.requests).saturating_sub(at_least_zero(self.in_flight));
         let count = unanswered.min(self.client_aborts.map_or(u64::MAX, at_least_zero));
         let ended = at_least_zero(self.answered).saturating_add(unanswered);

@@ -364,7 +364,7 @@ fn request_pages([total, completed, active, retries, redirects]: [u64; 5]) -> [S
 
 #[test]
 fn only_requests_that_end_without_a_response_are_abandoned() {
-    // Envoy 1.40 counts this for ten requests of each kind. Thirty ordinary requests are added, and one earlier request.
+    // Envoy 1.40 counts this for ten requests of each kind. Thirty ordinary requests are added.
     let idle = [1, 1, 0, 0, 0];
     let none = Some((0, 0));
     let [clusters, _] = cluster_pages(&[("healthy", 1, 0)]);

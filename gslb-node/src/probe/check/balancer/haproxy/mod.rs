@@ -122,8 +122,8 @@ fn backend_load(proxies: &[&Proxy]) -> (BalancerLoad, BalancerCounters) {
 
 /// Returns the figures that show the abandoned requests of a backend, or `None` in TCP mode.
 ///
-/// An abandoned request is a client error of the backend that no server has sent, and also counts in `cli_abrt`. Neither
-/// figure is enough: the first includes HAProxy's own responses, and the second includes aborted downloads.
+/// An abandoned request is a client error of the backend that no server has sent, and also counts in `cli_abrt`.
+/// The first figure alone includes the responses of HAProxy itself, and the second includes aborted downloads.
 fn unanswered(proxy: &Proxy) -> Option<Unanswered> {
     let backend = proxy.backend.as_ref().filter(|backend| backend.errors.is_some())?;
     let from_servers: u64 = proxy.servers.iter().map(|server| server.client_errors).sum();
