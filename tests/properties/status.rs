@@ -154,6 +154,11 @@ fn parse_step(line: &str) -> Option<Command> {
     let reason = "test".to_owned();
     Some(match *Vec::from_iter(line.split(' ').skip(1)) {
         ["health", "--pool", _] => return None,
+        // The node suggests the end of a change only after a dry run of that command.
+        ["clear", .., "--plan"]
+        | ["drill", "stop", _, "--plan"]
+        | ["set-weight", _, "--clear", .., "--plan"]
+        | ["shift", _, _, "--clear", "--plan"] => return None,
         ["switchover", name, region, "--reason", _, "--plan"] => Command::Switchover(Switchover {
             name: name.parse().unwrap(),
             region: region.parse().unwrap(),

@@ -3,23 +3,25 @@
 
 use super::balancers::ProbeResult;
 use super::leader::errors::pools::automatic_limit;
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
 use gslb_api::BalancerLoad;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{EndpointId, RegionId};
+use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::{EndpointState, State};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Error rate above which a load balancer gets a warning, per mille.
 const MOST: u16 = 500;
 
-/// Returns the error rate of recent requests: the higher of the average and the latest rate.
-fn recent_errors(load: &BalancerLoad) -> Option<u16> {
-    let latest = load.latest_errors.filter(|errors| !errors.is_idle);
-    load.errors_permille.max(latest.and_then(|errors| errors.permille))
+/// Returns the present error rate. The average lags behind it, and counts only if a node reports nothing else.
+fn present_errors(load: &BalancerLoad) -> Option<u16> {
+    match load.latest_errors {
+        Some(latest) => latest.permille.filter(|_| !latest.is_idle),
+        None => load.errors_permille,
+    }
 }
 
 fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) -> bool {
@@ -30,11 +32,17 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
             .is_some_and(|it| clearly_exceeds_limit(&it, automatic_limit(accepted)))
 }
 
-/// Returns one warning for each region in which such a load balancer is in the answers.
-pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<Finding> {
+/// Returns one warning for each region in which such a load balancer is in the answers. `reported` has the pools and
+/// regions whose error rate and next step an incident shows.
+pub(crate) fn warnings(
+    state: &State,
+    probes: &[ProbeResult],
+    reported: &BTreeSet<(PoolId, RegionId)>,
+    may_drain: MayDrain<'_>,
+) -> Vec<Finding> {
     let mut regions: BTreeMap<_, BTreeMap<_, (u16, bool)>> = BTreeMap::new();
     for probe in probes {
-        if let Some(permille) = probe.load.as_ref().and_then(recent_errors)
+        if let Some(permille) = probe.load.as_ref().and_then(present_errors)
             && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
             && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
             && let is_shedding = state.error_share(&pool.id, &endpoint.region).is_some()
@@ -47,7 +55,10 @@ pub(crate) fn warnings(state: &State, probes: &[ProbeResult]) -> Vec<Finding> {
             *highest = (permille.max(highest.0), is_shedding);
         }
     }
-    regions.into_iter().filter_map(|(region, rates)| region_warning(state, region, rates)).collect()
+    regions
+        .into_iter()
+        .filter_map(|(region, rates)| region_warning(state, region, rates, reported, may_drain))
+        .collect()
 }
 
 /// Returns the warning for one region. `rates` has the error rate of each load balancer in per mille, and whether its
@@ -56,13 +67,25 @@ fn region_warning(
     state: &State,
     region: &RegionId,
     rates: BTreeMap<&EndpointId, (u16, bool)>,
+    reported: &BTreeSet<(PoolId, RegionId)>,
+    may_drain: MayDrain<'_>,
 ) -> Option<Finding> {
     let mut worst = Vec::from_iter(rates);
     worst.sort_by_key(|(_, (permille, _))| Reverse(*permille));
     let &(first, (permille, is_shedding)) = worst.first()?;
+    let (pool, endpoint) = state.config.endpoint(first)?;
+    let site = Some(endpoint.physical_region());
+    let balancers = first_and_more(worst.iter().map(|(id, _)| id));
+
+    if reported.contains(&(pool.id.clone(), region.clone())) {
+        let text = format!(
+            "region {region}: load balancer {balancers} passes its health checks, but fails requests"
+        );
+        return Some(Finding::about(&pool.id, site, text));
+    }
 
     // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
-    let advice = if permille > MOST && !is_shedding {
+    let advice = if permille > MOST && !is_shedding && may_drain(&pool.id, region) {
         Finding::with_change(
             format!("To move the clients of {first}:"),
             format!("drain {first} --for 1h --reason \"...\""),
@@ -71,14 +94,12 @@ fn region_warning(
         "Clients move only while that helps them".to_owned().into()
     };
     let text = format!(
-        "region {region}: {}{} % of the requests to load balancer {} end with server errors, although its \
+        "region {region}: {}{} % of the requests to load balancer {balancers} end with server errors, although its \
          health checks pass.",
         if worst.len() > 1 { "up to " } else { "" },
         permille / 10,
-        first_and_more(worst.iter().map(|(id, _)| id))
     );
-    let (pool, endpoint) = state.config.endpoint(first)?;
-    Some(Finding::about(&pool.id, Some(endpoint.physical_region()), advice.after(text)))
+    Some(Finding::about(&pool.id, site, advice.after(text)))
 }
 
 /// Returns a note for each region whose limit `relearn` has raised in a pool.
@@ -104,8 +125,13 @@ mod tests {
     use gslb_api::LatestErrors;
 
     fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<Finding> {
+        let probes = [probe(errors_permille, latest, is_idle)];
+        warnings(&declared(&traffic_file()), &probes, &BTreeSet::new(), &|_, _| true)
+    }
+
+    fn probe(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> ProbeResult {
         let latest = LatestErrors { permille: Some(latest), is_idle, ..LatestErrors::default() };
-        let probe = ProbeResult {
+        ProbeResult {
             node: 1,
             endpoint: "web-fra-1".parse().unwrap(),
             monitor: "lb".parse().unwrap(),
@@ -116,15 +142,25 @@ mod tests {
                 latest_errors: Some(latest),
                 ..BalancerLoad::default()
             }),
-        };
-        warnings(&declared(&traffic_file()), &[probe])
+        }
+    }
+
+    #[test]
+    fn warning_repeats_no_incident_and_advises_no_harmful_drain() {
+        let (state, probes) = (declared(&traffic_file()), [probe(None, 900, false)]);
+        let warning = warnings(&state, &probes, &BTreeSet::new(), &|_, _| false).remove(0);
+        assert!(warning.contains("90 %") && warning.command.is_none(), "{warning}");
+
+        let reported = BTreeSet::from([(warning.pool.unwrap(), "fra".parse().unwrap())]);
+        let warning = warnings(&state, &probes, &reported, &|_, _| true).remove(0);
+        assert!(warning.ends_with("passes its health checks, but fails requests"), "{warning}");
     }
 
     #[test]
     fn most_recent_requests_must_fail() {
         for (average, latest, is_idle, count) in [
             (Some(500), 500, false, 0),
-            (Some(501), 0, false, 1),
+            (Some(501), 0, false, 0),
             (None, 501, false, 1),
             (None, 1_000, true, 0),
         ] {

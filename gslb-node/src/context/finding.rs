@@ -3,6 +3,9 @@
 use gslb_model::{PoolId, RegionId};
 use std::fmt::Display;
 
+/// Returns whether a finding may advise the drain of a pool's region. `outcomes::advice` decides that.
+pub(crate) type MayDrain<'a> = &'a dyn Fn(&PoolId, &RegionId) -> bool;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// The description. It ends with `command`, if there is one.

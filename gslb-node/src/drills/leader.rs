@@ -1,19 +1,24 @@
-//! Leader task that starts scheduled drills, aborts drills whose abort condition is met, and records when each step was
-//! served.
+//! Leader task that starts scheduled drills, aborts drills that harm clients or meet their abort condition, and records
+//! when each step was served.
 
+use super::harm::abort_reason;
 use crate::capacity::Capacity;
 use crate::capacity::projection::exceeded_share;
 use crate::context::peers::PEER_TIMEOUT;
-use crate::context::{Context, Result};
+use crate::context::{Context, Result, now_ms};
+use crate::incidents::Incidents;
+use crate::outcomes::Evidence;
+use crate::outcomes::advice::Advisor;
 use futures::future::BoxFuture;
 use gslb_api::ErrorCode;
 use gslb_clock as clock;
-use gslb_model::RegionId;
+use gslb_model::{DnsName, RegionId};
 use gslb_state::drill::{AbortDrill, Condition, Drill, Drills, NoteDrill, SkipSchedule, TakenStep};
-use gslb_state::{Command, Revision, State};
-use std::collections::BTreeMap;
+use gslb_state::{Checks, Command, Revision, State};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 /// Interval at which abort conditions are re-evaluated while the served revision is unchanged, in seconds.
@@ -29,7 +34,7 @@ pub(crate) struct Supervisor<'a> {
     pub(crate) propose: &'a (dyn Fn(Command) -> BoxFuture<'a, Result<()>> + Sync),
 }
 
-pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
+pub(crate) async fn watch(supervisor: &Supervisor<'_>, incidents: &Incidents) {
     let mut states = supervisor.context.cluster.watch();
     // Recompute the traffic shares when the served revision changes, and periodically because the demand may change.
     let mut last_evaluated = None;
@@ -41,7 +46,11 @@ pub(crate) async fn watch(supervisor: &Supervisor<'_>) {
         );
         if last_evaluated != Some(served) && !drills.running.is_empty() {
             for drill in drills.running.values() {
-                check_abort_condition(supervisor, drill).await;
+                if let Some(reason) = harm_by(supervisor, incidents, drill).await {
+                    abort(supervisor.context, drill, reason).await;
+                } else {
+                    check_abort_condition(supervisor, drill).await;
+                }
             }
             last_evaluated = Some(served);
         }
@@ -98,12 +107,47 @@ async fn check_abort_condition(supervisor: &Supervisor<'_>, drill: &Drill) {
         return;
     }
     if let Some(reason) = exceeded_share(Condition::tests(condition), &shares) {
-        let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
-        supervisor
-            .context
-            .propose_automatic(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
-            .await;
+        abort(supervisor.context, drill, reason).await;
     }
+}
+
+/// Describes the harm that a drill does to the clients that it has moved. Returns `None` if there is none.
+async fn harm_by(
+    supervisor: &Supervisor<'_>,
+    incidents: &Incidents,
+    drill: &Drill,
+) -> Option<String> {
+    let open = incidents.sightings.borrow().open();
+    let mut harmed: BTreeSet<DnsName> = BTreeSet::new();
+    for incident in open.iter() {
+        harmed.extend(incident.suffering_names().cloned());
+    }
+    if harmed.is_empty() {
+        return None;
+    }
+
+    let state = supervisor.context.cluster.served_state();
+    let probes = supervisor.capacity.balancer_probes(&state).await;
+    let (requests, drill) = (incidents.requests(), drill.clone());
+    let judging = spawn_blocking(move || {
+        let checks = Checks::from_state(&state);
+        let evidence = Evidence {
+            state: &state,
+            checks: &checks,
+            requests: &requests,
+            now_ms: now_ms(&state),
+        };
+        let advisor = Advisor::new(evidence, &probes);
+        abort_reason(&advisor, &drill, &harmed)
+    });
+    judging.await.ok().flatten()
+}
+
+async fn abort(context: &Context, drill: &Drill, reason: String) {
+    let taken = u32::try_from(drill.taken.len()).unwrap_or(u32::MAX);
+    context
+        .propose_automatic(Command::AbortDrill(AbortDrill { id: drill.id, taken, reason }))
+        .await;
 }
 
 /// Records the results of a drill's first unrecorded step: when each node began to serve it, and the resulting traffic

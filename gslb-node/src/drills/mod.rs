@@ -1,9 +1,10 @@
 //! Drills, which take a region or site out of service on purpose. `control::changes` starts and stops them.
 //!
 //! ```text
-//! schedules -> leader: starts due drills, aborts on a condition, records each step -> Raft -> reports
+//! schedules -> leader: starts due drills, aborts on a condition or harm, records each step -> Raft -> reports
 //! ```
 
+mod harm;
 pub(crate) mod leader;
 pub(crate) mod reports;
 pub(crate) mod schedules;

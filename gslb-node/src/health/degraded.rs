@@ -1,6 +1,6 @@
 //! Describes degraded endpoints for `status` and `health`.
 
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
 use gslb_data_path::compile::Reason;
@@ -298,8 +298,8 @@ impl<'s> DegradedGroups<'s> {
     }
 
     /// Returns the warnings with one code. `DegradedServed` is for endpoints that fail requests and keep their clients.
-    pub(crate) fn warnings(&self, code: &WarningCode) -> Vec<Finding> {
-        self.texts(Some(code))
+    pub(crate) fn warnings(&self, code: &WarningCode, may_drain: MayDrain<'_>) -> Vec<Finding> {
+        self.texts(Some(code), may_drain)
     }
 
     /// Returns the endpoints whose clients have moved to other regions or pools, even if that was undone. A cooldown does
@@ -330,10 +330,10 @@ impl<'s> DegradedGroups<'s> {
 
     /// Returns notes on the endpoints that no client needs.
     pub(crate) fn notes(&self) -> Vec<Finding> {
-        self.texts(None)
+        self.texts(None, &|_, _| false)
     }
 
-    fn texts(&self, wanted: Option<&WarningCode>) -> Vec<Finding> {
+    fn texts(&self, wanted: Option<&WarningCode>, may_drain: MayDrain<'_>) -> Vec<Finding> {
         let texts = self.groups.iter().filter_map(|(&(effect, region, cause), ids)| {
             let code = match (effect, cause) {
                 (Effect::EndpointAvoided | Effect::IdleRegion, _) => None,
@@ -357,7 +357,7 @@ impl<'s> DegradedGroups<'s> {
                 {
                     format!("{text}; they need a `switchover`").into()
                 }
-                Effect::ManualFailback => Finding::with_change(
+                Effect::ManualFailback if may_drain(&pool.id, region) => Finding::with_change(
                     format!("{text}; to move those of pool {}:", pool.id),
                     format!("drain {region} --pool {} --for 1h --reason \"...\"", pool.id),
                 ),

@@ -1,7 +1,7 @@
 //! Warnings about sites that cannot reach a region, and are outvoted by the sites that can.
 
 use super::remarks::Remarks;
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::ProbePhase;
 use gslb_model::{Endpoint, Pool, RegionId};
@@ -17,7 +17,12 @@ const OUTVOTED_MIN_MS: u64 = 30_000;
 type Loss<'s> = (u64, &'s str);
 
 /// Returns one warning for each site and region between which the path is lost.
-pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec<Finding> {
+pub(crate) fn warnings(
+    state: &State,
+    remarks: &Remarks<'_>,
+    now_ms: u64,
+    may_drain: MayDrain<'_>,
+) -> Vec<Finding> {
     let mut lost: BTreeMap<(Site<'_>, &RegionId), (Loss<'_>, Vec<&Pool>)> = BTreeMap::new();
     for pool in state.config.pools.values() {
         let disputed = state.disputes(pool).filter_map(|id| state.config.endpoint(id));
@@ -47,14 +52,22 @@ pub(crate) fn warnings(state: &State, remarks: &Remarks<'_>, now_ms: u64) -> Vec
         let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
         let text = format!(
             "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
-             that site still get it from pool {}. To move all \
-             clients now:",
+             that site still get it from pool {}",
             state.describe_site(site),
             format_span(now_ms.saturating_sub(since_ms) / 1_000),
             first_and_more(&pools)
         );
-        let arguments = format!("drain {region}{scope} --for 1h --reason \"...\"");
-        warnings.push(Finding::with_change(text, arguments));
+
+        // Without `--pool`, the drain also moves the clients of the pools that the site still reaches.
+        let all = state.config.pools.values().filter(|pool| pool.reaches(region));
+        let mut drained = all.filter(|pool| pools.len() > 1 || pools.contains(&&pool.id));
+        if drained.all(|pool| may_drain(&pool.id, region)) {
+            let arguments = format!("drain {region}{scope} --for 1h --reason \"...\"");
+            let text = format!("{text}. To move all clients now:");
+            warnings.push(Finding::with_change(text, arguments));
+        } else {
+            warnings.push(text.into());
+        }
     }
     warnings
 }
@@ -134,7 +147,10 @@ mod tests {
                 probes.push(ProbeLine { node, endpoint: id.into(), phase, ..ProbeLine::default() });
             }
         }
-        warnings(&state, &Remarks::new(&probes), now_ms)
+        let remarks = Remarks::new(&probes);
+        let without_drain = warnings(&state, &remarks, now_ms, &|_, _| false);
+        assert!(without_drain.iter().all(|warning| warning.command.is_none()));
+        warnings(&state, &remarks, now_ms, &|_, _| true)
     }
 
     const FROM_SIN: [(u64, &str); 4] = [(3, "a"), (3, "b"), (4, "a"), (4, "b")];

@@ -1,6 +1,7 @@
 //! The failures of pools that have no leader, or several. Time alone can start them, without a change of the state.
 
 use super::grouping::{Failure, FailureKind, application};
+use super::relapses::Course;
 use crate::health::leaders::list_passing;
 use crate::outcomes::conditions::Condition;
 use crate::outcomes::effect::Effect;
@@ -41,6 +42,7 @@ pub(super) fn election_failure(
         application: application(state, &pool.id),
         error,
         is_secondary: false,
+        course: Course::First,
         names,
     })
 }
@@ -92,7 +94,8 @@ mod tests {
         let incidents = scene.incidents();
         assert_eq!(titles(&scene), ["app db has no leader in pool db"]);
         assert!(incidents[0].line().harms_clients());
-        let step = incidents[0].next_step(&scene.0, &[], true);
+        let requests = crate::outcomes::requests::Requests::default();
+        let step = scene.advise(&requests, &[], |it| incidents[0].next_step(it, &[], true));
         assert_eq!(step.runbook, "docs/runbooks/no-leader.md");
         let announced = follow(&mut Vec::new(), &incidents, scene.0.time_ms, MINUTE_MS);
         assert_eq!(announced[0].phase, Phase::Opened);

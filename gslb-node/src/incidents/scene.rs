@@ -1,9 +1,13 @@
 //! A state with many apps in three sites, whose endpoints the tests can fail.
 
 use super::grouping::{Incident, group};
+use crate::capacity::balancers::ProbeResult;
 use crate::control::tests::test_node::declared;
 use crate::outcomes::Evidence;
+use crate::outcomes::advice::Advisor;
+use crate::outcomes::balancers::{RegionRates, RequestRate};
 use crate::outcomes::requests::Requests;
+use gslb_api::{BalancerLoad, LatestErrors};
 use gslb_state::command::SetOverride;
 use gslb_state::health::Vote;
 use gslb_state::{Checks, Command, Health, OverrideKind, ServedState, State};
@@ -14,6 +18,20 @@ pub(crate) const SITES: [&str; 3] = ["fra", "iad", "sin"];
 
 /// 20 December 2026, 00:00 UTC.
 pub(crate) const START_MS: u64 = 1_797_724_800_000;
+
+/// Returns the probe of an idle load balancer, of whose last requests `permille` failed.
+pub(crate) fn last_errors(endpoint: &str, permille: u16) -> ProbeResult {
+    let latest =
+        LatestErrors { permille: Some(permille), is_idle: true, ..LatestErrors::default() };
+    ProbeResult {
+        node: 1,
+        endpoint: endpoint.parse().unwrap(),
+        monitor: "m".parse().unwrap(),
+        is_down: false,
+        servers_up: None,
+        load: Some(BalancerLoad { latest_errors: Some(latest), ..BalancerLoad::default() }),
+    }
+}
 
 pub(crate) struct Scene(pub(crate) State);
 
@@ -98,6 +116,43 @@ impl Scene {
         self.0 = self.0.dry_run_as("ann", Command::SetOverride(set)).unwrap();
     }
 
+    /// Lets the pool `a0` keep only `kept` per mille of its traffic at a site, because of errors.
+    pub(crate) fn shed(&mut self, site: &str, kept: u16) {
+        let share =
+            gslb_state::ErrorShare { kept, errors_per_mille: 400, since_ms: self.0.time_ms };
+        let key = ("a0".parse().unwrap(), site.parse().unwrap());
+        Arc::make_mut(&mut self.0.error_shares).insert(key, share);
+    }
+
+    /// Lets 30 s pass, in which the pool `a0` fails the given number of its 100 requests per second at each site.
+    pub(crate) fn fail_requests(&mut self, errors: &[(&str, f64)]) -> Requests {
+        let mut rates = RegionRates::new();
+        for &(site, failed_per_second) in errors {
+            let rate = RequestRate { per_second: 100.0, failed_per_second, counted: 3_000 };
+            rates.entry("a0".parse().unwrap()).or_default().insert(site.parse().unwrap(), rate);
+        }
+        let conditions = self.advise(&Requests::default(), &[], |advisor| {
+            advisor.evidence.conditions(advisor.evidence.state.config.names.keys())
+        });
+
+        let rates = Arc::new(rates);
+        let first = Requests::default().next(Arc::clone(&rates), &conditions, self.0.time_ms);
+        self.0.time_ms += 30_000;
+        first.next(rates, &conditions, self.0.time_ms)
+    }
+
+    pub(crate) fn advise<T>(
+        &self,
+        requests: &Requests,
+        probes: &[ProbeResult],
+        work: impl FnOnce(&Advisor<'_>) -> T,
+    ) -> T {
+        let state = &ServedState::without_additions(self.0.clone());
+        let checks = &Checks::from_state(state);
+        let evidence = Evidence { state, checks, requests, now_ms: state.time_ms };
+        work(&Advisor::new(evidence, probes))
+    }
+
     pub(crate) fn incidents(&self) -> Vec<Incident> {
         self.incidents_with(&Requests::default())
     }
@@ -106,7 +161,7 @@ impl Scene {
         let state = &ServedState::without_additions(self.0.clone());
         let checks = &Checks::from_state(state);
         let evidence = Evidence { state, checks, requests, now_ms: state.time_ms };
-        group(evidence, &evidence.troubled_conditions(), &|_| true)
+        group(evidence, &evidence.troubled_conditions(), &|_| true, &[])
     }
 
     pub(crate) fn texts(&self) -> Vec<String> {

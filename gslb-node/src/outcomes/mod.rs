@@ -8,11 +8,14 @@
 //!                      `--> names: with the share, the cause, and whether it is planned --> screens, metrics
 //! ```
 //!
-//! [`conditions::Condition::effect`] is the only place that decides whether a name is harmed.
+//! [`conditions::Condition::effect`] is the only place that decides whether a name is harmed. `advice` and
+//! `harmful_changes` decide which commands would help its clients.
 
+pub(crate) mod advice;
 pub(crate) mod balancers;
 pub(crate) mod conditions;
 pub(crate) mod effect;
+pub(crate) mod harmful_changes;
 pub(crate) mod metrics;
 pub(crate) mod names;
 pub(crate) mod requests;

@@ -25,7 +25,7 @@ fn standby_file([fra, iad]: &[Endpoint; 2], cooldown: &str) -> String {
 }
 
 /// Runs the command that `status` suggests for the first incident, and returns its arguments.
-pub(super) fn run_next_step(operator: &Operator) -> String {
+fn run_next_step(operator: &Operator) -> String {
     let status = operator.json("status");
     let command = status["incidents"][0]["next_step"]["command"].as_str();
     let arguments =

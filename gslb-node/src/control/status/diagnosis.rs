@@ -11,6 +11,8 @@ use crate::dns::cluster_servfail::ClusterServfail;
 use crate::health::detours;
 use crate::health::warnings::frozen_alarms;
 use crate::incidents::grouping::Incident;
+use crate::outcomes::Evidence;
+use crate::outcomes::advice::Advisor;
 use crate::outcomes::conditions::with_only;
 use gslb_api::IncidentLine;
 use gslb_data_path::outlook::stuck_names;
@@ -48,8 +50,11 @@ impl crate::Fuzzing {
         let texts =
             [inputs.summary()].into_iter().chain(warnings.into_iter().flatten().map(|it| it.text));
         let stays = stuck_names(state);
+        let evidence =
+            Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
+        let advisor = Advisor::new(evidence, &[]);
         let line = |it: &Incident| IncidentLine {
-            next_step: Some(it.next_step(state, &stays, true)),
+            next_step: Some(it.next_step(&advisor, &stays, true)),
             ..it.line()
         };
         (answers.incidents.iter().map(line).collect(), texts.collect())

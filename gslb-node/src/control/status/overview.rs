@@ -20,6 +20,8 @@ use crate::health::routes::covering_measurements;
 use crate::hosts::peers::collect_lookups;
 use crate::incidents::grouping::Incident;
 use crate::members::quorum::critical_sites;
+use crate::outcomes::Evidence;
+use crate::outcomes::advice::Advisor;
 use crate::zones::primary::failed_copies::FailedCopies;
 use crate::{drills, emergency, latency};
 use axum::Json;
@@ -75,6 +77,7 @@ pub(crate) async fn status(
     let (state, regions) = (&answers.state, regions(&answers, &nodes, &balancers));
     let stays = stuck_names(state);
     let emergency = emergency::lines::noteworthy(&features.context);
+    let evidence = Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
     let view = ClusterView {
         state,
         app,
@@ -96,6 +99,7 @@ pub(crate) async fn status(
         failed_copies: &failed_copies,
         lookups: &lookups,
         balancer_probes: &balancer_probes,
+        advisor: &Advisor::new(evidence, &balancer_probes),
         remarks: &Remarks::new(&measurements),
     };
     let reply = status_reply(&features, &view, &answers, &raft, read);
@@ -149,7 +153,7 @@ fn status_reply(
         below.entry(it.incident.clone()).or_default().push(&it.text);
     }
     let with_next_step = |it: &Incident| IncidentLine {
-        next_step: Some(it.next_step(state, view.stays, !is_quorum_lost)),
+        next_step: Some(it.next_step(view.advisor, view.stays, !is_quorum_lost)),
         ..it.line_above(below.get(&Some(it.id())).map_or(&[], Vec::as_slice))
     };
     let (codes, warnings): (Vec<_>, Vec<_>) =

@@ -15,7 +15,7 @@ use super::status::own_report::feed_line;
 use super::status::regions;
 use crate::capacity::balancer_errors;
 use crate::context::consistency::has_lost_quorum;
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, MayDrain};
 use crate::control::admission::alarm;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
@@ -23,6 +23,7 @@ use crate::health::degraded::DegradedGroups;
 use crate::health::{lost_paths, site_warnings};
 use crate::incidents::grouping::{Incident, incidents_by_subject};
 use crate::members::Members;
+use crate::outcomes::advice::Advisor;
 use crate::outcomes::requests::Requests;
 use crate::outcomes::warnings::failing_requests;
 use crate::takeover::overview::Overview;
@@ -35,7 +36,7 @@ use gslb_api::{
     StayingNames, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_model::{AppId, EndpointId};
+use gslb_model::{AppId, EndpointId, PoolId, RegionId};
 use gslb_state::{Revision, ServedState};
 use std::collections::{BTreeMap, BTreeSet};
 use suspects::Suspects;
@@ -89,6 +90,7 @@ pub(crate) struct ClusterView<'a> {
     /// The members' results for the host names of endpoints.
     pub(crate) lookups: &'a hosts::Reports,
     pub(crate) balancer_probes: &'a [capacity::balancers::ProbeResult],
+    pub(crate) advisor: &'a Advisor<'a>,
     pub(crate) remarks: &'a health::remarks::Remarks<'a>,
 }
 
@@ -111,8 +113,10 @@ impl ClusterView<'_> {
             members::name_servers::warnings(state, nodes, &features.context.heartbeats, now_ms);
         let hidden = features.zones.hidden(state);
         let takeovers = Overview::new(&features.context, state);
-        let degraded = DegradedGroups::new(state);
-        let outvoted = lost_paths::warnings(state, self.remarks, now_ms);
+        let may_drain = |pool: &PoolId, region: &RegionId| self.advisor.may_drain(pool, region);
+        let ailing = DegradedGroups::new(state);
+        let degraded = |code: WarningCode| group(code.clone(), ailing.warnings(&code, &may_drain));
+        let outvoted = lost_paths::warnings(state, self.remarks, now_ms, &may_drain);
         let parents = dnssec::warnings::parent_warnings(state, &features.dnssec.parents());
         let signatures = dnssec::warnings::signature_warnings(&features.context, nodes);
         let urgent = self.quorum_warnings(features, &takeovers, first);
@@ -135,16 +139,13 @@ impl ClusterView<'_> {
             group(WarningCode::ParentDs, parents),
             group(WarningCode::VerdictsFrozen, frozen),
             group(WarningCode::RequestsFail, failing_requests(state, self.requests)),
-            group(
-                WarningCode::BalancerErrors,
-                balancer_errors::warnings(state, self.balancer_probes),
-            ),
+            group(WarningCode::BalancerErrors, self.balancer_warnings(&may_drain)),
             group(WarningCode::RegionUnreachable, health::detours::findings(state, false)),
             group(WarningCode::RegionUnreachable, outvoted),
             group(WarningCode::PoolOut, pools::bypassed_findings(state, false)),
             group(WarningCode::RegionOut, self.region_warnings()),
-            group(WarningCode::DegradedServed, degraded.warnings(&WarningCode::DegradedServed)),
-            group(WarningCode::Degraded, degraded.warnings(&WarningCode::Degraded)),
+            degraded(WarningCode::DegradedServed),
+            degraded(WarningCode::Degraded),
             group(WarningCode::Degraded, health::degraded::shedding_warnings(state)),
             group(WarningCode::Probe, site_warnings::unprobed_warnings(state)),
             group(WarningCode::NamesStay, self.staying(false)),
@@ -192,6 +193,12 @@ impl ClusterView<'_> {
             group(WarningCode::Emergency, emergency::caveats::warnings(context, self.emergency)),
             group(WarningCode::NamesStay, health::guarded::warnings(self.state, self.failing)),
         ]
+    }
+
+    fn balancer_warnings(&self, may_drain: MayDrain<'_>) -> Vec<Finding> {
+        let harmed_in = self.requests.harmed().flat_map(|(_, requests)| &requests.harmed_in);
+        let reported = harmed_in.cloned().collect();
+        balancer_errors::warnings(self.state, self.balancer_probes, &reported, may_drain)
     }
 
     /// A region that is down is not critical if it has only servers that elect a leader.

@@ -2,7 +2,6 @@
 
 use super::instance::{HEALTHY_PORT, Haproxy};
 use crate::health::checks::base_file;
-use crate::health::degraded::run_next_step;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::Operator;
 use gslb_tests::{programs, traffic, wait};
@@ -93,7 +92,7 @@ fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
         metrics().contains(r#"gslb_pool_kept_ratio{pool="web",region="fra",cause="errors"} 0."#)
     );
     assert!(output("names").contains("shedding traffic"));
-    assert!(run_next_step(&cluster.operator).starts_with("drain fra "));
+    assert!(output("status").contains("Roll back the release or add capacity"));
     let forced = cluster.operator.json("force fra up --for 1h --reason test");
     assert_warns(&forced, "of the requests fail");
     wait::until_matches(

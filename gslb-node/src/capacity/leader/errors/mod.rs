@@ -26,3 +26,5 @@ pub(super) mod regions_tests;
 mod shedding;
 mod site;
 mod sites;
+
+pub(crate) use shedding::is_trial_share;

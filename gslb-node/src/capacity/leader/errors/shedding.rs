@@ -113,6 +113,14 @@ pub(super) struct Shedding {
     has_stayed_behind: bool,
 }
 
+/// Estimates on any node whether the share `kept` is a site's trial share, which only the leader computes exactly.
+/// `errors_per_second` is the site's present traffic times the error rate that has caused the move.
+pub(crate) fn is_trial_share(kept: f64, errors_per_second: f64) -> bool {
+    // So little traffic is measured only roughly.
+    let has_few_errors = errors_per_second <= 2.0 * TRIAL_ERRORS;
+    kept <= 0.01 + if has_few_errors { TRIAL_SHARE_MAX } else { TRIAL_SHARE_MIN }
+}
+
 impl Shedding {
     /// Starts a move. The first step sheds the failing share plus a margin.
     pub(super) fn start(meter: &mut Meter, terms: Terms) -> Self {
