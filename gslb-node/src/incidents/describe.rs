@@ -40,6 +40,14 @@ impl Incident {
     }
 
     pub(crate) fn title(&self) -> String {
+        let present = self.describe_present();
+        if self.is_flapping() && !self.is_resting() {
+            return format!("{present}, and keeps failing");
+        }
+        present
+    }
+
+    fn describe_present(&self) -> String {
         let Cause::Site(site) = &self.cause else {
             return format!("{} {}", self.cause, self.problems_of_application().join(", and "));
         };
@@ -51,6 +59,8 @@ impl Incident {
             .any(|failure| matches!(failure.kind, FailureKind::Down | FailureKind::Drained));
         let (whole, partial) = if is_down {
             ("is down".to_owned(), "fails".to_owned())
+        } else if self.is_resting() {
+            ("keeps failing".to_owned(), "keeps failing".to_owned())
         } else if self.is_only_degraded {
             (self.describe_degradation(), self.describe_degradation())
         } else {
@@ -72,8 +82,10 @@ impl Incident {
 
     /// Returns the parts of the title of an application's incident.
     fn problems_of_application(&self) -> Vec<String> {
+        let (resting, present): (Vec<&Failure>, Vec<&Failure>) =
+            self.failures.iter().partition(|failure| failure.is_resting());
         let (requests, others): (Vec<&Failure>, Vec<&Failure>) =
-            self.failures.iter().partition(|failure| failure.kind == FailureKind::Requests);
+            present.into_iter().partition(|failure| failure.kind == FailureKind::Requests);
         let failing_requests = sorted(requests.iter().map(|failure| &failure.site));
         let mut failed = sorted(others.iter().filter_map(|failure| failure.failed_site()));
         failed.retain(|site| !failing_requests.contains(site));
@@ -90,6 +102,10 @@ impl Incident {
         if !failing_requests.is_empty() {
             let sites = format_list(&failing_requests, "and", "sites");
             problems.push(format!("fails requests in {sites}"));
+        }
+        if !resting.is_empty() {
+            let sites = sorted(resting.iter().map(|failure| &failure.site));
+            problems.push(format!("keeps failing in {}", format_list(&sites, "and", "sites")));
         }
         problems.extend(self.describe_elections(LeaderProblem::NoLeader));
         problems.extend(self.describe_elections(LeaderProblem::SeveralLeaders));
@@ -140,6 +156,7 @@ impl Incident {
         };
         // The oldest error of each kind is inserted last, and so replaces the others.
         let errors = self.failures.iter().rev().filter(|it| !it.error.is_empty());
+        let errors = errors.filter(|failure| !failure.is_resting() || self.is_resting());
         let mut errors = Vec::from_iter(
             BTreeMap::from_iter(errors.map(|it| (it.error_kind(), &*it.error))).into_values(),
         );

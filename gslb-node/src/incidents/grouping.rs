@@ -7,6 +7,7 @@
 
 use super::harm::{request_failures, unexplained_failures};
 use super::leaders::{election_failure, unclear_pools};
+use super::relapses::{Course, carry_over};
 use crate::health::degraded;
 use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{
@@ -28,11 +29,13 @@ use std::sync::Arc;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureKind {
+    /// The region works, but has failed repeatedly and not stayed up for long enough.
+    Resting,
     /// The endpoints are taken out, and no client suffers.
     Drained,
     /// The endpoints still work, but so badly that their clients have moved.
     Degraded,
-    /// The endpoints pass their checks, but so many requests fail there that a name is harmed.
+    /// The endpoints pass their checks, but too many requests fail there.
     Requests,
     Down,
     /// Clients get no working endpoint although no region has failed, for example because of overrides.
@@ -61,6 +64,7 @@ pub(crate) struct Failure {
     pub(super) error: String,
     /// Whether the application also has an incident of its own, which then accounts for its clients.
     pub(super) is_secondary: bool,
+    pub(super) course: Course,
     /// The names that use the pool, each with the worst effect to which this failure contributes.
     pub(super) names: Arc<[(DnsName, Effect)]>,
 }
@@ -90,7 +94,8 @@ impl Failure {
     pub(super) fn leader_problem(&self) -> Option<LeaderProblem> {
         match self.kind {
             FailureKind::Election(problem) => Some(problem),
-            FailureKind::Drained
+            FailureKind::Resting
+            | FailureKind::Drained
             | FailureKind::Degraded
             | FailureKind::Requests
             | FailureKind::Down
@@ -172,7 +177,7 @@ impl Incident {
 
     /// Returns whether the cause is a site that fails for most of its applications.
     pub(crate) fn is_site_loss(&self) -> bool {
-        self.is_of_site() && self.extent.0 * 2 > self.extent.1
+        self.is_of_site() && !self.is_resting() && self.extent.0 * 2 > self.extent.1
     }
 
     /// Returns the affected names with their worst effects, except for those of secondary failures.
@@ -214,6 +219,7 @@ pub(crate) type IsKnown<'k> = &'k dyn Fn(&Failure) -> bool;
 /// Returns the [`IsKnown`] of a list of open incidents.
 pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
     let failures = open.iter().flat_map(|incident| &incident.failures);
+    let failures = failures.filter(|failure| !failure.is_resting());
     let all = BTreeSet::from_iter(failures.map(|failure| (&failure.pool, failure.failed_site())));
     move |failure| all.contains(&(&failure.pool, failure.failed_site()))
 }
@@ -242,12 +248,14 @@ pub(crate) fn group(
     evidence: Evidence<'_>,
     conditions: &Conditions,
     is_known: IsKnown<'_>,
+    open: &[Incident],
 ) -> Vec<Incident> {
     let state = evidence.state;
     let mut failures = failures_of_pools(evidence, conditions);
     failures.retain(|failure| failure.kind != FailureKind::Drained || is_known(failure));
     failures.extend(request_failures(evidence, conditions));
     failures.extend(unexplained_failures(evidence, conditions, &failures));
+    carry_over(evidence, open, &mut failures);
     if failures.is_empty() {
         return Vec::new();
     }
@@ -263,11 +271,19 @@ pub(crate) fn group(
     for (cause, mut failures) in by_cause(failures, &sites) {
         failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
         let Some(origin) = oldest.get(&cause).or(failures.first()).cloned() else { continue };
+        let present: Vec<&Failure> =
+            failures.iter().filter(|failure| !failure.is_resting()).collect();
+        let failing: BTreeSet<&Cause> =
+            present.iter().map(|failure| &failure.application).collect();
         let extent = match &cause {
-            Cause::Site(site) => sites.get(site).copied().unwrap_or_default(),
+            Cause::Site(site) => {
+                let (affected, all) = sites.get(site).copied().unwrap_or_default();
+                (if failing.is_empty() { affected } else { failing.len() }, all)
+            }
             Cause::App(_) | Cause::Pool(_) => (1, 1),
         };
-        let is_only_degraded = failures.iter().all(|failure| failure.kind == FailureKind::Degraded);
+        let is_only_degraded = !present.is_empty()
+            && present.iter().all(|failure| failure.kind == FailureKind::Degraded);
         incidents.push(Incident {
             cause,
             is_only_degraded,
@@ -428,6 +444,7 @@ fn failures(
             degradation: degradation_of(state, pool, first),
             continents: cut_off_continents(state, pool, first),
             is_secondary: false,
+            course: Course::First,
             names: names
                 .iter()
                 .map(|&(name, it)| (name.clone(), effect(state, it, pool, first)))

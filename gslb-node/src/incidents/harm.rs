@@ -1,6 +1,7 @@
 //! The failures that only their harm reveals: failing requests, and bad answers without a failed region.
 
 use super::grouping::{Failure, FailureKind, application};
+use super::relapses::Course;
 use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{Condition, Conditions, is_failing};
 use crate::outcomes::effect::Effect;
@@ -88,6 +89,7 @@ fn bare_failure(state: &State, pool: &Pool, endpoint: &Endpoint, kind: FailureKi
         application: application(state, &pool.id),
         error: String::new(),
         is_secondary: false,
+        course: Course::First,
         names: [].into(),
     }
 }

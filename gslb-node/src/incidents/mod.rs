@@ -8,6 +8,7 @@
 //!
 //! On each member, `watch` runs these steps after every change of the state. `leaders` adds the pools that have no
 //! leader, or several, to the grouping, and `harm` adds failing requests and any other harm that has no failed region.
+//! `relapses` keeps the incident of a region open while that region keeps failing.
 
 mod describe;
 pub(crate) mod grouping;
@@ -17,6 +18,7 @@ mod harm_tests;
 pub(crate) mod history;
 mod leaders;
 mod next_step;
+pub(crate) mod relapses;
 pub(crate) mod planned;
 #[cfg(test)]
 pub(crate) mod scene;
@@ -72,6 +74,8 @@ pub(crate) struct Sightings {
     pub(crate) lists: VecDeque<(Revision, Arc<[Incident]>)>,
     /// The revision up to which the last list is valid.
     pub(crate) checked: Revision,
+    /// The cluster time at which this node began to record, or regained a quorum, in ms since 1970.
+    pub(crate) watched_since_ms: u64,
 }
 
 impl Sightings {

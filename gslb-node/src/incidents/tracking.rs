@@ -3,7 +3,7 @@
 //! The cause of an incident can change: the loss of a site begins and ends with the failure of one application. An
 //! incident therefore continues in any incident that covers its cause.
 
-use super::grouping::{Incident, group, is_among};
+use super::grouping::{Failure, FailureKind, Incident, group, is_among};
 use crate::context::text::format_span;
 use crate::outcomes::Evidence;
 use crate::outcomes::conditions::Conditions;
@@ -30,6 +30,57 @@ pub(crate) struct Announcement {
     pub(crate) line: Option<IncidentLine>,
 }
 
+/// What keeps an incident open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Basis {
+    /// Only the replicated state, which all nodes see alike.
+    State,
+    Requests,
+    Flapping,
+}
+
+impl Basis {
+    pub(crate) fn of(incident: &Incident) -> Self {
+        if incident.failures.iter().any(Failure::is_flapping) {
+            Self::Flapping
+        } else if incident.failures.iter().any(|failure| failure.kind == FailureKind::Requests) {
+            Self::Requests
+        } else {
+            Self::State
+        }
+    }
+
+    /// Returns the basis at the time of the last announcement.
+    pub(crate) fn announced(known: &OpenIncident) -> Self {
+        let is_marked = |basis: &Self| known.announced.contains(basis.marker());
+        [Self::Flapping, Self::Requests].into_iter().find(is_marked).unwrap_or(Self::State)
+    }
+
+    /// Returns the marker in [`OpenIncident::announced`], whose released format has no field for it. It must not change.
+    fn marker(self) -> &'static str {
+        match self {
+            Self::State => "",
+            Self::Requests => " [requests]",
+            Self::Flapping => " [flapping]",
+        }
+    }
+}
+
+impl Incident {
+    /// Returns whether the replicated state shows none of the failures.
+    pub(crate) fn is_only_measured(&self) -> bool {
+        let mut kinds = self.failures.iter().map(|failure| failure.kind);
+        kinds.all(|kind| matches!(kind, FailureKind::Requests | FailureKind::Resting))
+    }
+
+    /// Returns the text whose change causes an update. The turns of a flapping region do not change it.
+    fn fingerprint(&self) -> String {
+        let title = if self.is_flapping() { self.cause.to_string() } else { self.title() };
+        let undone = if self.has_undone_move() { ", move undone" } else { "" };
+        format!("{title}{undone}{}; {}", Basis::of(self).marker(), self.effect().describe())
+    }
+}
+
 /// The causes and IDs of the open incidents.
 pub(crate) type KnownIds = Vec<(Cause, String)>;
 
@@ -40,7 +91,7 @@ pub(crate) fn continued(
     open: &[Incident],
 ) -> Vec<Incident> {
     let ids = open.iter().map(|incident| (incident.cause.clone(), incident.id())).collect();
-    identify(group(evidence, conditions, &is_among(open)), ids)
+    identify(group(evidence, conditions, &is_among(open), open), ids)
 }
 
 /// Gives each incident the ID of the open incident that it continues.
@@ -81,8 +132,7 @@ pub(crate) fn follow(
         Vec::from_iter(unmatched.into_iter().map(|it| resolve(it, current, now_ms)));
     let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
     for (known, incident) in matched.into_iter().zip(current) {
-        let undone = if incident.has_undone_move() { ", move undone" } else { "" };
-        let announced = format!("{}{undone}; {}", incident.title(), incident.effect().describe());
+        let announced = incident.fingerprint();
         let cause = incident.cause.clone();
         // The released format stores the announced effect only as text.
         let begins_harm = |known: &OpenIncident| {

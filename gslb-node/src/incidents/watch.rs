@@ -72,8 +72,10 @@ impl Incidents {
                 writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
                 self.requests.send_replace(Arc::clone(&writer.recorder.requests));
                 if is_current {
-                    let incidents = &writer.recorder.incidents;
-                    self.sightings.send_if_modified(|seen| seen.note(revision, incidents));
+                    self.sightings.send_if_modified(|seen| {
+                        seen.watched_since_ms = writer.recorder.watched_since_ms;
+                        seen.note(revision, &writer.recorder.incidents)
+                    });
                 }
             }
             sleep((started.elapsed() * PAUSE_FACTOR).min(POLL_INTERVAL)).await;
@@ -124,7 +126,9 @@ impl Writer {
     ) {
         // The other members have recorded the changes that this node has missed without a quorum.
         if has_quorum && self.was_alone {
-            self.recorder.forget_state();
+            self.recorder.regain_quorum();
+        } else if !has_quorum && !self.was_alone {
+            self.recorder.lose_quorum();
         }
         self.was_alone = !has_quorum;
         let mut records = self.recorder.examine(state, now_ms, first_failures);

@@ -6,6 +6,7 @@
 //! ```
 
 pub(crate) mod deliver;
+mod disagreement;
 pub(crate) mod expiries;
 mod message;
 pub(crate) mod queue;

@@ -3,14 +3,15 @@
 //! The leader queues the messages. A leader that has just restarted can miss a short incident, so each follower queues
 //! the messages that are still due one round later.
 
+use super::disagreement::{Announced, continues_any, is_ahead};
 use super::message::about_incident;
 use crate::context::{Context, now_ms};
 use crate::incidents::grouping::Incident;
-use crate::incidents::tracking::follow;
+use crate::incidents::tracking::{Announcement, follow};
 use crate::incidents::{Incidents, Sightings};
 use futures::future::join_all;
 use gslb_model::AppId;
-use gslb_state::webhooks::{Message, Outbox, QueueMessages};
+use gslb_state::webhooks::{Message, OpenIncident, Outbox, QueueMessages};
 use gslb_state::{Command, Revision};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,17 +31,29 @@ pub(crate) async fn run(context: Arc<Context>, incidents: Arc<Incidents>) {
     let mut sightings = incidents.sightings.subscribe();
     // For each webhook, the revision up to which this node has found nothing to announce.
     let mut quiet: BTreeMap<String, Revision> = BTreeMap::new();
+    let mut announced: BTreeMap<String, Announced> = BTreeMap::new();
     let mut overdue = Overdue::default();
     loop {
         let (seen, state) = (sightings.borrow_and_update().clone(), context.cluster.state());
         let (cluster, checked, known) =
             (context.identity.cluster.clone(), seen.checked, quiet.clone());
         let changed = seen.lists.back().map(|(revision, _)| *revision).unwrap_or_default();
+        announced.retain(|name, _| state.webhooks.contains_key(name));
+        for (name, outbox) in state.outboxes.iter() {
+            announced.entry(name.clone()).or_default().note(
+                &outbox.open,
+                &seen.open(),
+                now_ms(&state),
+            );
+        }
+        let announced = announced.clone();
         let work = move || {
             let due = state.webhooks.iter().map(|(name, webhook)| {
                 let outbox = state.outboxes.get(name).cloned().unwrap_or_default();
                 let (now_ms, lead_ms) = (now_ms(&state), state.clock_lead_ms);
-                let source = Source { cluster: &cluster, sightings: &seen, now_ms, lead_ms };
+                let announced = announced.get(name);
+                let source =
+                    Source { cluster: &cluster, sightings: &seen, announced, now_ms, lead_ms };
                 (
                     name.clone(),
                     source.due(name, webhook.app.as_ref(), &outbox, known.get(name).copied()),
@@ -93,6 +106,7 @@ impl Overdue {
 struct Source<'s> {
     cluster: &'s str,
     sightings: &'s Sightings,
+    announced: Option<&'s Announced>,
     now_ms: u64,
     /// How far cluster time is ahead of the calendar, in ms.
     lead_ms: u64,
@@ -108,7 +122,7 @@ impl Source<'_> {
         outbox: &Outbox,
         quiet: Option<Revision>,
     ) -> Option<QueueMessages> {
-        let Sightings { lists, checked } = self.sightings;
+        let Sightings { lists, checked, watched_since_ms } = self.sightings;
         if *checked < outbox.seen {
             return None;
         }
@@ -127,19 +141,19 @@ impl Source<'_> {
                 None => list.to_vec(),
             }
         };
-        let mut views = lists.iter().skip(first).map(view).peekable();
-        let (mut open, mut announcements) = (outbox.open.clone(), Vec::new());
-        while let Some(current) = views.next() {
-            // Skip a list that only grows into the next one, so that a message has the latest extent.
-            let covers =
-                |list: &[Incident], cause| list.iter().any(|incident| incident.covers(cause));
-            let continues = open.iter().all(|known| covers(&current, &known.cause));
-            let grows =
-                views.peek().is_some_and(|next| current.iter().all(|it| covers(next, &it.cause)));
-            if !(continues && grows) {
-                announcements.extend(follow(&mut open, &current, self.now_ms, UPDATE_INTERVAL_MS));
-            }
-        }
+        let at_last_message =
+            lists.partition_point(|(revision, _)| *revision <= outbox.seen).saturating_sub(1);
+        let oldest = at_last_message.min(first);
+        let mut views: Vec<Vec<Incident>> = lists.iter().skip(oldest).map(view).collect();
+        let (deferred, mut open): (Vec<OpenIncident>, Vec<OpenIncident>) = outbox
+            .open
+            .iter()
+            .cloned()
+            .partition(|known| is_ahead(known, &views, *watched_since_ms, self.now_ms));
+        let mut announcements = self.replay(views.split_off(first - oldest), &mut open, &deferred);
+        open.extend(deferred);
+        open.sort_by(|a, b| a.id.cmp(&b.id));
+
         // The site may still be down for other apps.
         for ended in announcements.iter_mut().filter(|it| it.line.is_none()) {
             let continues = self.sightings.open().iter().any(|it| it.id() == ended.id);
@@ -168,13 +182,104 @@ impl Source<'_> {
             messages,
         })
     }
+
+    /// Updates `open` with successive lists of incidents, except for those that continue the `deferred` ones.
+    fn replay(
+        &self,
+        views: Vec<Vec<Incident>>,
+        open: &mut Vec<OpenIncident>,
+        deferred: &[OpenIncident],
+    ) -> Vec<Announcement> {
+        let mut announcements = Vec::new();
+        let mut views = views.into_iter().peekable();
+        while let Some(mut current) = views.next() {
+            current.retain(|incident| {
+                continues_any(incident, open.as_slice())
+                    || !(continues_any(incident, deferred) || self.has_ended(incident))
+            });
+
+            // Skip a list that only grows into the next one, so that a message has the latest extent.
+            let continues = open
+                .iter()
+                .all(|known| current.iter().any(|incident| incident.covers(&known.cause)));
+            let grows = views.peek().is_some_and(|next| {
+                current.iter().all(|incident| {
+                    next.iter().any(|later| later.covers(&incident.cause) && !later.is_resting())
+                })
+            });
+            if !(continues && grows) {
+                announcements.extend(follow(open, &current, self.now_ms, UPDATE_INTERVAL_MS));
+            }
+        }
+        announcements
+    }
+
+    /// Returns whether an incident that is not open is over for the node that sent the last message.
+    fn has_ended(&self, incident: &Incident) -> bool {
+        let was_open = self.announced.is_some_and(|announced| announced.contains(incident));
+        incident.is_resting() || (was_open && incident.is_only_measured())
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::incidents::scene::Scene;
+    use crate::outcomes::requests::{NameRequests, Requests};
+    use crate::webhooks::disagreement::SETTLE_MS;
     use serde_json::Value;
+
+    /// Returns the incidents while the requests of `a0` fail in `fra`.
+    fn failing_requests(scene: &Scene) -> Arc<[Incident]> {
+        let of_name = NameRequests {
+            failing_since_ms: Some(scene.0.time_ms),
+            harmed_in: [("a0".parse().unwrap(), "fra".parse().unwrap())].into(),
+            ..NameRequests::default()
+        };
+        let names = [("a0.g.example".parse().unwrap(), of_name)].into();
+        scene.incidents_with(&Requests { names, ..Requests::default() }).into()
+    }
+
+    /// Returns the outbox after a node has queued its messages, or `None` if none are due.
+    fn queued(
+        sightings: &Sightings,
+        announced: Option<&Announced>,
+        outbox: &Outbox,
+        now_ms: u64,
+    ) -> Option<Outbox> {
+        let source = Source { cluster: "prod", sightings, announced, now_ms, lead_ms: 0 };
+        let queue = source.due("ops", None, outbox, None)?;
+        Some(Outbox { seen: queue.seen, open: queue.open, ..Outbox::default() })
+    }
+
+    #[test]
+    fn failing_requests_have_one_start_and_one_end_although_the_nodes_differ() {
+        let scene = Scene::new(1);
+        let (now_ms, failing) = (scene.0.time_ms, failing_requests(&scene));
+        let revision = |index| Revision { index, ..scene.0.revision() };
+        let mut leader = Sightings::default();
+        leader.note(revision(1), &failing);
+        let opened = queued(&leader, None, &Outbox::default(), now_ms).unwrap();
+        assert_eq!(opened.open.len(), 1);
+
+        // A node that restarts an hour later ends the incident only after it has had the time to see it.
+        let watched_since_ms = now_ms + 3_600_000;
+        let mut restarted = Sightings { watched_since_ms, ..Sightings::default() };
+        restarted.note(revision(2), &Arc::default());
+        let settled_ms = watched_since_ms + SETTLE_MS;
+        assert_eq!(queued(&restarted, None, &opened, settled_ms - 1), None);
+        assert!(queued(&restarted, None, &opened, settled_ms).unwrap().open.is_empty());
+
+        // The leader ends it at once, and a follower that still sees it does not open it again.
+        let mut follower = leader.clone();
+        let mut announced = Announced::default();
+        announced.note(&opened.open, &failing, now_ms);
+        leader.note(revision(2), &Arc::default());
+        let ended = queued(&leader, None, &opened, now_ms + 5_000).unwrap();
+        assert!(ended.open.is_empty());
+        follower.note(revision(3), &failing);
+        assert_eq!(queued(&follower, Some(&announced), &ended, now_ms + 9_000), None);
+    }
 
     #[test]
     fn a_new_leader_announces_what_its_predecessor_has_not() {
@@ -184,8 +289,13 @@ mod tests {
             scene.set(apps, "fra", up);
             sightings.note(scene.0.revision(), &scene.incidents().into());
         }
-        let source =
-            Source { cluster: "prod", sightings: &sightings, now_ms: scene.0.time_ms, lead_ms: 0 };
+        let source = Source {
+            cluster: "prod",
+            sightings: &sightings,
+            announced: None,
+            now_ms: scene.0.time_ms,
+            lead_ms: 0,
+        };
         let texts = |queue: &QueueMessages| {
             let bodies =
                 queue.messages.iter().map(|it| serde_json::from_str::<Value>(&it.body).unwrap());
@@ -218,7 +328,8 @@ mod tests {
         scene.set([0], "fra", false);
         sightings.note(scene.0.revision(), &scene.incidents().into());
         let body = |now_ms, lead_ms| {
-            let source = Source { cluster: "prod", sightings: &sightings, now_ms, lead_ms };
+            let source =
+                Source { cluster: "prod", sightings: &sightings, announced: None, now_ms, lead_ms };
             let queue = source.due("ops", None, &outbox, None).unwrap();
             serde_json::from_str::<Value>(&queue.messages[0].body).unwrap()
         };

@@ -209,18 +209,26 @@ fn no_incident_is_missed_across_leader_kills() {
     let count = std::env::var("GSLB_INCIDENTS").map_or(INCIDENTS, |count| count.parse().unwrap());
     let ((mut cluster, sites), receiver) = (traffic::probed(3), Receiver::start());
     add_webhook(&cluster, &receiver, "ops", "");
-    let (name, mut failovers) = (Query::new("www.shop.example.", "A"), Vec::new());
+    // Each incident has its own app, because a region that keeps failing is one incident.
+    let servers: Vec<Endpoint> = (0..count).map(|_| Endpoint::start(loopback::fresh())).collect();
+    for (number, server) in servers.iter().enumerate() {
+        apply_app(&cluster, &format!("app{number}"), [server, &sites[1], &sites[2]]);
+    }
+    cluster.operator.wait_for("status", "All well");
+
+    let mut failovers = Vec::new();
     let restart_leader = |cluster: &mut Cluster| {
         let leader = cluster.leader();
         cluster.nodes[leader].kill();
         cluster.nodes[leader].start();
     };
-    for number in 0..count {
+    for (number, server) in servers.iter().enumerate() {
+        let name = Query::new(&format!("app{number}.shop.example."), "A");
         let observed = (cluster.leader() + 1) % 3;
         let wait_for_region = |cluster: &Cluster, region| {
             name.until(cluster.nodes[observed].dns(), traffic::steers_to(region))
         };
-        sites[0].answer_with(503);
+        server.answer_with(503);
         wait_for_region(&cluster, 1);
         failovers.push(Instant::now());
         // The leader dies before it can queue the start, while the receiver refuses the start, or between incidents.
@@ -235,7 +243,7 @@ fn no_incident_is_missed_across_leader_kills() {
             _ => restart_leader(&mut cluster),
         }
         receiver.answer_with(200);
-        sites[0].answer_with(200);
+        server.answer_with(200);
         wait_for_region(&cluster, 0);
         if number % 3 == 2 {
             restart_leader(&mut cluster);

@@ -1,6 +1,6 @@
 //! The timeline of past events, and the availability report.
 
-use crate::AnswerState;
+use crate::{AnswerState, OutcomeCause};
 use gslb_model::{AppId, DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +55,9 @@ pub struct PastAnswers {
     pub from_ms: u64,
     /// The worst answer; null if no member has data, or if the name was not steered.
     pub state: Option<AnswerState>,
+    /// The worst harm to clients, which includes `failing_requests` and `no_leader`. Absent if all clients were served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub harm: Option<OutcomeCause>,
     /// The regions that some client got.
     pub regions: Vec<RegionId>,
     /// The pools that some client got.
@@ -124,6 +127,13 @@ pub struct Availability {
     pub unhealthy_ms: u64,
     /// The healthy part of these two times, in percent, rounded down to three decimals; null if both are 0.
     pub healthy_percent: Option<f64>,
+    /// The time in which clients were harmed, in ms: `unhealthy_ms`, and the time in which requests failed or a pool
+    /// had no leader.
+    #[serde(default)]
+    pub harmed_ms: u64,
+    /// The part of the known time without any harm, in percent, rounded down to three decimals; null if no time is known.
+    #[serde(default)]
+    pub served_percent: Option<f64>,
     /// The number of incidents.
     pub incidents: u64,
     /// The number of failures after which clients got other regions or pools.

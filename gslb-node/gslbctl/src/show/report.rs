@@ -10,9 +10,9 @@ use gslb_api::{Availability, AvailabilityReply};
 /// Report the availability, incidents, failovers and drills of each app and name.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A name is healthy while all its clients get working endpoints. An app has the times of its worst name. The time to fail \
-over runs from the first failed probe until the answers change, and excludes the TTL. Time for which no member has \
-data is unknown, and counts as neither healthy nor unhealthy.
+A name is harmed while some clients get no working endpoint, its requests fail, or its pool has no leader. Otherwise \
+it is served. An app has the times of its worst name. The time to fail over runs from the first failed probe until \
+the answers change, and excludes the TTL. Time for which no member has data is unknown, and counts as neither.
 
 Examples:
   gslbctl report --since 90d
@@ -62,8 +62,8 @@ fn print(reply: &AvailabilityReply, o: Output) {
 fn table(subject: &'static str, lines: &[Availability]) -> Table {
     let headings = [
         subject,
-        "HEALTHY",
-        "UNHEALTHY",
+        "SERVED",
+        "HARMED",
         "INCIDENTS",
         "FAILOVERS",
         "MEDIAN",
@@ -82,16 +82,17 @@ fn table(subject: &'static str, lines: &[Availability]) -> Table {
             .as_ref()
             .map(ToString::to_string)
             .or(line.app.as_ref().map(ToString::to_string));
-        let healthy =
-            line.healthy_percent.map_or_else(|| "unknown".to_owned(), |it| format!("{it:.3} %"));
-        let (tone, unhealthy) = match line.unhealthy_ms {
+        // A node of an earlier release reports only the answers.
+        let served = line.served_percent.or(line.healthy_percent);
+        let served = served.map_or_else(|| "unknown".to_owned(), |it| format!("{it:.3} %"));
+        let (tone, harmed) = match line.harmed_ms.max(line.unhealthy_ms) {
             0 => (Tone::Plain, "-".to_owned()),
             ms => (Tone::Warn, span(ms)),
         };
         table.row(&[
             &subject.unwrap_or_default(),
-            &Cell::new(tone, healthy),
-            &unhealthy,
+            &Cell::new(tone, served),
+            &harmed,
             &line.incidents,
             &line.failovers,
             &seconds(line.failover_median_ms),
@@ -107,7 +108,7 @@ fn csv(reply: &AvailabilityReply) -> csv::Result<Vec<u8>> {
     let mut text = Vec::new();
     let mut writer = csv::Writer::from_writer(&mut text);
     let headings = "app name healthy_percent healthy_s unhealthy_s unknown_s incidents failovers failover_median_s \
-                    failover_max_s drills failover_total_s";
+                    failover_max_s drills failover_total_s served_percent harmed_s";
     writer.write_record(headings.split(' '))?;
     let seconds = |ms: u64| format!("{:.3}", ms as f64 / 1e3);
     for line in reply.apps.iter().chain(&reply.names) {
@@ -124,6 +125,8 @@ fn csv(reply: &AvailabilityReply) -> csv::Result<Vec<u8>> {
             line.failover_max_ms.map(seconds),
             Some(line.drills.to_string()),
             Some(seconds(line.failover_total_ms)),
+            line.served_percent.map(|percent| percent.to_string()),
+            line.served_percent.map(|_| seconds(line.harmed_ms)),
         ];
         writer.write_record(fields.map(Option::unwrap_or_default))?;
     }

@@ -10,6 +10,7 @@ use crate::context::now_ms;
 use crate::control::admission::alarm;
 use crate::features::Features;
 use crate::incidents::planned;
+use crate::incidents::relapses;
 use crate::sso::Sso;
 use crate::telemetry::{Exposition, Source, by};
 use crate::{
@@ -54,6 +55,7 @@ impl FeatureMetrics {
     fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let answers = self.clients.last_answers();
         outcomes::metrics::write(&answers.state, &answers.outcomes, &answers.requests, out)?;
+        relapses::write_metrics(&answers.incidents, out)?;
         planned::write_pool_metrics(&answers.state, &answers.checks, &answers.incidents, out)?;
 
         let clients = answers.clients.as_ref();

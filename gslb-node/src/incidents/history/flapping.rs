@@ -49,7 +49,12 @@ impl Summaries {
         let mut sum = Flapping { since_ms: record.at_ms, ..Flapping::default() };
         if let Some(Record { at_ms, fact, flapping: Some(earlier), .. }) = &window.summary {
             sum = *earlier;
-            sum.failed_ms += if fact.is_failed() { record.at_ms.saturating_sub(*at_ms) } else { 0 };
+            let elapsed_ms = record.at_ms.saturating_sub(*at_ms);
+            if fact.is_failed() {
+                sum.failed_ms += elapsed_ms;
+            } else if fact.is_harm() {
+                sum.other_harm_ms += elapsed_ms;
+            }
             mean_ms =
                 if let Fact::Name { failover: Some(it), .. } = fact { it.took_ms } else { None };
         }

@@ -13,6 +13,7 @@
 mod excerpt;
 pub(crate) mod fill;
 pub(super) mod flapping;
+mod reasons;
 pub(super) mod record;
 pub(super) mod recorder;
 mod report;

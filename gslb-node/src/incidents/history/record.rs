@@ -96,8 +96,16 @@ pub(crate) struct Flapping {
     pub(crate) changes: u64,
     /// The number of failovers of a name, or of starts of an incident.
     pub(crate) failures: u64,
-    /// The time between the first and the last change in which the subject failed, in ms.
+    /// The time between the first and the last change in which the subject failed, in ms. For a name, only its answers
+    /// count.
     pub(crate) failed_ms: u64,
+    /// The further time in which a name was harmed although its answers were healthy, in ms.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub(crate) other_harm_ms: u64,
+}
+
+fn is_zero(ms: &u64) -> bool {
+    *ms == 0
 }
 
 impl Fact {
@@ -106,11 +114,16 @@ impl Fact {
         Self::Change { text, reason, scope, is_new_leader: false }
     }
 
+    /// Returns whether a name is harmed from this record on.
+    pub(super) fn is_harm(&self) -> bool {
+        matches!(self, Self::Name { condition: Some(condition), .. } if condition.effect().is_harm())
+    }
+
     /// Returns whether the subject fails from this record on.
     pub(super) fn is_failed(&self) -> bool {
         match self {
             Self::Name { condition, .. } => {
-                condition.as_ref().is_some_and(|condition| condition.effect().is_harm())
+                condition.as_ref().is_some_and(|condition| !condition.state.is_healthy())
             }
             Self::Endpoint { is_failing, .. } => *is_failing,
             Self::Incident { phase, .. } => *phase != Phase::Resolved,

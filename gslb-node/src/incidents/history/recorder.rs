@@ -1,13 +1,13 @@
 //! Turns the differences between successive states into records. Only the pools that changed are examined.
 
 use super::flapping::Subject;
+use super::reasons::{describe_causes, describe_harm, describe_returns, describe_turns};
 use super::record::{Fact, Failover, Record, Scope};
-use crate::context::text::{first_and_more, node_name};
+use crate::context::text::node_name;
 use crate::incidents::grouping::{Failure, Incident, error_of, group, is_among};
 use crate::incidents::leaders::unclear_pools;
-use crate::incidents::tracking::KnownIds;
-use crate::incidents::tracking::identify;
-use crate::incidents::tracking::{Phase, follow};
+use crate::incidents::relapses::Recoveries;
+use crate::incidents::tracking::{Basis, KnownIds, Phase, follow, identify};
 use crate::outcomes::Evidence;
 use crate::outcomes::balancers::RegionRates;
 use crate::outcomes::conditions::taken_out_since;
@@ -16,7 +16,7 @@ use crate::outcomes::requests::Requests;
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Cause, Group, Reason, changed_pools};
 use gslb_model::moment::format_timestamps;
-use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, differing};
+use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, differing};
 use gslb_state::traffic::Cause as Reduction;
 use gslb_state::webhooks::OpenIncident;
 use gslb_state::{AuditEntry, Checks, ServedState, State, SwitchCause};
@@ -27,6 +27,8 @@ use std::sync::Arc;
 
 /// Minimum time between the records of an open incident, in ms.
 const UPDATE_INTERVAL_MS: u64 = 10_000;
+/// The interval at which incidents that depend on requests or on time are computed again, in ms.
+const REFRESH_INTERVAL_MS: u64 = 5_000;
 
 /// Returns the time at which this node's probes of each failing endpoint began to fail, in ms since 1970.
 pub(crate) type FirstFailures<'f> = &'f dyn Fn() -> BTreeMap<EndpointId, u64>;
@@ -43,6 +45,13 @@ pub(crate) struct Recorder {
     pub(crate) region_rates: Arc<RegionRates>,
     pub(crate) requests: Arc<Requests>,
     pub(crate) incidents: Arc<[Incident]>,
+    /// The time at which `incidents` was computed.
+    grouped_ms: u64,
+    recoveries: Recoveries,
+    /// The incidents and recoveries at the loss of the quorum. This node's own probes must leave no trace in them.
+    before_isolation: (Arc<[Incident]>, Recoveries),
+    /// The time of the first state.
+    pub(crate) watched_since_ms: u64,
     open: Vec<OpenIncident>,
     /// The first cause of each open incident, and all pools that it has affected.
     affected: BTreeMap<String, (Subject, Scope)>,
@@ -75,10 +84,10 @@ impl Changed {
 }
 
 /// An endpoint that has failed or recovered.
-struct Turn<'s> {
-    endpoint: &'s Endpoint,
-    is_failing: bool,
-    is_drained: bool,
+pub(super) struct Turn<'s> {
+    pub(super) endpoint: &'s Endpoint,
+    pub(super) is_failing: bool,
+    pub(super) is_drained: bool,
 }
 
 impl Recorder {
@@ -91,18 +100,33 @@ impl Recorder {
     ) -> Vec<(Option<Subject>, Record)> {
         let last = self.last.replace(Arc::clone(state));
         let mut changed = self.changed_by_time(state, now_ms);
+        if last.is_none() {
+            // The old conditions were kept until here, so that failing requests stay with their names.
+            self.conditions.clear();
+            self.watched_since_ms = now_ms;
+        }
         if last.as_ref().is_none_or(|last| !Arc::ptr_eq(last, state)) {
             changed.add_differences(last.as_deref(), state);
             let splits = last.iter().flat_map(|last| splits(last, state));
             self.facts.extend(splits.map(|fact| (None, fact)));
         }
 
-        if !changed.pools.is_empty() || !changed.names.is_empty() {
+        let is_outdated = now_ms >= self.grouped_ms + REFRESH_INTERVAL_MS
+            && self.incidents.iter().any(|incident| Basis::of(incident) != Basis::State);
+        if is_outdated || !changed.pools.is_empty() || !changed.names.is_empty() {
             let requests = Arc::clone(&self.requests);
             let checks = Checks::from_state(state);
             let evidence = Evidence { state, checks: &checks, requests: &requests, now_ms };
             self.compare(last.as_deref(), evidence, changed, first_failures);
-            self.incidents = self.incidents_in(evidence, last.is_none()).into();
+            let mut incidents = self.incidents_in(evidence, last.is_none());
+            self.recoveries.mark_relapses(
+                evidence,
+                &self.incidents,
+                &mut incidents,
+                self.watched_since_ms,
+            );
+            self.incidents = incidents.into();
+            self.grouped_ms = now_ms;
         }
         if last.is_none() {
             self.facts.clear();
@@ -113,9 +137,14 @@ impl Recorder {
         self.facts.drain(..).map(|(subject, fact)| (subject, record(fact))).collect()
     }
 
+    pub(crate) fn lose_quorum(&mut self) {
+        self.before_isolation = (Arc::clone(&self.incidents), self.recoveries.clone());
+    }
+
     /// Makes the next state count as the first. Open incidents stay open.
-    pub(crate) fn forget_state(&mut self) {
-        (self.last, self.conditions, self.incidents) = Default::default();
+    pub(crate) fn regain_quorum(&mut self) {
+        self.last = None;
+        (self.incidents, self.recoveries) = std::mem::take(&mut self.before_isolation);
     }
 
     pub(crate) fn baseline(&self, at_ms: u64) -> Record {
@@ -189,6 +218,8 @@ impl Recorder {
             let returns = last.into_iter().flat_map(|last| describe_returns(last, state, &pools));
             let why = changes.map(|(text, _)| text.clone()).chain(describe_turns(&turns, &causes));
             let why = why.chain(describe_causes(&causes, is_planned));
+            let why =
+                why.chain(describe_harm(before, condition, evidence.requests.names.get(name)));
             let why = Vec::from_iter(why.chain(returns.filter(|_| !is_planned))).join("; ");
             let may_fail_over = !is_planned && either.state.is_healthy();
             let failover =
@@ -208,14 +239,15 @@ impl Recorder {
 
     fn incidents_in(&self, evidence: Evidence<'_>, is_first: bool) -> Vec<Incident> {
         let state = evidence.state;
-        // After a restart, only the outboxes of the webhooks know the open incidents.
-        let announced = state.outboxes.values().filter(|_| is_first).flat_map(|it| &it.open);
+        // After a restart, only the outboxes of the webhooks have the open incidents. Failing requests show later.
+        let announced = state.outboxes.values().flat_map(|outbox| &outbox.open);
+        let announced = announced.filter(|open| is_first || Basis::announced(open) != Basis::State);
         let (ids, was_seen) =
             (known_ids(self.open.iter().chain(announced)), is_among(&self.incidents));
         let is_known = |it: &Failure| {
             was_seen(it) || (is_first && ids.iter().any(|(cause, _)| it.is_of(cause)))
         };
-        identify(group(evidence, &self.conditions, &is_known), ids)
+        identify(group(evidence, &self.conditions, &is_known, &self.incidents), ids)
     }
 
     /// Notes the endpoints of `pools` that have failed or recovered, and returns them by pool.
@@ -401,20 +433,6 @@ fn known_ids<'o>(open: impl IntoIterator<Item = &'o OpenIncident>) -> KnownIds {
     distinct.map(|it| (it.cause.clone(), it.id.clone())).collect()
 }
 
-/// Describes each reason once. The audit record already describes a planned change.
-fn describe_causes(causes: &BTreeSet<Cause<'_>>, is_planned: bool) -> Vec<String> {
-    let causes = Vec::from_iter(causes.iter().filter(|_| !is_planned));
-    let texts = causes.chunk_by(|a, b| a.reason == b.reason).filter_map(|same| {
-        let (first, ids) = (same.first()?, first_and_more(same.iter().map(|it| it.endpoint)));
-        Some(match first.reason {
-            Reason::Failed => format!("{ids} failed"),
-            Reason::Degraded => format!("{ids} degraded"),
-            _ => first.to_string(),
-        })
-    });
-    texts.collect()
-}
-
 /// Describes the nodes that have just reported that they had answered with another site than the majority.
 fn splits(last: &State, state: &State) -> Vec<Fact> {
     let mut facts = Vec::new();
@@ -430,60 +448,6 @@ fn splits(last: &State, state: &State) -> Vec<Fact> {
         facts.push(Fact::change(text, String::new(), scope));
     }
     facts
-}
-
-/// Describes a switch that the failure of a linked pool has caused.
-fn describe_linked_failure(last: &State, state: &State, pool: &Pool) -> Option<String> {
-    let (old, new) = (last.active_sites.get(&pool.id)?, state.active_sites.get(&pool.id)?);
-    let left =
-        old.regions.difference(&new.regions).find(|id| !state.site(pool, id).has_failed())?;
-    let failed = state
-        .linked_pools(&pool.id)
-        .pools
-        .into_iter()
-        .find(|it| state.site(it, left).has_failed())?;
-    Some(format!("{left} failed in the linked pool {}", failed.id))
-}
-
-/// Describes why clients have left or returned to regions that were up all along.
-fn describe_returns(last: &State, state: &State, pools: &BTreeSet<&PoolId>) -> BTreeSet<String> {
-    let mut texts = BTreeSet::new();
-    for pool in pools.iter().filter_map(|id| state.config.pools.get(*id)) {
-        let undone =
-            |state: &State| state.undone_moves.get(&pool.id).filter(|it| !it.is_over).cloned();
-        texts.extend(undone(state).filter(|_| undone(last).is_none()).map(|it| it.to_string()));
-        texts.extend(describe_linked_failure(last, state, pool));
-        let has_ended = |id: &&RegionId| {
-            last.error_share(&pool.id, id).is_some() && state.error_share(&pool.id, id).is_none()
-        };
-        let ended = pool.regions().into_iter().filter(has_ended);
-        texts.extend(ended.map(|id| format!("{id} no longer sheds traffic")));
-        let is_healthy_again = |it: &&Endpoint| {
-            last.degraded(pool, it).is_some()
-                && state.degraded(pool, it).is_none()
-                && state.health.is_up(&it.id)
-        };
-        let ids = first_and_more(pool.endpoints.iter().filter(is_healthy_again).map(|it| &it.id));
-        texts.extend((!ids.is_empty()).then(|| format!("{ids} no longer degraded")));
-    }
-    texts
-}
-
-/// Describes the recoveries, and the failures unless `causes` explains a move.
-fn describe_turns(
-    turns: &[&Turn<'_>],
-    causes: &BTreeSet<Cause<'_>>,
-) -> impl Iterator<Item = String> {
-    let failures = [((true, false), "failed"), ((true, true), "stopped while drained")];
-    let recoveries = [((false, false), "recovered"), ((false, true), "started while drained")];
-    let kinds = causes.is_empty().then_some(failures).into_iter().flatten().chain(recoveries);
-    kinds.filter_map(move |(kind, verb)| {
-        let ids = turns
-            .iter()
-            .filter(|it| (it.is_failing, it.is_drained) == kind)
-            .map(|it| &it.endpoint.id);
-        Some(first_and_more(ids)).filter(|ids| !ids.is_empty()).map(|ids| format!("{ids} {verb}"))
-    })
 }
 
 fn describe_change(entry: &AuditEntry) -> String {

@@ -22,6 +22,8 @@ struct Totals {
     counted_ms: u64,
     healthy_ms: u64,
     unhealthy_ms: u64,
+    /// The unhealthy time, and the healthy time in which requests failed or a pool had no leader.
+    harmed_ms: u64,
     failovers: u64,
     failover_times: Vec<u64>,
     /// The periods of incidents. Their IDs would not do, because a restarted node may derive another one.
@@ -33,6 +35,18 @@ struct Totals {
 }
 
 impl Totals {
+    fn known_ms(&self) -> u64 {
+        self.healthy_ms + self.unhealthy_ms
+    }
+
+    /// Returns the percentage of the known time that remains without `lost_ms`, or `None` if no time is known.
+    fn percent_without(&self, lost_ms: u64) -> Option<f64> {
+        let known_ms = self.known_ms();
+        // Rounding down keeps a short outage from looking like 100 %.
+        let thousandths = (known_ms.saturating_sub(lost_ms) * 100_000).checked_div(known_ms)?;
+        Some(thousandths as f64 / 1_000.0)
+    }
+
     /// Counts the recorded time up to `at_ms` under the current condition.
     fn advance(&mut self, at_ms: u64, recorded: &Spans) {
         let elapsed = recorded.duration_in(Span(self.counted_ms, at_ms));
@@ -42,13 +56,19 @@ impl Totals {
             true => self.healthy_ms += elapsed,
             false => self.unhealthy_ms += elapsed,
         }
+        if self.exists && self.condition.effect().is_harm() {
+            self.harmed_ms += elapsed;
+        }
     }
 
     /// Counts the time of a summary that ends at `at_ms`. A part of that time counts in proportion.
     fn advance_flapping(&mut self, flapping: Flapping, at_ms: u64, recorded: &Spans) {
         self.advance(flapping.since_ms, recorded);
         let elapsed = recorded.duration_in(Span(self.counted_ms, at_ms));
-        let failed = elapsed * flapping.failed_ms / at_ms.saturating_sub(flapping.since_ms).max(1);
+        let whole_ms = at_ms.saturating_sub(flapping.since_ms).max(1);
+        let failed = elapsed * flapping.failed_ms / whole_ms;
+        let harmed = elapsed * (flapping.failed_ms + flapping.other_harm_ms) / whole_ms;
+        self.harmed_ms += harmed.min(elapsed);
         self.unhealthy_ms += failed.min(elapsed);
         self.healthy_ms += elapsed.saturating_sub(failed);
         self.counted_ms = self.counted_ms.max(at_ms);
@@ -66,8 +86,7 @@ pub(super) fn report(history: &Excerpt, selection: &Selection) -> io::Result<Ava
     let mut names: BTreeMap<DnsName, Totals> = BTreeMap::new();
     history.replay(|record| add(&mut names, record, period, recorded))?;
     names.values_mut().for_each(|totals| totals.advance(period.1, recorded));
-    let has_existed =
-        |totals: &Totals| totals.exists || totals.healthy_ms + totals.unhealthy_ms > 0;
+    let has_existed = |totals: &Totals| totals.exists || totals.known_ms() > 0;
     names.retain(|name, totals| has_existed(totals) && selection.includes(name, &totals.condition));
     let mut apps: BTreeMap<&AppId, Vec<&Totals>> = BTreeMap::new();
     for totals in names.values() {
@@ -77,7 +96,7 @@ pub(super) fn report(history: &Excerpt, selection: &Selection) -> io::Result<Ava
     let mut names =
         Vec::from_iter(names.iter().map(|(name, totals)| availability(Some(name), &[totals])));
     for lines in [&mut apps, &mut names] {
-        lines.sort_by_key(|line| std::cmp::Reverse((line.unhealthy_ms, line.incidents)));
+        lines.sort_by_key(|line| std::cmp::Reverse((line.harmed_ms, line.incidents)));
     }
     let unknown_ms = period.1 - period.0 - recorded.duration_in(period);
     let missing = describe_own_gaps(history);
@@ -148,16 +167,17 @@ fn availability(name: Option<&DnsName>, all: &[&Totals]) -> Availability {
     let mut incidents = Spans::default();
     all.iter().flat_map(|totals| &totals.incidents).for_each(|span| incidents.add(*span));
     let drills = BTreeSet::from_iter(all.iter().flat_map(|totals| &totals.drills));
-    // Rounding down keeps a short outage from looking like 100 %.
-    let thousandths =
-        (worst.healthy_ms * 100_000).checked_div(worst.healthy_ms + worst.unhealthy_ms);
+    let most_harmed = all.iter().max_by_key(|totals| (totals.harmed_ms, totals.known_ms()));
+    let most_harmed = most_harmed.unwrap_or(worst);
     let middle = times.get(times.len().saturating_sub(1) / 2).zip(times.get(times.len() / 2));
     Availability {
         app: worst.condition.app.clone(),
         name: name.cloned(),
         healthy_ms: worst.healthy_ms,
         unhealthy_ms: worst.unhealthy_ms,
-        healthy_percent: thousandths.map(|thousandths| thousandths as f64 / 1_000.0),
+        healthy_percent: worst.percent_without(worst.unhealthy_ms),
+        harmed_ms: most_harmed.harmed_ms,
+        served_percent: most_harmed.percent_without(most_harmed.harmed_ms),
         incidents: incidents.count()
             + all.iter().map(|totals| totals.summarised).max().unwrap_or(0),
         failovers: all.iter().map(|totals| totals.failovers).max().unwrap_or(0),

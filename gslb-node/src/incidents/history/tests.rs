@@ -7,9 +7,11 @@ use super::store::{Kind, RETENTION_DAYS};
 use super::timeline::{Selection, new_leaders, timeline};
 use super::{DAY_MS, History, Span};
 use crate::control::tests::test_node::as_served;
+use crate::incidents::relapses::CALM_MS;
 use crate::incidents::scene::{SITES, START_MS, Scene};
 use crate::incidents::watch::Writer;
-use gslb_api::{Availability, AvailabilityReply};
+use crate::outcomes::balancers::{RegionRates, RequestRate};
+use gslb_api::{Availability, AvailabilityReply, OutcomeCause};
 use gslb_state::Replica;
 use gslb_state::traffic::SettledFailover;
 use gslb_state::{
@@ -45,6 +47,20 @@ impl Node {
         }
     }
 
+    /// Lets a percentage of the requests of `a0` fail in `fra`.
+    fn measure(&mut self, scene: &Scene, failed_percent: f64) {
+        let rate =
+            RequestRate { per_second: 100.0, failed_per_second: failed_percent, counted: 3_000 };
+        let mut rates = RegionRates::new();
+        rates.entry("a0".parse().unwrap()).or_default().insert("fra".parse().unwrap(), rate);
+        self.writer.recorder.region_rates = Arc::new(rates);
+        self.look(scene);
+    }
+
+    fn incidents(&self) -> Vec<String> {
+        self.writer.recorder.incidents.iter().map(|incident| incident.line().text).collect()
+    }
+
     fn events(&self, scene: &Scene, name: &str) -> Vec<String> {
         let selection = Selection { name: Some(name.parse().unwrap()), app: None };
         let (reply, _) = timeline(&self.excerpt(scene), &selection, 1_000).unwrap();
@@ -68,6 +84,95 @@ fn whole(scene: &Scene) -> Span {
 
 fn of_app<'r>(reply: &'r AvailabilityReply, app: &str) -> &'r Availability {
     reply.apps.iter().find(|line| line.app.as_ref().unwrap().as_str() == app).unwrap()
+}
+
+#[test]
+fn region_that_keeps_failing_is_one_incident_until_it_stays_up() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    for round in 0..4 {
+        for up in [false, true] {
+            node.wait(&mut scene, 30);
+            scene.set(0..3, "fra", up);
+            node.look(&scene);
+        }
+        assert_eq!(node.incidents().len(), usize::from(round > 0));
+    }
+
+    node.wait(&mut scene, CALM_MS / 1_000 - 10);
+    let resting = "fra keeps failing for all 3 applications (it works at the moment)";
+    assert_eq!(node.incidents(), [resting]);
+    node.wait(&mut scene, 10);
+    assert_eq!(node.incidents(), [""; 0]);
+    assert_eq!(of_app(&node.report(&scene), "a0").incidents, 2);
+
+    for up in [false, true] {
+        scene.set(0..3, "fra", up);
+        node.look(&scene);
+    }
+    assert_eq!(node.incidents(), [""; 0]);
+}
+
+#[test]
+fn restarts_in_a_drained_region_are_no_flapping() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    scene.fail([0], "fra");
+    node.look(&scene);
+    scene.drain("fra");
+    for up in [true, false, true, false, true] {
+        scene.set([0], "fra", up);
+        node.look(&scene);
+        assert_eq!(node.incidents(), [""; 0]);
+    }
+}
+
+#[test]
+fn failing_requests_are_harm_in_the_report_and_can_flap() {
+    const ROUNDS: u64 = 20;
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    // The harm begins after 30 s, and so lasts for 20 s.
+    for _ in 0..ROUNDS {
+        node.measure(&scene, 30.0);
+        node.wait(&mut scene, 50);
+        node.measure(&scene, 0.0);
+        node.wait(&mut scene, 50);
+    }
+    assert_eq!(node.incidents(), ["app a0 keeps failing in fra (it works at the moment)"]);
+
+    let report = node.report(&scene);
+    let line = of_app(&report, "a0");
+    assert_eq!((line.unhealthy_ms, line.healthy_percent), (0, Some(100.0)));
+    assert_eq!((line.harmed_ms, line.served_percent), (ROUNDS * 20_000, Some(80.0)));
+    let events = node.events(&scene, "a0.g.example").concat();
+    assert!(events.contains("get server errors in fra | 30 % of the requests fail"), "{events}");
+    let selection = Selection { name: "a0.g.example".parse().ok(), app: None };
+    let answers = timeline(&node.excerpt(&scene), &selection, 1_000).unwrap().0.answers;
+    assert_eq!(answers[1].harm, Some(OutcomeCause::FailingRequests));
+}
+
+#[test]
+fn end_of_shedding_is_no_recovery_while_requests_fail() {
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
+    scene.0.generation = Generation::NEWEST;
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    node.measure(&scene, 30.0);
+    for kept in [600, 1_000] {
+        let key = ("a0".parse().unwrap(), "fra".parse().unwrap());
+        let steps = vec![ErrorStep { key, kept, errors_per_mille: 300 }];
+        scene.0 = scene.0.dry_run(Command::ShedErrors(ShedErrors { steps })).unwrap();
+        node.wait(&mut scene, 10);
+    }
+    let text = "app a0 fails requests in fra (30 % of the requests in fra fail)";
+    assert_eq!(node.incidents(), [text]);
+
+    node.measure(&scene, 0.0);
+    node.wait(&mut scene, 10);
+    assert_eq!(node.incidents(), [""; 0]);
 }
 
 #[test]
@@ -375,7 +480,7 @@ fn deployments_do_not_hide_a_failover() {
     let Availability { failovers, failover_total_ms, .. } = *of_app(&node.report(&scene), "a0");
     assert_eq!((failovers, failover_total_ms), (2, 4_000));
     let selection = Selection { name: "a0.g.example".parse().ok(), app: None };
-    let answers = timeline(&node.excerpt(&scene), &selection, 6).unwrap().0.answers;
+    let answers = timeline(&node.excerpt(&scene), &selection, 5).unwrap().0.answers;
     let periods = answers.iter().map(|it| (scene.0.time_ms - it.from_ms, it.regions[0].as_str()));
     assert_eq!(Vec::from_iter(periods), [(1_000, "iad"), (0, "fra")]);
 }

@@ -157,6 +157,7 @@ impl AnswerHistory<'_> {
         let new = condition.map(|it| PastAnswers {
             from_ms: 0,
             state: Some(it.state.clone()),
+            harm: it.effect().harm(),
             regions: it.regions.iter().cloned().collect(),
             pools: it.pools.difference(&it.idle).cloned().collect(),
         });
@@ -268,8 +269,8 @@ fn describe(Record { at_ms, fact, alone, flapping }: Record) -> Option<PastEvent
         Fact::Drill { text, reason, .. } => (PastEventKind::Drill, text, reason),
     };
     let flapping = flapping.filter(|it| it.changes > 1).map(
-        |Flapping { since_ms, changes, failed_ms, .. }| {
-            let failed = format_span(failed_ms / 1_000);
+        |Flapping { since_ms, changes, failed_ms, other_harm_ms, .. }| {
+            let failed = format_span((failed_ms + other_harm_ms) / 1_000);
             format!(
                 "flapping: the last of {changes} changes since {}, failing for {failed}",
                 utc(since_ms)

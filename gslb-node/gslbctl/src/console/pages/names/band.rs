@@ -102,6 +102,7 @@ mod tests {
             state: Some(AnswerState::Ok),
             regions: vec![region.parse().unwrap()],
             pools: vec!["web".parse().unwrap()],
+            ..PastAnswers::default()
         };
         let answers = vec![
             period(100, "fra"),
