@@ -25,7 +25,7 @@ mod config;
 mod http;
 mod routes;
 mod state;
-mod status;
+pub(crate) mod status;
 mod warnings;
 
 #[cfg(test)]

@@ -48,7 +48,10 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     let help =
         "Time that this node needs to detect a silent endpoint, including the delay of its probes";
     out.gauge("probe_detection_seconds", help, detection_ms as f64 / 1e3)?;
-    let state = probes.context.cluster.state();
+    write_brakes(&probes.context.cluster.state(), out)
+}
+
+pub(crate) fn write_brakes(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let pools = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let frozen = pools.map(|pool| (&pool.id, f64::from(state.brakes.since(&pool.id).is_some())));
     let help = "1 while the mass-failure brake freezes the health of a pool";

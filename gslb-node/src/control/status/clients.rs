@@ -75,7 +75,21 @@ impl CurrentAnswers {
     /// Computes the answers from a state alone, assuming equal demand from every country.
     pub(crate) fn from_state(state: &ServedState) -> Self {
         let inputs = Inputs { served: state.clone(), ..Inputs::default() };
-        inputs.answers(None, |state| Arc::new(Cells::uniform(state)))
+        inputs.answers(None, now_ms(state), |state| Arc::new(Cells::uniform(state)))
+    }
+
+    /// Computes the answers of a member that has a quorum and has sampled no queries, at a simulated time.
+    #[cfg(test)]
+    pub(crate) fn simulated(
+        served: ServedState,
+        recorder: &crate::incidents::history::recorder::Recorder,
+        uniform_demand: &Arc<Cells>,
+        now_ms: u64,
+    ) -> Self {
+        let open = Arc::clone(&recorder.incidents);
+        let requests = Arc::clone(&recorder.requests);
+        let inputs = Inputs { served, open, requests, ..Inputs::default() };
+        inputs.answers(None, now_ms, |_| Arc::clone(uniform_demand))
     }
 
     /// Returns the answers of one app's names.
@@ -146,16 +160,13 @@ impl Inputs {
     fn answers(
         &self,
         last: Option<&CurrentAnswers>,
+        now_ms: u64,
         uniform_demand: impl FnOnce(&State) -> Arc<Cells>,
     ) -> CurrentAnswers {
         let state = self.served.clone();
         let checks = Checks::from_state(&state).with_local(&self.own_verdicts);
-        let evidence = Evidence {
-            state: &state,
-            checks: &checks,
-            requests: &self.requests,
-            now_ms: now_ms(&state),
-        };
+        let evidence =
+            Evidence { state: &state, checks: &checks, requests: &self.requests, now_ms };
         let steady = match last {
             Some(last) => Arc::clone(&last.steady),
             None => Arc::new(Steady {
@@ -262,7 +273,9 @@ impl Clients {
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
         // The computation is slow with many queried names and client locations, so use the blocking pool.
         let work = move || {
-            let answers = Arc::new(inputs.answers(last.as_deref(), |state| uniform.cells(state)));
+            let now_ms = now_ms(&inputs.served);
+            let answers =
+                Arc::new(inputs.answers(last.as_deref(), now_ms, |state| uniform.cells(state)));
             *clients.last_answers.lock() = Some((inputs, Arc::clone(&answers)));
             answers
         };

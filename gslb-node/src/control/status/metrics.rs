@@ -4,7 +4,7 @@ use gslb_state::OverrideKind;
 use std::fmt;
 use std::sync::Arc;
 
-use super::clients::Clients;
+use super::clients::{Clients, CurrentAnswers};
 use super::traffic_metrics;
 use crate::context::now_ms;
 use crate::control::admission::alarm;
@@ -35,7 +35,7 @@ impl Source for FeatureMetrics {
             members::metrics::write_generation(&features.context.cluster, out)?;
             return certificates::write_metrics(certificate, out);
         }
-        self.clients(out)?;
+        write_clients(&self.clients.last_answers(), out)?;
         dns::metrics::write(&features.dns, out)?;
         self.state(out)?;
         health::metrics::write_probes(&features.probes, out)?;
@@ -51,34 +51,33 @@ impl Source for FeatureMetrics {
     }
 }
 
+pub(crate) fn write_clients(answers: &CurrentAnswers, out: &mut Exposition<'_>) -> fmt::Result {
+    outcomes::metrics::write(&answers.state, &answers.outcomes, &answers.requests, out)?;
+    relapses::write_metrics(&answers.incidents, out)?;
+    planned::write_pool_metrics(&answers.state, &answers.checks, &answers.incidents, out)?;
+
+    let clients = answers.clients.as_ref();
+    let parts = clients.iter().flat_map(|shares| {
+        [
+            ("healthy", shares.healthy / 100.0),
+            ("failing", shares.failing / 100.0),
+            ("unchecked", shares.unchecked / 100.0),
+            ("fallback", shares.fallback / 100.0),
+            ("nothing", shares.unanswered / 100.0),
+        ]
+    });
+    let help = "Share of clients by the answer that they get: endpoints that pass their health checks, fail them or \
+         have none, the fallback, or no address";
+    out.gauges("clients_ratio", help, by("get", parts))?;
+    let away = clients.map(|shares| shares.away / 100.0);
+    out.gauge(
+        "clients_away_ratio",
+        "Share of clients that are routed away from their usual region",
+        away,
+    )
+}
+
 impl FeatureMetrics {
-    fn clients(&self, out: &mut Exposition<'_>) -> fmt::Result {
-        let answers = self.clients.last_answers();
-        outcomes::metrics::write(&answers.state, &answers.outcomes, &answers.requests, out)?;
-        relapses::write_metrics(&answers.incidents, out)?;
-        planned::write_pool_metrics(&answers.state, &answers.checks, &answers.incidents, out)?;
-
-        let clients = answers.clients.as_ref();
-        let parts = clients.iter().flat_map(|shares| {
-            [
-                ("healthy", shares.healthy / 100.0),
-                ("failing", shares.failing / 100.0),
-                ("unchecked", shares.unchecked / 100.0),
-                ("fallback", shares.fallback / 100.0),
-                ("nothing", shares.unanswered / 100.0),
-            ]
-        });
-        let help = "Share of clients by the answer that they get: endpoints that pass their health checks, fail them or \
-             have none, the fallback, or no address";
-        out.gauges("clients_ratio", help, by("get", parts))?;
-        let away = clients.map(|shares| shares.away / 100.0);
-        out.gauge(
-            "clients_away_ratio",
-            "Share of clients that are routed away from their usual region",
-            away,
-        )
-    }
-
     fn state(&self, out: &mut Exposition<'_>) -> fmt::Result {
         let state = self.features.context.cluster.served_state();
         let served = self.features.context.served();

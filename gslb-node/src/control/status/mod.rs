@@ -28,5 +28,5 @@ pub(crate) mod regions;
 pub(crate) mod settings;
 pub(crate) mod summary;
 mod summary_moves;
-mod traffic_metrics;
+pub(crate) mod traffic_metrics;
 pub(crate) mod wait;

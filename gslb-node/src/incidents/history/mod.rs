@@ -15,7 +15,7 @@ pub(crate) mod fill;
 pub(super) mod flapping;
 mod reasons;
 pub(super) mod record;
-pub(super) mod recorder;
+pub(crate) mod recorder;
 mod report;
 pub(crate) mod routes;
 mod spans;
