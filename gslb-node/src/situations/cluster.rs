@@ -1,6 +1,6 @@
 //! The product's part of a situation: the real detectors, state, leader's rules and decision.
 
-use super::situation::{CONTINENTS, Kind, Situation};
+use super::situation::{CONTINENTS, Cause, Kind, Situation};
 use super::world::{Answers, World};
 use crate::capacity::balancers::ProbeResult;
 use crate::capacity::leader::errors::pools::Shedder;
@@ -9,14 +9,19 @@ use crate::probe::simulated::{NODES, Probers};
 use geo::Place;
 use gslb_data_path::compile::names_by_group;
 use gslb_data_path::outlook::{MoveWatch, Outlook};
-use gslb_state::command::{PassTime, PutConfig};
-use gslb_state::{Command, Generation, NodeRecord, ShedErrors, State};
+use gslb_model::RegionId;
+use gslb_state::command::{ClearOverride, PassTime, PutConfig, SetOverride, SetWeight};
+use gslb_state::drill::StartDrill;
+use gslb_state::{
+    Command, Generation, NodeRecord, OverrideKind, OverrideTarget, ShedErrors, State,
+};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// The age that the leader's copy of the probe results can reach.
-const POLL_INTERVAL_S: u64 = 2;
+pub(super) const POLL_INTERVAL_S: u64 = 2;
+const DRILL_RAMP_MS: u64 = 30_000;
 
 pub(super) struct Cluster<'s> {
     situation: &'s Situation,
@@ -48,17 +53,24 @@ impl<'s> Cluster<'s> {
         self.state.index
     }
 
+    pub(super) fn state(&self) -> &State {
+        &self.state
+    }
+
     /// Probes and decides for one second, and returns the answers.
     pub(super) fn advance(&mut self, world: &mut World<'_>, second: u64) -> Answers {
         self.state.time_ms = second * 1_000;
         if self.state.next_expiry().is_some_and(|at_ms| at_ms <= second * 1_000) {
             self.commit(Command::PassTime(PassTime {}));
         }
-        for cause in self.situation.causes.iter().filter(|it| it.kind == Kind::Restart) {
-            let age_s = second.wrapping_sub(cause.during_s.start);
-            if cause.during_s.contains(&second) && age_s.is_multiple_of(30) {
-                self.probers.restart((age_s / 30) as usize, &self.state, second);
+        let situation = self.situation;
+        for cause in &situation.causes {
+            if let Some(node) = cause.restarted_node(second) {
+                self.probers.restart(node, &self.state, second);
                 (self.shedder, self.move_watch) = Default::default();
+            }
+            if let Some(command) = self.operators_command(cause, second) {
+                self.commit(command);
             }
         }
         self.probers.advance(&mut self.state, world, second);
@@ -81,12 +93,42 @@ impl<'s> Cluster<'s> {
         self.state = self.state.dry_run(command).unwrap();
     }
 
-    fn shed_errors(&mut self, second: u64) {
-        let rates =
-            self.probers.loads(second).filter_map(|(.., load)| load.latest_errors?.permille);
-        if self.shedder.is_idle(&self.state, Some(rates.max().unwrap_or(0))) {
-            return;
+    /// Returns the command that starts or ends planned work in this second.
+    fn operators_command(&self, cause: &Cause, second: u64) -> Option<Command> {
+        let is_start = second == cause.during_s.start;
+        if !is_start && second != cause.during_s.end {
+            return None;
         }
+
+        let region: RegionId = format!("r{}", cause.region).parse().unwrap();
+        let target = OverrideTarget::Region(region.clone());
+        let reason = "planned work".to_owned();
+        match cause.kind {
+            Kind::Drain if is_start => {
+                let kind = OverrideKind::Drain;
+                Some(Command::SetOverride(SetOverride { target, kind, reason, for_ms: None }))
+            }
+            Kind::Drain => Some(Command::ClearOverride(ClearOverride { target, reason })),
+            Kind::Drill if is_start => Some(Command::StartDrill(StartDrill {
+                region,
+                pool: None,
+                for_ms: (cause.during_s.end - cause.during_s.start) * 1_000,
+                ramp_ms: DRILL_RAMP_MS,
+                abort_if: None,
+                reason,
+                due: None,
+                app: None,
+            })),
+            Kind::LowerWeight => {
+                let lowered = (self.situation.weight(cause.region) as f64 * cause.size) as u16;
+                Some(Command::SetWeight(SetWeight::new(region, is_start.then_some(lowered))))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the latest counters that each node has read from each load balancer. Nodes are counted from 0.
+    pub(super) fn balancer_probes(&self, second: u64) -> Vec<ProbeResult> {
         let probes =
             self.probers.loads(second).map(|(node, endpoint, monitor, load)| ProbeResult {
                 node: node as u64,
@@ -96,9 +138,19 @@ impl<'s> Cluster<'s> {
                 servers_up: None,
                 load: Some(load),
             });
+        probes.collect()
+    }
+
+    fn shed_errors(&mut self, second: u64) {
+        let rates =
+            self.probers.loads(second).filter_map(|(.., load)| load.latest_errors?.permille);
+        if self.shedder.is_idle(&self.state, Some(rates.max().unwrap_or(0))) {
+            return;
+        }
+        let probes = self.balancer_probes(second);
         self.shedder.follow(&self.state);
         let now = self.start + Duration::from_secs(second);
-        let steps = self.shedder.adjust(&self.state, &Vec::from_iter(probes), now);
+        let steps = self.shedder.adjust(&self.state, &probes, now);
         if !steps.is_empty() {
             self.commit(Command::ShedErrors(ShedErrors { steps }));
         }

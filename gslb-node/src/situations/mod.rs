@@ -7,8 +7,13 @@
 //! Each situation runs with `degrade = "auto"`, with a plain monitor, and with an ideal operator. The judge sees only
 //! the clients' side: their failed requests, and the time for which answers send them away although that operator
 //! would not. `GSLB_TEST_SEEDS=0..5000` selects the seeds, and `-- --nocapture` shows the figures of each kind of cause.
+//!
+//! `pager` tests the shipped alert rules in the same situations, and in planned work.
 
 mod cluster;
+mod exporter;
+mod pager;
+mod prometheus;
 mod situation;
 mod world;
 

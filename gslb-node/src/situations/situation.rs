@@ -9,6 +9,10 @@ pub(super) const REGIONS_MAX: usize = 4;
 pub(super) const CONTINENTS: [&str; REGIONS_MAX] = ["EU", "NA", "AS", "SA"];
 /// The time after the last cause, in which the clients should return.
 const AFTERMATH_S: u64 = 600;
+/// The earliest start of planned work. The monitors have learned the usual response times by then.
+const WORK_START_S: u64 = 400;
+/// The time for which a restarted region stays drained.
+const WARM_UP_S: u64 = 120;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Policy {
@@ -43,6 +47,14 @@ pub(super) enum Kind {
     Outage,
     /// The nodes restart 30 s apart.
     Restart,
+    /// An operator drains a region, and clears the drain afterwards.
+    Drain,
+    /// An operator stops a drained region, and starts it again.
+    PlannedStop,
+    /// An operator runs a drill that takes a region out.
+    Drill,
+    /// An operator lowers the weight of a region to the share `size`, and restores it afterwards.
+    LowerWeight,
 }
 
 #[derive(Clone, Debug)]
@@ -116,6 +128,34 @@ impl Cause {
         Self { kind, region, size, during_s: start_s..start_s + duration_s, ramp_s }
     }
 
+    /// Draws the steps of planned work in a region. An operator stops a region only after its answers have expired.
+    fn draw_work(dice: &mut Dice, region: usize, ttl_s: u64) -> Vec<Self> {
+        let kind = pick(&mut dice.0, &[Kind::Drain, Kind::Drain, Kind::Drill, Kind::LowerWeight]);
+        let start_s = WORK_START_S + dice.0.below(60) as u64;
+        let duration_s = dice.between(120.0, 600.0) as u64;
+        let size = dice.between(0.05, 0.8);
+        let step = |kind, during_s| Self { kind, region, size, during_s, ramp_s: 0 };
+        if kind != Kind::Drain {
+            return vec![step(kind, start_s..start_s + duration_s)];
+        }
+
+        let stop_s = start_s + ttl_s + 5 + dice.0.below(60) as u64;
+        let restart_s = stop_s + duration_s;
+        vec![
+            step(Kind::Drain, start_s..restart_s + WARM_UP_S),
+            step(Kind::PlannedStop, stop_s..restart_s),
+        ]
+    }
+
+    /// Returns the node that this cause restarts in a second. Nodes are counted from 0.
+    pub(super) fn restarted_node(&self, second: u64) -> Option<usize> {
+        if self.kind != Kind::Restart || !self.during_s.contains(&second) {
+            return None;
+        }
+        let age_s = second - self.during_s.start;
+        age_s.is_multiple_of(30).then_some((age_s / 30) as usize)
+    }
+
     /// Returns the part of its size that the cause has in a second, if it began `delay_s` late.
     pub(super) fn strength(&self, second: u64, delay_s: u64) -> f64 {
         let Range { start, end } = self.during_s;
@@ -164,6 +204,24 @@ impl Situation {
             reload_s: pick(&mut dice.0, &[None, None, None, None, Some(5), Some(36)]),
             causes,
         }
+    }
+
+    /// Draws planned work on the service of [`Self::draw`], in which each region has room for all clients.
+    pub(super) fn draw_planned(seed: u64) -> Self {
+        let mut situation = Self::draw(seed);
+        let total: f64 = situation.regions.iter().map(|region| region.demand).sum();
+        for region in &mut situation.regions {
+            region.capacity = region.capacity.max(total * 1.5);
+        }
+
+        // The work has its own random numbers, so that it is independent of the service.
+        let dice = &mut Dice(Random::new(seed + (2 << 40)));
+        let region = match situation.policy {
+            Policy::Failover => 0,
+            Policy::Geo | Policy::Weighted => dice.0.below(situation.regions.len()),
+        };
+        situation.causes = Cause::draw_work(dice, region, situation.ttl_s);
+        situation
     }
 
     pub(super) fn end_s(&self) -> u64 {

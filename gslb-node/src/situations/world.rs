@@ -22,6 +22,15 @@ pub(super) struct Answers {
     pub(super) ttl_s: u64,
 }
 
+/// The requests of the clients in one second, without their retries.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Traffic {
+    pub(super) requests: f64,
+    pub(super) failed: f64,
+    /// The failed requests that probes or the counters of load balancers can show.
+    pub(super) visibly_failed: f64,
+}
+
 /// The effects of all causes in one second.
 #[derive(Clone, Copy, Default)]
 struct Effects {
@@ -54,6 +63,7 @@ pub(super) struct World<'s> {
     counters: [Counters; REGIONS_MAX],
     pub(super) requests: f64,
     pub(super) failed: f64,
+    pub(super) last_second: Traffic,
 }
 
 impl<'s> World<'s> {
@@ -74,6 +84,7 @@ impl<'s> World<'s> {
             counters: Default::default(),
             requests: 0.0,
             failed: 0.0,
+            last_second: Traffic::default(),
         };
         for (continent, shares) in usual.iter().enumerate().take(count) {
             for cache in 0..CACHES {
@@ -124,8 +135,8 @@ impl<'s> World<'s> {
                         cause.size * cause.strength(second, 20 * it as u64);
                 }),
                 Kind::Latency => now.latency_s[at] += size,
-                Kind::Outage => now.is_down[at] |= strength > 0.0,
-                Kind::Restart => {}
+                Kind::Outage | Kind::PlannedStop => now.is_down[at] |= strength > 0.0,
+                Kind::Restart | Kind::Drain | Kind::Drill | Kind::LowerWeight => {}
             }
         }
         self.effects = now;
@@ -147,10 +158,27 @@ impl<'s> World<'s> {
         self.situation.regions[region].usual_s + delay_s[region] + latency_s[region]
     }
 
+    /// Counts the `load` requests of one second in a region, of which the share `failing` ends with an error.
+    fn count_requests(&mut self, region: usize, load: f64, failing: f64) {
+        let (is_down, response_s) = (self.effects.is_down[region], self.response_s(region));
+        // The response times scatter by about a third around their median.
+        let in_time = 1.0 / (1.0 + (response_s / TIMEOUT_S).powi(6));
+        let failed = load * if is_down { 1.0 } else { 1.0 - in_time * (1.0 - failing) };
+        self.requests += load;
+        self.failed += failed;
+
+        let fails_probes = is_down || response_s >= TIMEOUT_S;
+        let counted = if self.situation.has_balancers { load * failing } else { 0.0 };
+        self.last_second.requests += load;
+        self.last_second.failed += failed;
+        self.last_second.visibly_failed += if fails_probes { failed } else { counted };
+    }
+
     /// Sends the requests of one second. Returns the share of the clients that are away from their usual region.
     pub(super) fn advance(&mut self, second: u64, answers: &Answers) -> f64 {
         self.apply_causes(second);
         self.age_balancers(second);
+        self.last_second = Traffic::default();
         for (continent, region) in std::mem::take(&mut self.expiries[second as usize]) {
             self.cached[continent][region] -= 1.0 / CACHES as f64;
             self.fill(continent, &answers.shares[continent], (second + answers.ttl_s) as usize);
@@ -176,11 +204,8 @@ impl<'s> World<'s> {
             let errors = now.errors[at] + now.release[at] + doomed / load.max(1e-9);
             let failing = 1.0 - served * (1.0 - errors.min(1.0));
             (self.failing[at], self.is_overloaded[at]) = (failing, served < 1.0);
-            // The response times scatter by about a third around their median.
-            let in_time = 1.0 / (1.0 + (self.response_s(at) / TIMEOUT_S).powi(6));
-            self.failed +=
-                load * if now.is_down[at] { 1.0 } else { 1.0 - in_time * (1.0 - failing) };
-            (self.requests, total) = (self.requests + load, total + region.demand);
+            self.count_requests(at, load, failing);
+            total += region.demand;
             if !now.is_down[at] {
                 let errors = self.dice.poisson(offered * failing + now.stray[at]);
                 let successes = self.dice.poisson(offered * (1.0 - failing));

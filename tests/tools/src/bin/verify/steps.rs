@@ -62,6 +62,7 @@ const LONG_TESTS: &[&str] = &[
     "chunked_config_gives_same_state_and_export",
     "comparison_agrees_with_answer_engine",
     "concurrent_large_configs_are_serialized",
+    "critical_alerts_follow_the_clients_in_random_situations",
     "deltas_match_full_transfer_and_voter",
     "different_labels_split_no_site_in_any_format",
     "drills_are_deterministic_timely_and_sealed",
