@@ -16,14 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Error rate above which a load balancer gets a warning, per mille.
 const MOST: u16 = 500;
 
-/// Returns the present error rate. The average lags behind it, and counts only if a node reports nothing else.
-fn present_errors(load: &BalancerLoad) -> Option<u16> {
-    match load.latest_errors {
-        Some(latest) => latest.permille.filter(|_| !latest.is_idle),
-        None => load.errors_permille,
-    }
-}
-
 fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) -> bool {
     state.config.monitors.get(&probe.monitor).is_some_and(|it| it.sheds_errors())
         && probe
@@ -42,7 +34,7 @@ pub(crate) fn warnings(
 ) -> Vec<Finding> {
     let mut regions: BTreeMap<_, BTreeMap<_, (u16, bool)>> = BTreeMap::new();
     for probe in probes {
-        if let Some(permille) = probe.load.as_ref().and_then(present_errors)
+        if let Some(permille) = probe.load.as_ref().and_then(BalancerLoad::present_errors)
             && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
             && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
             && let is_shedding = state.error_share(&pool.id, &endpoint.region).is_some()

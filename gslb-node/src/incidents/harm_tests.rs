@@ -44,17 +44,20 @@ impl Measured {
         self.requests = self.requests.next(Arc::new(rates), &conditions, self.scene.0.time_ms);
     }
 
-    /// Returns the state, the description and whether it is planned, in one line.
-    fn outcome(&self, name: &str) -> String {
-        let outcome = self.with_evidence(|evidence| {
+    fn outcomes(&self) -> Outcomes {
+        self.with_evidence(|evidence| {
             let Evidence { state, checks, .. } = evidence;
             let answers =
                 ClientAnswers::new(&Cells::uniform(state), state, checks, &BTreeSet::new())
                     .unwrap();
             let shares = Shares { measured: &AffectedNames::new(), assumed: &answers.names };
             Outcomes::new(evidence, &evidence.troubled_conditions(), shares)
-                .of(&name.parse().unwrap())
-        });
+        })
+    }
+
+    /// Returns the state, the description and whether it is planned, in one line.
+    fn outcome(&self, name: &str) -> String {
+        let outcome = self.outcomes().of(&name.parse().unwrap());
         let planned = if outcome.planned { ", planned" } else { "" };
         let description = outcome.describe().map(|text| format!(": {text}")).unwrap_or_default();
         format!("{}{description}{planned}", outcome.state)
@@ -75,6 +78,7 @@ fn requests_harm_a_name_after_30_seconds_and_until_they_recover() {
     lab.measure(0, &failing);
     lab.measure(29, &failing);
     assert_eq!((lab.outcome(A0), lab.incidents().len()), ("well".to_owned(), 0));
+    assert_eq!(lab.outcomes().of(&A0.parse().unwrap()).warnings(), ["30 % of the requests fail"]);
 
     lab.measure(1, &failing);
     assert_eq!(lab.outcome(A0), "harmed: 30 % of the requests fail");

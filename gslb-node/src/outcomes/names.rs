@@ -3,14 +3,18 @@
 use super::Evidence;
 use super::conditions::Conditions;
 use super::effect::Effect;
-use gslb_api::{ClientOutcome, OutcomeCause, OutcomeState};
+use gslb_api::{AddressFamily, ClientOutcome, OutcomeCause, OutcomeState};
 use gslb_data_path::compile::{Group, Reason};
 use gslb_data_path::demand::{AffectedNames, ClientShares};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The outcomes of the names that are harmed or moved, or whose requests are counted. All other names are well.
+/// The share of the queries that ask for IPv4. The predictions count both families equally.
+const IPV4_SHARE: f64 = 0.5;
+
+/// The outcomes of the names that are harmed or moved, have lost an address family, or whose requests are counted. All
+/// other names are well.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Outcomes(BTreeMap<DnsName, ClientOutcome>);
 
@@ -34,15 +38,28 @@ impl Outcomes {
         let mut outcomes = BTreeMap::new();
         for name in names.into_iter().filter(|name| evidence.state.config.names.contains_key(*name))
         {
-            let effect =
+            let mut effect =
                 conditions.get(name).map_or(Effect::Served, |condition| condition.effect());
             let affected = shares.measured.get(name).or(shares.assumed.get(name));
-            let answers = affected.map(|affected| affected.shares).unwrap_or_default();
+            let mut answers = affected.map(|affected| affected.shares).unwrap_or_default();
             let reason = affected.and_then(|affected| reasons.worst(name, &affected.left));
             let requests = evidence.requests.names.get(name);
             let failed_ratio = requests.and_then(|requests| requests.rate.failed_ratio());
 
-            let outcome = outcome(effect, answers, reason, failed_ratio);
+            // The recent queries may come from only some of the clients.
+            let lost_family =
+                shares.assumed.get(name).and_then(|affected| affected.lost_family.clone());
+            // A CNAME counts as a working answer even if only the IPv6 addresses of its target work.
+            if lost_family == Some(AddressFamily::Ipv4) && !effect.is_harm() {
+                effect = Effect::FailingEndpoints;
+                answers.failing = IPV4_SHARE;
+            }
+
+            let outcome = ClientOutcome {
+                requests_fail: requests.is_some_and(|requests| requests.failing_since_ms.is_some()),
+                lost_family,
+                ..outcome(effect, answers, reason, failed_ratio)
+            };
             if outcome != ClientOutcome::WELL {
                 outcomes.insert(name.clone(), outcome);
             }
@@ -56,6 +73,11 @@ impl Outcomes {
 
     pub(crate) fn harmed(&self) -> impl Iterator<Item = (&DnsName, &ClientOutcome)> {
         self.0.iter().filter(|(_, outcome)| outcome.is_harmed())
+    }
+
+    /// Returns the names that have lost an address family, each with that family.
+    pub(crate) fn lost_families(&self) -> impl Iterator<Item = (&DnsName, &AddressFamily)> {
+        self.0.iter().filter_map(|(name, outcome)| Some((name, outcome.lost_family.as_ref()?)))
     }
 
     /// Returns the outcomes of the names in `state`, which is a part of the judged state.
@@ -88,7 +110,8 @@ fn outcome(
 
     let cause = if state == OutcomeState::Moved { reason } else { effect.harm() };
     let failed_requests = failed_ratio.map(to_percent);
-    ClientOutcome { state, percent: to_percent(share), cause, planned, failed_requests }
+    let percent = to_percent(share);
+    ClientOutcome { state, percent, cause, planned, failed_requests, ..ClientOutcome::WELL }
 }
 
 /// Finds the reasons for moves. Names with the same pools and policy share the result.

@@ -198,6 +198,11 @@ impl StatusReply {
             .any(|code| self.codes.contains(code))
     }
 
+    /// Returns whether too many requests of some name fail now, even if they have only just begun to.
+    pub fn has_failing_requests(&self) -> bool {
+        self.codes.contains(&WarningCode::RequestsFail)
+    }
+
     /// Returns whether some clients are harmed, get SERVFAIL, or have lost answers through an unconfirmed apply.
     pub fn has_failing_clients(&self) -> bool {
         self.clients.as_ref().is_some_and(|clients| {
@@ -262,6 +267,9 @@ pub struct RegionStatus {
     /// percentage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_percent: Option<u32>,
+    /// The present percentage of the requests that fail in the region's worst pool. Absent unless it is over 5 %.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failing_requests: Option<f64>,
 }
 
 impl RegionStatus {
@@ -270,12 +278,13 @@ impl RegionStatus {
         self.site_state.unwrap_or(self.state)
     }
 
-    /// Returns the state for people, which is `Degraded` if the region needs degraded endpoints to be up in a pool.
+    /// Returns the state for people, which is `Degraded` if requests fail in the region, or if it needs degraded
+    /// endpoints to be up in a pool.
     pub fn condition(&self) -> HealthState {
         let needs_degraded =
             |pool: &RegionPool| pool.up.saturating_sub(pool.degraded) < pool.min_healthy.into();
-        self.own_state()
-            .or_degraded(self.pools.iter().any(|pool| pool.degraded > 0 && needs_degraded(pool)))
+        let is_degraded = self.pools.iter().any(|pool| pool.degraded > 0 && needs_degraded(pool));
+        self.own_state().or_degraded(is_degraded || self.failing_requests.is_some())
     }
 }
 

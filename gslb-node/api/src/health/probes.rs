@@ -136,6 +136,17 @@ pub struct BalancerLoad {
     pub abandoned: Option<AbandonedRequests>,
 }
 
+impl BalancerLoad {
+    /// Returns the present error rate, per mille. The average lags behind it, and counts only if a node reports nothing
+    /// else.
+    pub fn present_errors(&self) -> Option<u16> {
+        match self.latest_errors {
+            Some(latest) => latest.permille.filter(|_| !latest.is_idle),
+            None => self.errors_permille,
+        }
+    }
+}
+
 /// The requests of about the last 30 s that clients abandoned before any response. They are not errors, and move no
 /// traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

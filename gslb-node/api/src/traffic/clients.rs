@@ -44,6 +44,9 @@ pub struct ClientsNow {
     /// The number of names whose clients are harmed, by their answers or by failing requests.
     #[serde(default)]
     pub harmed_names: usize,
+    /// The number of names that have no working address left in one address family.
+    #[serde(default)]
+    pub names_with_lost_family: usize,
     /// The present percentage of all counted requests that end with a server error. Absent unless load balancers count
     /// enough requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,23 +72,64 @@ impl ClientsNow {
         if self.unchecked >= 100.0 { "not checked".to_owned() } else { percent(self.healthy) }
     }
 
-    /// Summarizes all percentages in one sentence. With `has_partial_failures`, endpoints that are up are not called
-    /// healthy.
+    /// Returns whether some names have a problem that the shares of the answers do not show.
+    pub fn has_troubled_names(&self) -> bool {
+        self.state != ClientsState::Failing && self.harmed_names + self.names_with_lost_family > 0
+    }
+
+    /// Describes the failed requests of all names, or returns `None` if none fail.
+    pub fn describe_requests(&self) -> Option<String> {
+        let failed = self.failed_requests.filter(|failed| *failed > 0.0)?;
+        Some(format!("{} of all requests fail", percent(failed)))
+    }
+
+    /// Counts the harmed names, or returns `None` if there are none.
+    pub fn describe_harmed_names(&self) -> Option<String> {
+        match self.harmed_names {
+            0 => None,
+            1 => Some("1 name is harmed".to_owned()),
+            names => Some(format!("{names} names are harmed")),
+        }
+    }
+
+    /// Counts the names that have lost IPv4 or IPv6, or returns `None` if there are none.
+    pub fn describe_lost_families(&self) -> Option<String> {
+        match self.names_with_lost_family {
+            0 => None,
+            1 => Some("1 name has lost an address family".to_owned()),
+            names => Some(format!("{names} names have lost an address family")),
+        }
+    }
+
+    /// Summarizes the clients in one sentence. With `has_partial_failures`, the sentence starts with the failed requests,
+    /// and endpoints that are up are not called healthy.
     pub fn describe(&self, has_partial_failures: bool) -> String {
-        let endpoints = match has_partial_failures {
-            true => "endpoints that are up, but some of those are slow or fail requests",
-            false => "healthy endpoints",
+        let mut parts = Vec::new();
+        if has_partial_failures {
+            parts.extend(self.describe_requests());
+        }
+        if self.has_troubled_names() {
+            parts.extend(self.describe_harmed_names());
+        }
+        parts.extend(self.describe_lost_families());
+
+        let endpoints = if has_partial_failures {
+            "endpoints that are up, but some of those are slow or fail requests"
+        } else if self.has_troubled_names() {
+            "endpoints that are up"
+        } else {
+            "healthy endpoints"
         };
-        let healthy = match self.unchecked >= 100.0 {
-            true => String::new(),
-            false => format!("{} of clients get {endpoints}", percent(self.healthy)),
-        };
-        let away = match self.away > 0.0 {
-            true => format!("{} are away from their usual region", percent(self.away)),
-            false => String::new(),
-        };
-        let parts = [healthy, self.describe_unhealthy(), away];
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("; ")
+        if self.unchecked < 100.0 {
+            parts.push(format!("{} of clients get {endpoints}", percent(self.healthy)));
+        }
+        parts.push(self.describe_unhealthy());
+        if self.away > 0.0 {
+            parts.push(format!("{} are away from their usual region", percent(self.away)));
+        }
+
+        parts.retain(|part| !part.is_empty());
+        parts.join("; ")
     }
 }
 

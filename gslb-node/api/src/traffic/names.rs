@@ -187,7 +187,7 @@ pub struct AnswerStatus {
     /// `fallback`, `degraded` (healthy endpoints while others are down or out of service, or a name that its secondary
     /// zone hides) or `ok`.
     pub state: AnswerState,
-    /// A description of the problem; null if the state is `ok` and no requests fail.
+    /// A description of the problem; null if the state is `ok` and `clients` has no problem.
     pub problem: Option<String>,
     /// How the clients are doing, including their requests. A pool has the result of its worst name. Absent for a pool
     /// without names, and from a node of version 0.8.
@@ -209,6 +209,12 @@ impl AnswerStatus {
     /// Returns whether some clients get no working endpoint, or their requests fail.
     pub fn is_harmed(&self) -> bool {
         !self.state.is_healthy() || self.clients.as_ref().is_some_and(ClientOutcome::is_harmed)
+    }
+
+    /// Returns whether the answers are not `ok`, or their clients have a problem.
+    pub fn has_problem(&self) -> bool {
+        self.state != AnswerState::Ok
+            || self.clients.as_ref().is_some_and(ClientOutcome::has_problem)
     }
 }
 

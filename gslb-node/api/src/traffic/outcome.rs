@@ -1,6 +1,6 @@
 //! How the clients of one steered name are doing. Every screen, incident and metric takes this from the node.
 
-use crate::percent;
+use crate::{AddressFamily, percent};
 use serde::{Deserialize, Serialize};
 
 /// How the clients of a steered name are doing, judged by their answers and by the counters of the load balancers.
@@ -23,6 +23,13 @@ pub struct ClientOutcome {
     /// requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_requests: Option<f64>,
+    /// Whether over 5 % of the requests fail now. The name is harmed once that has lasted for 30 s.
+    #[serde(default)]
+    pub requests_fail: bool,
+    /// The address family, `ipv4` or `ipv6`, that has no working address left while the other one works. The loss of
+    /// IPv4 is harm. Absent if the name has lost no family.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_family: Option<AddressFamily>,
 }
 
 string_enum! {
@@ -62,10 +69,32 @@ impl ClientOutcome {
         cause: None,
         planned: false,
         failed_requests: None,
+        requests_fail: false,
+        lost_family: None,
     };
 
     pub fn is_harmed(&self) -> bool {
         self.state == OutcomeState::Harmed
+    }
+
+    /// Returns whether the clients are harmed, their requests fail, or they have lost an address family.
+    pub fn has_problem(&self) -> bool {
+        self.is_harmed() || self.requests_fail || self.lost_family.is_some()
+    }
+
+    /// Describes the failing requests and the lost address family, unless [`Self::describe`] does.
+    pub fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.requests_fail
+            && self.cause != Some(OutcomeCause::FailingRequests)
+            && let Some(failed) = self.failed_requests
+        {
+            warnings.push(format!("{} of the requests fail", percent(failed)));
+        }
+        if let Some(family) = &self.lost_family {
+            warnings.push(format!("no working {} address", family.label()));
+        }
+        warnings
     }
 
     /// Describes the harm or the move, as in `31 % of the requests fail`. Returns `None` if the clients are well.

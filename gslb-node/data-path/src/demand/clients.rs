@@ -2,9 +2,11 @@
 //! address.
 
 use super::cells::Cells;
+use super::lost_family::Families;
 use crate::compile::{Group, names_by_group};
 use crate::outlook::ClientClass;
 use crate::outlook::{Answer, AnswerQuality, Outlook, Outlooks, baseline_state, share_of};
+use gslb_api::AddressFamily;
 use gslb_model::{DnsName, EndpointId, Pool, RegionId, SteeredName};
 use gslb_state::{CheckResult, Checks, EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -65,7 +67,8 @@ impl ClientShares {
 /// Smaller fractions are rounding errors.
 const SHARE_MIN: f64 = 1e-9;
 
-/// The names of which some clients get no working endpoint, or are away from their normal region.
+/// The names of which some clients get no working endpoint, have lost an address family, or are away from their normal
+/// region.
 pub type AffectedNames = BTreeMap<DnsName, AffectedName>;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -74,6 +77,8 @@ pub struct AffectedName {
     pub shares: ClientShares,
     /// The normal regions that have lost clients.
     pub left: BTreeSet<RegionId>,
+    /// The address family that has no working address left, while the other family works.
+    pub lost_family: Option<AddressFamily>,
 }
 
 /// A summary of the answers that clients get in one state.
@@ -133,11 +138,13 @@ struct GroupAnswers {
     rates: ClientShares,
     failing: BTreeSet<EndpointId>,
     left: BTreeSet<RegionId>,
+    lost_family: Option<AddressFamily>,
 }
 
 impl GroupAnswers {
     fn is_affected(&self) -> bool {
         self.rates.harmed() + self.rates.away > self.queries * SHARE_MIN
+            || self.lost_family.is_some()
     }
 
     /// Adds the answers for one class of clients, which sends `queries` per second.
@@ -177,7 +184,8 @@ impl GroupAnswers {
     }
 }
 
-/// Sums up the answers of each group that has queries. Without a `baseline`, no clients count as moved.
+/// Sums up the answers of each group that has queries. Without a `baseline`, no clients count as moved, and
+/// no address family as lost.
 fn answers_by_group<'c>(
     cells: &'c Cells,
     state: &State,
@@ -210,6 +218,9 @@ fn answers_by_group<'c>(
                     answers.add_moves(now, before, class, *queries);
                 }
             }
+            if let Some(usual) = before {
+                answers.lost_family = Families { state, checks, now, usual, classes }.lost();
+            }
         }
         groups.insert(group, answers);
     }
@@ -235,6 +246,10 @@ fn affected_names(state: &State, groups: &BTreeMap<Group<'_>, GroupAnswers>) -> 
         for answers in own {
             name.shares.add(answers.rates.map(|rate| rate / queries));
             name.left.extend(answers.left.iter().cloned());
+            // The loss of IPv4 is the worse one.
+            if answers.lost_family.is_some() && name.lost_family != Some(AddressFamily::Ipv4) {
+                name.lost_family.clone_from(&answers.lost_family);
+            }
         }
         affected.insert(steered.name.clone(), name);
     }

@@ -31,6 +31,7 @@ mod forecast;
 mod geoip_diff;
 #[cfg(test)]
 mod host_name_tests;
+mod lost_family;
 mod name_shares;
 #[cfg(test)]
 mod nested_tests;

@@ -6,7 +6,7 @@ use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::operations::{ListNames, ListPools};
-use gslb_api::{AnswerState, AnswerStatus, NamesParams, PoolsReply, percent};
+use gslb_api::{AnswerStatus, ClientOutcome, NamesParams, OutcomeState, PoolsReply, percent};
 use gslb_model::AppId;
 use std::collections::BTreeMap;
 
@@ -130,8 +130,9 @@ impl Pools {
 
 /// Creates a table with the columns in `first`, followed by the columns of [`status_cells`].
 fn table(first: &[&str]) -> Table {
-    let status = ["STATE", "QUERIES/S", "RESPONSES", "REGIONS", "ANSWERS", "PROBLEM"];
-    Table::new(&[first, &status[..]].concat()).optional(&["REGIONS", "PROBLEM"]).filters(FILTERS)
+    let status = ["STATE", "CLIENTS", "QUERIES/S", "RESPONSES", "REGIONS", "ANSWERS", "PROBLEM"];
+    let optional = ["REGIONS", "PROBLEM", "CLIENTS"];
+    Table::new(&[first, &status[..]].concat()).optional(&optional).filters(FILTERS)
 }
 
 fn print_table(o: Output, table: &Table, is_complete: bool) {
@@ -141,9 +142,10 @@ fn print_table(o: Output, table: &Table, is_complete: bool) {
     }
 }
 
-fn status_cells(status: &AnswerStatus) -> [Cell; 6] {
+fn status_cells(status: &AnswerStatus) -> [Cell; 7] {
     [
-        state_cell(status),
+        Cell::new(state_tone(status), state_word(status)),
+        Cell::from(format_clients(status)),
         Cell::from(format_rate(status.queries)),
         Cell::from(or_dash(format_rcodes(&status.rcodes))),
         Cell::from(or_dash(status.regions.join(" "))),
@@ -152,13 +154,46 @@ fn status_cells(status: &AnswerStatus) -> [Cell; 6] {
     ]
 }
 
-pub(crate) fn state_cell(status: &AnswerStatus) -> Cell {
-    let tone = match status.state {
-        AnswerState::Ok => Tone::Good,
-        AnswerState::Degraded | AnswerState::Other(_) => Tone::Warn,
-        _ => Tone::Bad,
-    };
-    Cell::new(tone, status.state.as_str())
+/// Returns the state of the answers, unless those work and the clients have a problem all the same.
+pub(crate) fn state_word(status: &AnswerStatus) -> String {
+    if status.state.is_healthy()
+        && let Some(clients) = &status.clients
+    {
+        if clients.is_harmed() {
+            return clients.state.to_string();
+        }
+        if clients.requests_fail {
+            return "errors".to_owned();
+        }
+        if let Some(family) = &clients.lost_family {
+            return format!("no-{family}");
+        }
+    }
+    status.state.to_string()
+}
+
+pub(crate) fn state_tone(status: &AnswerStatus) -> Tone {
+    if status.is_harmed() {
+        Tone::Bad
+    } else if status.has_problem() {
+        Tone::Warn
+    } else {
+        Tone::Good
+    }
+}
+
+/// Formats the outcome of the clients, as in `moved 40 % (override, planned)`. A node of 0.8 reports none.
+pub(crate) fn format_clients(status: &AnswerStatus) -> String {
+    let Some(clients) = &status.clients else { return "-".to_owned() };
+    let ClientOutcome { state, cause, planned, .. } = clients;
+    let mut parts = Vec::new();
+    if *state != OutcomeState::Well {
+        let cause = cause.as_ref().map_or("unknown", |cause| cause.as_str()).replace('_', " ");
+        let planned = if *planned { ", planned" } else { "" };
+        parts.push(format!("{state} {} ({cause}{planned})", percent(clients.percent)));
+    }
+    parts.extend(clients.warnings());
+    if parts.is_empty() { state.to_string() } else { parts.join("; ") }
 }
 
 /// Formats the first answers and the number of other answers, for a narrow table cell.
@@ -217,6 +252,31 @@ pub(crate) fn format_pools(line: &gslb_api::NameLine) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn state_and_clients_follow_the_outcome() {
+        let harmed = json!({ "state": "harmed", "percent": 30, "cause": "failing_requests",
+            "planned": false, "failed_requests": 30, "requests_fail": true });
+        let starting = json!({ "state": "well", "percent": 0, "planned": false,
+            "failed_requests": 30, "requests_fail": true });
+        let no_ipv6 =
+            json!({ "state": "well", "percent": 0, "planned": false, "lost_family": "ipv6" });
+        let moved = json!({ "state": "moved", "percent": 40, "cause": "weight", "planned": true });
+        for (state, clients, tone, expected) in [
+            ("ok", harmed, Tone::Bad, "harmed: harmed 30 % (failing requests)"),
+            ("ok", starting, Tone::Warn, "errors: 30 % of the requests fail"),
+            ("degraded", no_ipv6, Tone::Warn, "no-ipv6: no working IPv6 address"),
+            ("ok", moved, Tone::Good, "ok: moved 40 % (weight, planned)"),
+            ("ok", json!(null), Tone::Good, "ok: -"),
+            ("failing", json!(null), Tone::Bad, "failing: -"),
+        ] {
+            let clients = serde_json::from_value(clients).unwrap();
+            let status = AnswerStatus { state: state.into(), clients, ..AnswerStatus::default() };
+            assert_eq!(format!("{}: {}", state_word(&status), format_clients(&status)), expected);
+            assert_eq!(state_tone(&status), tone, "{expected}");
+        }
+    }
 
     #[test]
     fn rare_queries_and_rare_codes_are_not_rounded_to_zero() {

@@ -78,7 +78,11 @@ fn print_status(reply: &StatusReply, o: Output) {
     };
     o.paragraph(tone, &reply.summary);
     let clients = reply.clients.as_ref().filter(|clients| clients.state != ClientsState::Unknown);
-    if let Some(clients) = clients.filter(|clients| o.wide() || clients.state != ClientsState::Well)
+    if let Some(clients) = clients
+        && (o.wide()
+            || clients.state != ClientsState::Well
+            || clients.has_troubled_names()
+            || reply.has_failing_requests())
     {
         o.paragraph(Tone::Plain, &format!("{}.", clients.describe(reply.has_partial_failures())));
     }

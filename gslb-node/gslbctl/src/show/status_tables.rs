@@ -161,7 +161,7 @@ pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
         let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
         let share =
             |permille: Option<u16>| permille.map_or_else(|| "-".to_owned(), format_per_mille);
-        let errors = share(load.errors_permille);
+        let errors = share(load.present_errors());
         let abandoned = share(load.abandoned.map(|it| it.permille));
         let response = load.response_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms"));
         let servers = load.servers_up.zip(load.servers);
@@ -315,6 +315,7 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
             "since_ms":0,"expires_ms":60000,"changed":"1.41"}"#;
         let region = RegionStatus {
             site_state: None,
+            failing_requests: None,
             id: "fra".into(),
             state: HealthState::Up,
             weight: 20,

@@ -303,6 +303,7 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
         away,
         measured,
         harmed_names: 0,
+        names_with_lost_family: 0,
         failed_requests: None,
     }
 }
@@ -311,6 +312,7 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
 fn with_requests(clients: ClientsNow, outcomes: &Outcomes, requests: &Requests) -> ClientsNow {
     ClientsNow {
         harmed_names: outcomes.harmed().count(),
+        names_with_lost_family: outcomes.lost_families().count(),
         failed_requests: requests.total().failed_ratio().map(to_percent),
         ..clients
     }
@@ -328,6 +330,7 @@ pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
     let shares = ClientShares { unanswered: servfail, ..shares.map(|part| part * scale) };
     ClientsNow {
         harmed_names: clients.harmed_names,
+        names_with_lost_family: clients.names_with_lost_family,
         failed_requests: clients.failed_requests,
         ..clients_now(&shares, true)
     }

@@ -275,19 +275,24 @@ fn servfail_status(problem: String, status: AnswerStatus) -> AnswerStatus {
     }
 }
 
-/// Adds the outcome of a name to the status of its answers. Harm that the answers do not show starts the problem.
+/// Adds the outcome of a name to the status of its answers. The problem starts with what the answers do not show.
 fn with_outcome(mut status: AnswerStatus, outcome: ClientOutcome) -> AnswerStatus {
+    let mut parts = Vec::new();
     if outcome.is_harmed() && status.state.is_healthy() {
-        let parts: Vec<String> = outcome.describe().into_iter().chain(status.problem).collect();
-        status.problem = Some(parts.join(": "));
+        parts.extend(outcome.describe());
+    }
+    parts.extend(outcome.warnings());
+    if !parts.is_empty() {
+        parts.extend(status.problem);
+        status.problem = Some(parts.join("; "));
     }
     status.clients = Some(outcome);
     status
 }
 
 /// Returns a key that is greater for a worse outcome.
-fn badness(outcome: Option<&ClientOutcome>) -> Option<(bool, f64)> {
-    outcome.map(|outcome| (outcome.is_harmed(), outcome.percent))
+fn badness(outcome: Option<&ClientOutcome>) -> Option<(bool, bool, f64)> {
+    outcome.map(|outcome| (outcome.is_harmed(), outcome.has_problem(), outcome.percent))
 }
 
 fn with_answers(
@@ -341,7 +346,8 @@ impl PoolSum {
         }
         if badness(name.clients.as_ref()) > badness(status.clients.as_ref()) {
             status.clients.clone_from(&name.clients);
-            if name.is_harmed() && status.state.is_healthy() {
+            let has_problem = name.clients.as_ref().is_some_and(ClientOutcome::has_problem);
+            if has_problem && status.state.is_healthy() {
                 status.problem.clone_from(&name.problem);
             }
         }

@@ -49,7 +49,11 @@ pub(crate) async fn pools(
 
 fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
     let by_harm = b.is_harmed().cmp(&a.is_harmed());
-    by_harm.then(a.state.rank().cmp(&b.state.rank())).then(b.queries.total_cmp(&a.queries))
+    let by_problem = b.has_problem().cmp(&a.has_problem());
+    by_harm
+        .then(by_problem)
+        .then(a.state.rank().cmp(&b.state.rank()))
+        .then(b.queries.total_cmp(&a.queries))
 }
 
 /// The status of all names and pools, and the filter of a request.

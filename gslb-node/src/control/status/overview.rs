@@ -93,6 +93,7 @@ pub(crate) async fn status(
         serving: &serving,
         stays: &stays,
         failing: &answers.failing,
+        outcomes: &answers.outcomes,
         requests: &answers.requests,
         emergency: &emergency,
         suspects: &suspects,

@@ -7,6 +7,7 @@ use crate::context::finding::Finding;
 use crate::context::reports::answers_by_region;
 use crate::context::text::first_and_more;
 use crate::incidents::grouping::Incident;
+use crate::outcomes::names::to_percent;
 use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
@@ -97,9 +98,17 @@ pub(crate) fn regions(
                 let (part, _) = highest_load_ratio(limits, balancers.get(&region.id)?)?;
                 Some((part * 100.0).round() as u32)
             }),
+            failing_requests: failing_requests(current, &region.id),
         }
     };
     state.config.regions.values().map(AsRef::as_ref).map(status).collect()
+}
+
+/// Returns the percentage of failed requests in the worst pool of a region, or `None` if no pool has too many.
+fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
+    let rates = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
+    let ratios = rates.filter(|rate| rate.fails_clearly()).filter_map(|rate| rate.failed_ratio());
+    ratios.reduce(f64::max).map(to_percent)
 }
 
 /// Returns the answers by region: in the last minute, per second, and per second for all apps. The nodes count answers

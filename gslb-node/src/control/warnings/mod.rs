@@ -24,6 +24,7 @@ use crate::health::{lost_paths, site_warnings};
 use crate::incidents::grouping::{Incident, incidents_by_subject};
 use crate::members::Members;
 use crate::outcomes::advice::Advisor;
+use crate::outcomes::names::Outcomes;
 use crate::outcomes::requests::Requests;
 use crate::outcomes::warnings::failing_requests;
 use crate::takeover::overview::Overview;
@@ -82,6 +83,7 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) stays: &'a [StayingNames],
     /// The endpoints that clients get although they fail.
     pub(crate) failing: &'a BTreeSet<EndpointId>,
+    pub(crate) outcomes: &'a Outcomes,
     pub(crate) requests: &'a Requests,
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
@@ -149,7 +151,7 @@ impl ClusterView<'_> {
             group(WarningCode::Degraded, health::degraded::shedding_warnings(state)),
             group(WarningCode::Probe, site_warnings::unprobed_warnings(state)),
             group(WarningCode::NamesStay, self.staying(false)),
-            group(WarningCode::FamilyOut, pools::family_warnings(state)),
+            group(WarningCode::FamilyOut, pools::family_warnings(state, self.outcomes)),
             group(WarningCode::AddressDown, health::addresses::warnings(state)),
             group(
                 WarningCode::Probe,

@@ -5,28 +5,59 @@ use crate::context::text::{failback_arguments, format_span, linked_remark};
 use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
 use crate::health::active_sites;
+use crate::outcomes::names::Outcomes;
+use gslb_api::AddressFamily;
 use gslb_data_path::compile::pool_view::{Kind, PoolView};
 use gslb_data_path::outlook::shortage::{
     BypassedPool, ShortTier, all_down_names, bypassed_pools, short_tiers,
 };
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::{Endpoint, Pool, PoolId, RegionId, SteeredName};
+use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
 use gslb_state::{Feature, ServedState, State};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns a warning for each region that is up in a pool but has no endpoint up in one address family (IPv4 or IPv6).
-/// Queries for that address family are routed to other regions.
-pub(crate) fn family_warnings(state: &State) -> Vec<String> {
-    let pools = state.config.pools.values();
+/// Returns one warning for all names that have lost IPv4, and one for those that have lost IPv6. A warning follows for
+/// each other region that is up in a pool, but has no endpoint up in one address family.
+pub(crate) fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<String> {
+    let mut warnings = Vec::new();
+    let mut reported: BTreeMap<&PoolId, Vec<Kind>> = BTreeMap::new();
+    for (family, kind, effect) in [
+        (AddressFamily::Ipv4, Kind::V4, "clients without IPv6 cannot reach the service"),
+        (AddressFamily::Ipv6, Kind::V6, "clients can use only IPv4"),
+    ] {
+        let lost = outcomes.lost_families().filter(|(_, lost)| **lost == family);
+        let names: Vec<&DnsName> = lost.map(|(name, _)| name).collect();
+        if names.is_empty() {
+            continue;
+        }
+        let listed = format_names(&names);
+        warnings.push(format!("no {} address of {listed} works: {effect}", family.label()));
+
+        let steered = names.iter().filter_map(|name| state.config.names.get(*name));
+        for pool in steered.flat_map(|name| name.pool_ids()) {
+            reported.entry(pool).or_default().push(kind);
+        }
+    }
+
     let has_fence = |name: &&Arc<SteeredName>| is_fenced(state, name);
     let fenced: BTreeSet<&PoolId> =
         state.config.names.values().filter(has_fence).flat_map(|name| name.pool_ids()).collect();
-    pools.flat_map(|pool| pool_family_warnings(state, pool, fenced.contains(&pool.id))).collect()
+    for pool in state.config.pools.values() {
+        let reported = reported.get(&pool.id).map(Vec::as_slice).unwrap_or_default();
+        warnings.extend(pool_family_warnings(state, pool, fenced.contains(&pool.id), reported));
+    }
+    warnings
 }
 
-fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec<String> {
+/// `reported` has the families whose loss is already reported for a name of the pool.
+fn pool_family_warnings(
+    state: &State,
+    pool: &Arc<Pool>,
+    has_fence: bool,
+    reported: &[Kind],
+) -> Vec<String> {
     // The addresses behind a host name count for their families if the nodes probe them individually.
     let has_addresses = |endpoint: &Endpoint| {
         state.address_health.contains_key(&endpoint.id)
@@ -40,19 +71,14 @@ fn pool_family_warnings(state: &State, pool: &Arc<Pool>, has_fence: bool) -> Vec
     let mut warnings = Vec::new();
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
         let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
+        if healthy.is_empty() && reported.contains(&kind) {
+            continue;
+        }
         let instead = match healthy.is_empty() {
             _ if state.is_single_site(&pool.id) => {
                 "of names with single_site use only the active site"
             }
-            true if view.denies_failed_ipv6 && kind == Kind::V6 => {
-                "are empty (NODATA), so clients use IPv4"
-            }
-            true if state.config.has_fallback(&pool.id)
-                || state.config.names.index().groups_of(&pool.id).is_some() =>
-            {
-                "use another pool or the fallback, where the name has one that works"
-            }
-            true => "still contain these endpoints, because no other region has one that is up",
+            true => "use another pool or the fallback, where the name has one that works",
             false if follows_ipv4 && kind == Kind::V6 => {
                 "are empty (NODATA) where they stay in the failover tier of A answers"
             }
@@ -203,7 +229,9 @@ fn is_still_out(state: &State, pool: &PoolId, region: &RegionId) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::control::status::clients::CurrentAnswers;
     use crate::control::tests::test_node::declared;
+    use crate::incidents::scene::{SITES, Scene};
     use gslb_state::Replica;
     use gslb_state::addresses::Exclusion;
     use gslb_state::{Generation, Health};
@@ -221,8 +249,37 @@ mod tests {
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), vec![v4, v6]);
         let excluded = Arc::make_mut(&mut state.excluded_addresses);
         excluded.insert("a".parse().unwrap(), [(v6, Exclusion::Down)].into());
-        let warnings = family_warnings(&state);
+        let warnings = family_warnings(&state, &Outcomes::default());
         assert!(warnings.len() == 1 && warnings[0].contains("no IPv6 endpoint"), "{warnings:?}");
+    }
+
+    #[test]
+    fn lost_ipv6_is_one_warning_and_lost_ipv4_is_harm() {
+        const DUAL: &str = "dual.g.example";
+        for (app, family, is_harmed) in
+            [(6, AddressFamily::Ipv6, false), (4, AddressFamily::Ipv4, true)]
+        {
+            let mut file = TrafficFile::default();
+            file.pool("dual").monitor("m");
+            for (at, site) in SITES.into_iter().enumerate() {
+                file.endpoint(format!("a4-{site}"), site).address(format!("198.19.{at}.1"));
+                file.endpoint(format!("a6-{site}"), site).address(format!("2001:db8:{at}::1"));
+            }
+            file.name(DUAL, "dual");
+            let mut scene = Scene::with_file(0, file);
+            scene.0.generation = Generation::NEWEST;
+            for site in SITES {
+                scene.fail([app], site);
+            }
+
+            let served = ServedState::without_additions(scene.0.clone());
+            let outcomes = CurrentAnswers::from_state(&served).outcomes;
+            let warnings = family_warnings(&scene.0, &outcomes);
+            let start = format!("no {} address of {DUAL} works", family.label());
+            assert!(warnings.len() == 1 && warnings[0].starts_with(&start), "{warnings:?}");
+            let outcome = outcomes.of(&DUAL.parse().unwrap());
+            assert_eq!((outcome.is_harmed(), outcome.lost_family), (is_harmed, Some(family)));
+        }
     }
 
     #[test]
@@ -234,19 +291,23 @@ mod tests {
         file.endpoint("a", "fra").address("192.0.2.1");
         file.endpoint("b", "fra").address("2001:db8::1");
         let mut state = declared(&file.finish());
-        assert_eq!(family_warnings(&state), Vec::<String>::new());
+        assert_eq!(family_warnings(&state, &Outcomes::default()), Vec::<String>::new());
         let fail = |state: &mut State, id: &str| {
             let down = Health::new(false, 1);
             Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), down);
         };
         fail(&mut state, "b");
-        let warnings = family_warnings(&state);
+        let warnings = family_warnings(&state, &Outcomes::default());
         assert!(
             warnings.len() == 1 && warnings[0].contains("no IPv6 endpoint that is up"),
             "{warnings:?}"
         );
         fail(&mut state, "a");
-        assert_eq!(family_warnings(&state), Vec::<String>::new(), "the region is down");
+        assert_eq!(
+            family_warnings(&state, &Outcomes::default()),
+            Vec::<String>::new(),
+            "the region is down"
+        );
     }
 
     #[test]

@@ -16,6 +16,7 @@ use gslb_api::{
     EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine, RegionPool,
     RegionStatus, StatusReply, VantageLine,
 };
+use gslb_model::percent::format_per_mille;
 use std::collections::BTreeSet;
 
 /// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
@@ -134,6 +135,9 @@ fn facts(region: &RegionStatus) -> String {
     }
     if let Some(connections) = region.balancers.and_then(|load| load.connections) {
         facts.push(format!("{connections} connections"));
+    }
+    if let Some(errors) = region.balancers.and_then(|load| load.present_errors()) {
+        facts.push(format!("{} errors", format_per_mille(errors)));
     }
     if let Some(part) = region.limit_percent {
         facts.push(format!("{part} % of its limits"));

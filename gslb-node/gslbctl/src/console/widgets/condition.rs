@@ -18,7 +18,7 @@ pub(in crate::console) enum Level {
     NearlyFull,
     /// The region is healthy, but an operator has changed its traffic.
     Manual,
-    /// The region is up in every pool, but some of its endpoints have failed or are degraded.
+    /// The region is up in every pool, but some of its endpoints have failed, are degraded or fail requests.
     Degraded,
     Up,
     Unused,
@@ -60,6 +60,7 @@ impl Level {
             }
             HealthState::Up if used > 100.0 || region.kept_per_mille.is_some() => Self::Overloaded,
             HealthState::Up if bar::is_nearly_full(used) => Self::NearlyFull,
+            HealthState::Up if region.failing_requests.is_some() => Self::Degraded,
             HealthState::Up
                 if region.site_state.is_none()
                     && region

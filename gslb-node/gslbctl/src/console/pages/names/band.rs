@@ -55,7 +55,9 @@ impl<'t> Band<'t> {
         for (period, end_ms) in answers.iter().zip(ends) {
             let (mark, otherwise) = match &period.state {
                 None => (Mark::Unknown, Lane::NoData),
-                Some(state) if state.is_healthy() => (Mark::Up, Lane::NoRegion),
+                Some(state) if state.is_healthy() && period.harm.is_none() => {
+                    (Mark::Up, Lane::NoRegion)
+                }
                 Some(_) => (Mark::Down, Lane::NoRegion),
             };
             let pools =
@@ -94,6 +96,19 @@ impl<'t> Band<'t> {
 mod tests {
     use super::*;
     use gslb_api::{AnswerState, PastAnswers};
+
+    #[test]
+    fn period_with_failing_requests_is_not_green() {
+        let period = PastAnswers {
+            state: Some(AnswerState::Ok),
+            harm: Some(gslb_api::OutcomeCause::FailingRequests),
+            regions: vec!["fra".parse().unwrap()],
+            ..PastAnswers::default()
+        };
+        let timeline = Timeline { events: Vec::new(), answers: vec![period], omitted: 0 };
+        let lanes = Band::new(&timeline, 300).unwrap().lanes;
+        assert_eq!(lanes[&Lane::Region("fra")][0].mark, Mark::Down);
+    }
 
     #[test]
     fn a_failover_ends_one_lane_and_starts_another() {

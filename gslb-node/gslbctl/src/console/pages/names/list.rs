@@ -7,7 +7,7 @@ use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use askama::Template;
 use gslb_api::operations::ListNames;
-use gslb_api::{AnswerState, NameLine, NamesParams, NamesReply};
+use gslb_api::{NameLine, NamesParams, NamesReply};
 use std::collections::BTreeMap;
 
 const PROBLEMS_LISTED_MAX: usize = 5;
@@ -55,7 +55,7 @@ pub(in crate::console) async fn names(visit: Visit) -> Page {
 
 fn headline(names: &[NameLine]) -> String {
     let all = plural(names.len(), "steered name");
-    match names.iter().filter(|line| line.status.state != AnswerState::Ok).count() {
+    match names.iter().filter(|line| line.status.has_problem()).count() {
         0 if names.is_empty() => "No steered name is declared".to_owned(),
         0 => format!("{all}, no problems"),
         affected => format!("Problems with {} of {all}", count(affected)),
@@ -65,8 +65,9 @@ fn headline(names: &[NameLine]) -> String {
 /// Groups the names with problems, worst first. `names` must have the order of the API.
 fn problems<'s>(names: impl Iterator<Item = &'s NameLine>) -> Vec<Problem<'s>> {
     let mut groups = BTreeMap::new();
-    for line in names.filter(|line| line.status.state != AnswerState::Ok) {
-        let key = (line.status.state.rank(), &line.pool, &line.status.problem);
+    for line in names.filter(|line| line.status.has_problem()) {
+        let status = &line.status;
+        let key = (!status.is_harmed(), status.state.rank(), &line.pool, &status.problem);
         groups.entry(key).or_insert(Problem { busiest: line, names: 0 }).names += 1;
     }
     groups.into_values().collect()

@@ -3,7 +3,7 @@
 use crate::console::filter::Filter;
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
-use crate::show::names::state_cell;
+use crate::show::names::{state_tone, state_word};
 use gslb_api::{AnswerState, NameLine, percent};
 
 /// Maximum number of regions in a table cell.
@@ -23,8 +23,12 @@ pub(in crate::console) fn rows<'r>(names: &'r [NameLine], filter: &Filter) -> Pa
 
 pub(in crate::console) fn matches(line: &NameLine, filter: &Filter) -> bool {
     let (name, status) = (line.name.to_string(), &line.status);
-    let fields =
-        [&name].into_iter().chain(line.pool_ids()).chain(&line.policy).chain(&status.regions);
+    let word = state_word(status);
+    let fields = [&name, &word]
+        .into_iter()
+        .chain(line.pool_ids())
+        .chain(&line.policy)
+        .chain(&status.regions);
     let fields =
         fields.chain(&line.unused_regions).chain(&status.answers).chain(status.rcodes.keys());
     filter.matches(
@@ -36,10 +40,12 @@ pub(in crate::console) fn matches(line: &NameLine, filter: &Filter) -> bool {
 }
 
 pub(in crate::console) fn mark(line: &NameLine) -> Mark {
-    match line.status.state {
-        AnswerState::Failing => Mark::Failing,
-        _ => Mark::of_tone(state_cell(&line.status).tone()),
+    let status = &line.status;
+    // These clients are still sent to the endpoints that fail them.
+    if status.state == AnswerState::Failing || (status.state.is_healthy() && status.is_harmed()) {
+        return Mark::Failing;
     }
+    Mark::of_tone(state_tone(status))
 }
 
 /// Returns the shares of the regions, largest first.

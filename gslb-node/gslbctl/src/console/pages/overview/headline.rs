@@ -53,7 +53,7 @@ impl Headline {
                     status.incidents.first().filter(|it| it.cause != IncidentCause::Site) =>
             {
                 Self {
-                    effect: effect.or_else(|| rerouted(status)),
+                    effect: effect.or_else(|| lesser_effect(status)),
                     ..Self::plain(mark, &worst.title)
                 }
             }
@@ -90,7 +90,7 @@ impl Headline {
             1 => format!("{} is {}", worst.region.id, worst.words()),
             count => format!("{count} regions are {}", worst.level.word()),
         };
-        Some(Self { mark: worst.mark(), cause, effect: rerouted(status) })
+        Some(Self { mark: worst.mark(), cause, effect: lesser_effect(status) })
     }
 
     fn with_healthy_regions(status: &StatusReply) -> Self {
@@ -107,6 +107,7 @@ impl Headline {
         let warnings = warnings.len() + status.incidents.len();
         let verb = |count| if count == 1 { "is" } else { "are" };
         let effect = match (silent, warnings) {
+            _ if let Some(warning) = client_warning(status) => warning,
             (0, 0) => {
                 let effect = rerouted(status);
                 let mark = if effect.is_some() { Mark::Hand } else { Mark::Up };
@@ -119,9 +120,14 @@ impl Headline {
     }
 }
 
-/// Describes the clients that get no healthy endpoint, if there are any.
+/// Describes the harmed clients, if there are any.
 fn harm(status: &StatusReply) -> Option<String> {
-    let clients = status.clients.as_ref().filter(|all| all.state == ClientsState::Failing)?;
+    let clients = status.clients.as_ref()?;
+    if clients.state != ClientsState::Failing {
+        let names = clients.describe_harmed_names()?;
+        return failing_requests(status).or(Some(names));
+    }
+
     let share = clients.failing + clients.fallback + clients.unanswered;
     let answer = match [clients.failing, clients.fallback, clients.unanswered].map(|p| p > 0.0) {
         [true, false, false] => "failed endpoints",
@@ -130,6 +136,23 @@ fn harm(status: &StatusReply) -> Option<String> {
         _ => "no healthy endpoint",
     };
     Some(format!("{} of clients get {answer}", percent(share.min(100.0))))
+}
+
+fn failing_requests(status: &StatusReply) -> Option<String> {
+    if !status.has_failing_requests() {
+        return None;
+    }
+    status.clients.as_ref()?.describe_requests()
+}
+
+/// Describes requests that have only begun to fail, or else the names that have lost an address family.
+fn client_warning(status: &StatusReply) -> Option<String> {
+    failing_requests(status).or_else(|| status.clients.as_ref()?.describe_lost_families())
+}
+
+/// Describes the worst effect on clients that is no harm.
+fn lesser_effect(status: &StatusReply) -> Option<String> {
+    client_warning(status).or_else(|| rerouted(status))
 }
 
 fn rerouted(status: &StatusReply) -> Option<String> {
@@ -167,6 +190,28 @@ mod tests {
             (vec![region("fra", "down", 0); 40], "40 regions are down."),
         ] {
             assert_eq!(headline(&json!({ "regions": regions })), expected);
+        }
+    }
+
+    #[test]
+    fn working_answers_do_not_hide_troubled_names() {
+        let failing: &[&str] = &["requests_fail"];
+        for (codes, harmed, lost, expected, figure) in [
+            (failing, 1, 0, "30 % of all requests fail.", "30 %"),
+            (failing, 0, 0, "All 2 regions are up, and 30 % of all requests fail.", "30 %"),
+            (&[][..], 2, 0, "2 names are harmed.", "2"),
+            (&[][..], 0, 1, "All 2 regions are up, and 1 name has lost an address family.", "1"),
+        ] {
+            let clients = json!({ "state": "well", "healthy": 100, "failing": 0, "unchecked": 0,
+                "fallback": 0, "unanswered": 0, "away": 0, "measured": true, "failed_requests": 30,
+                "harmed_names": harmed, "names_with_lost_family": lost });
+            let changed = json!({ "codes": codes, "clients": clients });
+            assert_eq!(headline(&changed), expected);
+
+            let status = test_replies::status(&changed);
+            assert_eq!(super::super::key_figures::figures(&status)[0].value, figure);
+            let line = status.clients.as_ref().unwrap().describe(status.has_partial_failures());
+            assert!(!line.contains("healthy"), "{line}");
         }
     }
 

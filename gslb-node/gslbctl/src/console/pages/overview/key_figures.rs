@@ -18,7 +18,8 @@ pub(super) struct Figure {
 
 pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
     let clients = status.clients.as_ref();
-    let mut figures = vec![healthy(clients, status.has_partial_failures())];
+    let mut figures =
+        vec![trouble(status).unwrap_or_else(|| healthy(clients, status.has_partial_failures()))];
     figures.extend(status.region_loss.as_ref().map(region_loss));
     figures.extend([away(clients), regions_up(status)]);
     figures.extend(detours(status));
@@ -29,6 +30,23 @@ pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
         }
     }
     figures
+}
+
+/// Returns the figure that replaces the healthy share, if that share would hide a problem.
+fn trouble(status: &StatusReply) -> Option<Figure> {
+    let clients = status.clients.as_ref().filter(|all| all.state != ClientsState::Failing)?;
+    let (name, value) = match clients.failed_requests {
+        Some(failed) if status.has_failing_requests() => ("Requests that fail", percent(failed)),
+        _ if clients.harmed_names > 0 => ("Harmed names", clients.harmed_names.to_string()),
+        _ if clients.names_with_lost_family > 0 => {
+            ("Names that lost an address family", clients.names_with_lost_family.to_string())
+        }
+        _ => return None,
+    };
+    let tone = if clients.harmed_names > 0 { Mark::Failing } else { Mark::Warn };
+    let details = [clients.describe_harmed_names(), clients.describe_lost_families()];
+    let detail = details.into_iter().flatten().collect::<Vec<_>>().join(", ");
+    Some(Figure { name, value, tone, detail })
 }
 
 fn healthy(clients: Option<&ClientsNow>, has_partial_failures: bool) -> Figure {

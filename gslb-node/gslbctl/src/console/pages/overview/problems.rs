@@ -6,8 +6,8 @@ use crate::console::widgets::condition::{Condition, Level};
 use crate::console::widgets::mark::Mark;
 use crate::print::{minute, utc};
 use crate::traffic::describe_override;
-use gslb_api::StatusFinding;
 use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
+use gslb_api::{StatusFinding, percent};
 use gslb_model::{AppId, PoolId, RegionId};
 
 /// Numbers of regions and warnings that are visible until the user expands the list.
@@ -175,6 +175,9 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
         let reason = failed().find(|endpoint| !endpoint.reason.is_empty());
         let reason = reason.map(|endpoint| format!(": {}", endpoint.reason)).unwrap_or_default();
         details.push(format!("{} of {all} endpoints fail{reason}", all - sound));
+    }
+    if let Some(failed) = region.failing_requests {
+        details.push(format!("{} of the requests fail in its worst pool", percent(failed)));
     }
     if unknown > 0 {
         details.push(format!("{unknown} of {all} endpoints have no health check result"));
