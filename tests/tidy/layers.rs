@@ -87,7 +87,6 @@ const NODE: &[Row] = &[
     ),
     ("trial", &["compiling", "config", "context", "dnssec", "geoip"]),
     ("anycast", &["capacity", "config", "context", "probe", "telemetry"]),
-    ("situations", &["capacity", "probe"]),
     ("drills", &["capacity", "context", "incidents", "outcomes", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
@@ -217,6 +216,10 @@ const NODE: &[Row] = &[
             "webhooks",
             "zones",
         ],
+    ),
+    (
+        "situations",
+        &["capacity", "control", "health", "incidents", "outcomes", "probe", "telemetry"],
     ),
     ("join", &["config"]),
     ("demo", &["config", "node"]),

@@ -18,8 +18,8 @@ mod harm_tests;
 pub(crate) mod history;
 mod leaders;
 mod next_step;
-pub(crate) mod relapses;
 pub(crate) mod planned;
+pub(crate) mod relapses;
 #[cfg(test)]
 pub(crate) mod scene;
 pub(crate) mod tracking;
