@@ -1,120 +1,221 @@
-//! A warning or note of `status`, with its subject and the command that it suggests.
+//! A warning or note of `status`. A feature builds it from its parts, and only [`Finding::render`] joins them.
 
+use gslb_api::{FindingSeverity, StatusFinding, WarningCode};
 use gslb_model::{PoolId, RegionId};
 use std::fmt::Display;
 
 /// Returns whether a finding may advise the drain of a pool's region. `outcomes::advice` decides that.
 pub(crate) type MayDrain<'a> = &'a dyn Fn(&PoolId, &RegionId) -> bool;
 
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
-    /// The description. It ends with `command`, if there is one.
-    pub(crate) text: String,
-    pub(crate) command: Option<String>,
-    pub(crate) needs_quorum: bool,
+    pub(crate) code: WarningCode,
+    /// Tells the problems with one code apart, as in `unreachable`. It is part of the ID.
+    pub(crate) topic: &'static str,
+    pub(crate) severity: FindingSeverity,
+    pub(crate) subject: Subject,
+    /// What is wrong and how it affects clients. It starts in lower case, and has no final full stop.
+    pub(crate) problem: String,
+    pub(crate) advice: Option<Advice>,
+}
+
+/// What a finding is about. No two findings have the same code, topic and subject.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Subject {
     /// The names of the nodes that have the problem.
     pub(crate) nodes: Vec<String>,
-    /// The pool and the region whose failure can cause the finding. One `None` matches every pool or region. If both
-    /// are `None`, the finding belongs to no incident.
+    /// The pool and the region whose failure can cause the finding. One `None` matches every pool or region.
     pub(crate) pool: Option<PoolId>,
     pub(crate) region: Option<RegionId>,
-    /// Whether the finding is critical regardless of its code.
-    pub(crate) is_critical: bool,
+    /// Any other object, such as a zone, an endpoint or a webhook.
+    pub(crate) object: Option<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Advice {
+    /// What to do. It starts with a capital letter, has no final punctuation, and leads up to the command.
+    pub(crate) words: String,
+    /// A whole command line.
+    pub(crate) command: Option<String>,
+    pub(crate) needs_quorum: bool,
+}
+
+/// Whether the node that renders a finding can commit changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Quorum {
+    Present,
+    Lost,
 }
 
 impl Finding {
-    /// Returns a finding that ends with a `gslbctl` command which needs a quorum.
-    pub(crate) fn with_change(text: impl Display, arguments: impl Display) -> Self {
-        Self { needs_quorum: true, ..Self::with_command(text, arguments) }
+    /// Returns a warning with the usual severity of its code.
+    pub(crate) fn warning(code: WarningCode, topic: &'static str, problem: impl Display) -> Self {
+        Self {
+            severity: code.severity(),
+            code,
+            topic,
+            subject: Subject::default(),
+            problem: problem.to_string(),
+            advice: None,
+        }
     }
 
-    /// Returns a finding that ends with a `gslbctl` command which also works without a quorum.
-    pub(crate) fn with_command(text: impl Display, arguments: impl Display) -> Self {
-        let command = format!("gslbctl {arguments}");
-        Self { text: format!("{text} {command}"), command: Some(command), ..Self::default() }
+    /// Returns a finding that needs no urgent action, and changes no exit code.
+    pub(crate) fn note(code: WarningCode, topic: &'static str, problem: impl Display) -> Self {
+        Self { severity: FindingSeverity::Note, ..Self::warning(code, topic, problem) }
     }
 
-    pub(crate) fn of_node(node: impl Display, finding: impl Into<Self>) -> Self {
-        Self { nodes: vec![node.to_string()], ..finding.into() }
+    pub(crate) fn critical_if(mut self, is_critical: bool) -> Self {
+        if is_critical {
+            self.severity = FindingSeverity::Critical;
+        }
+        self
     }
 
-    pub(crate) fn about(
-        pool: &PoolId,
-        region: Option<&RegionId>,
-        finding: impl Into<Self>,
-    ) -> Self {
-        Self { pool: Some(pool.clone()), region: region.cloned(), ..finding.into() }
+    /// Adds a node to the subject.
+    pub(crate) fn node(mut self, name: impl Display) -> Self {
+        self.subject.nodes.push(name.to_string());
+        self
     }
 
-    /// Puts `start` in front of the text.
-    pub(crate) fn after(self, start: impl Display) -> Self {
-        Self { text: format!("{start} {}", self.text), ..self }
+    pub(crate) fn nodes(self, names: impl IntoIterator<Item = impl Display>) -> Self {
+        names.into_iter().fold(self, Self::node)
     }
 
-    pub(crate) fn critical_if(self, is_critical: bool) -> Self {
-        Self { is_critical, ..self }
+    pub(crate) fn pool(mut self, pool: &PoolId) -> Self {
+        self.subject.pool = Some(pool.clone());
+        self
     }
 
-    /// Adds that the command has to wait for a quorum, if it needs one.
-    pub(crate) fn without_quorum(self) -> Self {
-        let Some(command) = self.command.as_ref().filter(|_| self.needs_quorum) else {
-            return self;
+    pub(crate) fn region(mut self, region: &RegionId) -> Self {
+        self.subject.region = Some(region.clone());
+        self
+    }
+
+    pub(crate) fn object(mut self, object: impl Display) -> Self {
+        self.subject.object = Some(object.to_string());
+        self
+    }
+
+    /// Sets advice that has no command.
+    pub(crate) fn advice(mut self, words: impl Display) -> Self {
+        self.advice = Some(Advice { words: words.to_string(), command: None, needs_quorum: false });
+        self
+    }
+
+    /// Sets advice with a whole command line that also works without a quorum.
+    pub(crate) fn command(mut self, words: impl Display, command: impl Display) -> Self {
+        let command = Some(command.to_string());
+        self.advice = Some(Advice { words: words.to_string(), command, needs_quorum: false });
+        self
+    }
+
+    /// Sets advice with a whole command line that needs a quorum.
+    pub(crate) fn change(mut self, words: impl Display, command: impl Display) -> Self {
+        let command = Some(command.to_string());
+        self.advice = Some(Advice { words: words.to_string(), command, needs_quorum: true });
+        self
+    }
+
+    pub(crate) fn is_note(&self) -> bool {
+        self.severity == FindingSeverity::Note
+    }
+
+    /// Returns the finding as the API has it, without an incident.
+    pub(crate) fn render(&self, quorum: Quorum) -> StatusFinding {
+        let advice = self.advice.as_ref().map(|advice| advice.words_for(quorum));
+        let command = self.advice.as_ref().and_then(|advice| advice.command.clone());
+        let problem = &self.problem;
+        let text = match (&advice, &command) {
+            (Some(advice), Some(command)) => format!("{problem}. {advice}: {command}"),
+            (Some(advice), None) => format!("{problem}. {advice}"),
+            (None, _) => problem.clone(),
         };
-        let problem =
-            self.text.strip_suffix(command).unwrap_or_default().trim_end_matches([' ', ':']);
-        let problem = problem.strip_suffix(" with").unwrap_or(problem);
-        Self { text: format!("{problem}, once there is a quorum: {command}"), ..self }
+
+        let kind = format!("{}/{}", self.code, self.topic);
+        StatusFinding {
+            id: format!("{kind}{}", self.subject.path()),
+            kind,
+            code: self.code.clone(),
+            severity: self.severity.clone(),
+            text,
+            problem: problem.clone(),
+            advice,
+            nodes: self.subject.nodes.clone(),
+            pool: self.subject.pool.clone(),
+            region: self.subject.region.clone(),
+            command,
+            incident: None,
+        }
+    }
+
+    /// Returns the whole finding in one line, for a reply or the log of a node with a quorum.
+    pub(crate) fn text(&self) -> String {
+        self.render(Quorum::Present).text
     }
 }
 
-impl From<String> for Finding {
-    fn from(text: String) -> Self {
-        Self { text, ..Self::default() }
+impl Subject {
+    /// Returns the last part of a finding's ID.
+    fn path(&self) -> String {
+        let nodes = (!self.nodes.is_empty()).then(|| self.nodes.join(","));
+        let parts = [
+            ("node", nodes),
+            ("pool", self.pool.as_ref().map(PoolId::to_string)),
+            ("region", self.region.as_ref().map(RegionId::to_string)),
+            ("object", self.object.clone()),
+        ];
+
+        let mut path = String::new();
+        for (key, value) in parts {
+            if let Some(value) = value {
+                path += &format!("/{key}={value}");
+            }
+        }
+        path
     }
+}
+
+impl Advice {
+    fn words_for(&self, quorum: Quorum) -> String {
+        if self.needs_quorum && quorum == Quorum::Lost {
+            format!("{}, once there is a quorum", self.words)
+        } else {
+            self.words.clone()
+        }
+    }
+}
+
+/// Returns the texts of some findings, for comparisons in tests.
+#[cfg(test)]
+pub(crate) fn texts(findings: &[Finding]) -> Vec<String> {
+    findings.iter().map(Finding::text).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    impl std::ops::Deref for Finding {
-        type Target = str;
+    #[test]
+    fn only_a_change_waits_for_a_quorum() {
+        let finding = Finding::warning(WarningCode::SuspectChange, "worse", "answers got worse");
+        let undo = finding.clone().change("To go back", "gslbctl undo 0.4");
+        assert_eq!(undo.text(), "answers got worse. To go back: gslbctl undo 0.4");
+        let text = "answers got worse. To go back, once there is a quorum: gslbctl undo 0.4";
+        assert_eq!(undo.render(Quorum::Lost).text, text);
 
-        fn deref(&self) -> &str {
-            &self.text
-        }
-    }
-
-    impl std::borrow::Borrow<str> for Finding {
-        fn borrow(&self) -> &str {
-            &self.text
-        }
-    }
-
-    impl Display for Finding {
-        fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            f.write_str(&self.text)
-        }
-    }
-
-    impl PartialEq<&str> for Finding {
-        fn eq(&self, text: &&str) -> bool {
-            self.text == *text
-        }
-    }
-
-    impl PartialEq<String> for Finding {
-        fn eq(&self, text: &String) -> bool {
-            self.text == *text
-        }
+        let look = finding.command("To see why", "gslbctl health");
+        assert_eq!(look.render(Quorum::Lost), look.render(Quorum::Present));
     }
 
     #[test]
-    fn only_a_change_waits_for_a_quorum() {
-        let undo = Finding::with_change("To go back:", "undo 0.4").without_quorum();
-        assert_eq!(undo, "To go back, once there is a quorum: gslbctl undo 0.4");
-        assert_eq!(undo.command.unwrap(), "gslbctl undo 0.4");
-        let takeover = Finding::with_command("To continue alone:", "cluster take-over --plan");
-        assert_eq!(takeover.clone().without_quorum(), takeover);
+    fn id_follows_the_subject_and_not_the_text() {
+        let id = |node: &str, problem: &str| {
+            let finding = Finding::warning(WarningCode::Node, "unreachable", problem).node(node);
+            finding.render(Quorum::Present).id
+        };
+        assert_eq!(id("fra-1", "for 5 s"), "node/unreachable/node=fra-1");
+        assert_eq!(id("fra-1", "for 5 s"), id("fra-1", "for 2 minutes"));
+        assert_ne!(id("fra-1", "for 5 s"), id("fra-2", "for 5 s"));
     }
 }

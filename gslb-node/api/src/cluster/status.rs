@@ -5,7 +5,7 @@ use crate::{
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
     NodeReport, OldMeaning, OverrideLine, ReadLabel, RevisionText, RollbackLine, StayingNames,
 };
-use gslb_model::AppId;
+use gslb_model::{AppId, PoolId, RegionId};
 use gslb_state::{Generation, Revision};
 use serde::{Deserialize, Serialize};
 
@@ -110,14 +110,33 @@ pub struct StatusReply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StatusFinding {
-    /// The subject of the finding.
+    /// An ID that stays the same for as long as the problem lasts, although its text changes. A node of version 0.8
+    /// leaves it empty, like `kind` and `problem`.
+    #[serde(default)]
+    pub id: String,
+    /// The code and the kind of problem, such as `node/unreachable`. Findings of one kind differ only in their subject.
+    #[serde(default)]
+    pub kind: String,
+    /// The area of the finding.
     pub code: WarningCode,
     /// The effect on `status --check`: none for `note`, at least 1 for `warning`, and 2 for `critical`.
     pub severity: FindingSeverity,
-    /// The description, for people.
+    /// The problem, the advice and the command in one line, for people.
     pub text: String,
+    /// What is wrong, for people.
+    #[serde(default)]
+    pub problem: String,
+    /// What to do, for people. It leads up to the command, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<String>,
     /// The names of the nodes that have the problem.
     pub nodes: Vec<String>,
+    /// The pool that has the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool: Option<PoolId>,
+    /// The region that has the problem.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<RegionId>,
     /// The suggested command line, with which `text` ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub command: Option<String>,
@@ -127,10 +146,9 @@ pub struct StatusFinding {
 }
 
 impl StatusFinding {
-    /// Returns the text without its command.
-    pub fn problem(&self) -> &str {
-        let rest = self.command.as_ref().and_then(|it| self.text.strip_suffix(it));
-        rest.map_or(&self.text, |it| it.trim_end_matches([' ', ':']))
+    /// Returns whether the finding has its parts. A node of version 0.8 sends only the text, which is shown as it is.
+    pub fn has_parts(&self) -> bool {
+        !self.id.is_empty()
     }
 }
 
