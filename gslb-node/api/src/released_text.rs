@@ -3,9 +3,10 @@
 //! Clients interpret the wording of a node's messages here and nowhere else. Nodes build those messages from the
 //! constants below, which must not change.
 
-use crate::{ExplainedEndpoint, NodeReport};
+use crate::ExplainedEndpoint;
 
-/// The text that follows the name of an expired certificate or secondary zone in a warning.
+/// The text that follows the name of an expired certificate or secondary zone in a warning. `gslbctl doctor`
+/// of version 0.8 searches for it.
 pub const HAS_EXPIRED: &str = "has expired";
 
 /// The prefix of the status summary of a cluster without warnings.
@@ -13,16 +14,6 @@ pub const ALL_WELL: &str = "All well: ";
 
 /// The prefix of an endpoint's state text if the endpoint fails its health checks but is still included in answers.
 pub const FAILING: &str = "failing";
-
-/// Returns whether a warning reports that a certificate or secondary zone has expired.
-pub fn reports_expiry(warning: &str) -> bool {
-    warning.contains(&format!(" {HAS_EXPIRED}"))
-}
-
-/// Returns whether a warning repeats the disk space from a node's report. Its code is the same as for other problems.
-pub fn reports_disk_space(warning: &str, report: &NodeReport) -> bool {
-    warning.ends_with(&report.space.to_string())
-}
 
 /// Returns a status summary without its leading [`ALL_WELL`].
 pub fn without_all_well(summary: &str) -> &str {
@@ -40,8 +31,6 @@ mod tests {
 
     #[test]
     fn reads_released_status_texts() {
-        assert!(reports_expiry("secondary zone a.example. has expired"));
-        assert!(!reports_expiry("secondary zone a.example. has not been transferred yet"));
         assert_eq!(without_all_well("All well: 1 zone served."), "1 zone served.");
         assert_eq!(without_all_well("fra is down"), "fra is down");
     }

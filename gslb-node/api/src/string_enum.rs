@@ -154,6 +154,11 @@ mod tests {
         );
         assert_released(crate::Uplink::KNOWN, "up, down, unknown");
         assert_released(crate::FindingSeverity::KNOWN, "note, warning, critical");
+        assert_released(crate::CheckState::KNOWN, "ok, warning, critical, unknown");
+        assert_released(
+            crate::RegionLevel::KNOWN,
+            "failing, unknown, down, partial, overloaded, nearly_full, manual, degraded, up, unused",
+        );
         assert_released(
             WarningCode::KNOWN,
             "emergency, emergency_dropped, node, unconfirmed_loss, all_down, fence_down, servfail, \

@@ -12,5 +12,7 @@ pub(crate) fn status(changed: &Value) -> StatusReply {
         "warnings": [], "codes": [], "findings": [],
     });
     status.as_object_mut().unwrap().extend(changed.as_object().unwrap().clone());
-    serde_json::from_value(status).unwrap()
+    let mut status: StatusReply = serde_json::from_value(status).unwrap();
+    status.judge();
+    status
 }

@@ -199,7 +199,7 @@ fn three_regions_are_shown_correctly_without_a_quorum() {
     for node in ["n1", "n2"] {
         scene.cluster.operator.retry(&format!("node drain {node} --reason CHG-9"), &[]);
     }
-    scene.browser.wait_for("#warnings", "each of 2 nodes (n1, n2) is drained");
+    scene.browser.wait_for("#warnings", "2 similar warnings for n1, n2");
     assert_eq!(scene.browser.text("#warnings").matches("is drained").count(), 1);
     scene.open("/nodes");
     wait_for_texts(&scene.browser, "#nodes td:nth-of-type(1)", &["follower", "follower", "leader"]);

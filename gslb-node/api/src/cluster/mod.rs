@@ -16,6 +16,7 @@ mod sso;
 mod status;
 mod takeover;
 mod upgrade;
+mod verdict;
 mod xdp;
 
 pub use access::*;
@@ -31,4 +32,5 @@ pub use sso::*;
 pub use status::*;
 pub use takeover::*;
 pub use upgrade::*;
+pub use verdict::*;
 pub use xdp::*;

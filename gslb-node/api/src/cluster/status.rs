@@ -3,7 +3,8 @@
 use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
-    NodeReport, OldMeaning, OverrideLine, ReadLabel, RevisionText, RollbackLine, StayingNames,
+    NodeReport, OldMeaning, OverrideLine, ReadLabel, RegionLevel, RevisionText, RollbackLine,
+    StatusVerdict, StayingNames,
 };
 use gslb_model::{AppId, PoolId, RegionId};
 use gslb_state::{Generation, Revision};
@@ -28,6 +29,9 @@ pub struct StatusParams {
 pub struct StatusReply {
     /// A one-sentence summary, which states either that all is well or how clients are affected.
     pub summary: String,
+    /// The state of `status --check`, and whether the queried node has a quorum. A node of version 0.8 omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<StatusVerdict>,
     /// The app to which the status is limited. Absent for the whole cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
@@ -255,6 +259,11 @@ pub struct RegionStatus {
     /// The state without the few pools that fail or are drained on their own. Absent if it equals `state`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site_state: Option<HealthState>,
+    /// The condition of the region, which also considers its load and the actions of operators. From worst to best:
+    /// `failing`, `unknown`, `down`, `partial`, `overloaded`, `nearly_full`, `manual`, `degraded`, `up` or `unused`. A
+    /// node of version 0.8 omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub level: Option<RegionLevel>,
     /// The region's effective weight in pools that have no pool-specific weight.
     pub weight: u16,
     /// The weight declared in the traffic file.
@@ -288,6 +297,9 @@ pub struct RegionStatus {
     /// The present percentage of the requests that fail in the region's worst pool. Absent unless it is over 5 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_requests: Option<f64>,
+    /// The typical time in which the region's endpoints answer their health checks, in ms. Absent if it is unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub response_ms: Option<u64>,
 }
 
 impl RegionStatus {

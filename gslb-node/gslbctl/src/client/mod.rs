@@ -4,8 +4,8 @@
 mod own_clock;
 mod race;
 mod requests;
+mod status;
 
-pub(crate) use own_clock::judge_signatures;
 pub(crate) use requests::LARGE_CHANGE_TIMEOUT;
 
 use crate::busy::{RetryBudget, retry_after};

@@ -1,18 +1,12 @@
 //! The client's methods, one for each form of operation. The declaration of an operation determines the HTTP method,
 //! the path, and the types of the request and the reply.
 
-use super::{
-    Client, Payload, REQUEST_TIMEOUT, STATUS_TIMEOUT, connect_error, json, judge_signatures,
-    root_cause,
-};
+use super::{Client, Payload, REQUEST_TIMEOUT, connect_error, json, root_cause};
 use crate::{ConnectError, CtlError, Result};
 use gslb_api::operations::{
-    Binary, GetIdentity, GetStatus, MakeChange, Operation, PlanChange, RemoveNode, Target,
-    TrafficText,
+    Binary, GetIdentity, MakeChange, Operation, PlanChange, RemoveNode, Target, TrafficText,
 };
-use gslb_api::{
-    Applied, ChangeRequest, ConfigApplied, ConfigParams, PlanReply, StatusParams, StatusReply,
-};
+use gslb_api::{Applied, ChangeRequest, ConfigApplied, ConfigParams, PlanReply};
 use gslb_model::limits::TIMEOUT_MS_MAX;
 use jiff::fmt::rfc2822::DateTimeParser;
 use serde::Serialize;
@@ -179,12 +173,6 @@ impl Client {
     pub(crate) async fn plan(&self, change: &ChangeRequest) -> Result<PlanReply> {
         self.prefer_quorum(change).await;
         self.submit_within(PlanChange, change, change_timeout(change)).await
-    }
-
-    /// Fetches the cluster status, skipping nodes that respond slowly.
-    pub(crate) async fn status(&self) -> Result<StatusReply> {
-        let params = StatusParams::default();
-        self.call_within(GetStatus, &params, STATUS_TIMEOUT).await.map(judge_signatures)
     }
 
     /// Returns a node's clock in whole seconds since the Unix epoch, or `None` if the response has no valid `Date`

@@ -7,7 +7,6 @@ use crate::CtlError;
 use crate::client::Client;
 use crate::config::rollback::time_left;
 use crate::print::utc;
-use crate::show::status_check::has_quorum;
 use askama::Template;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{FromRequestParts, Query};
@@ -33,7 +32,7 @@ pub(super) struct Frame<'s> {
 
 impl Frame<'_> {
     pub(super) fn has_quorum(&self) -> bool {
-        has_quorum(self.status)
+        self.status.has_quorum()
     }
 
     /// Returns the warnings about the other sides of a split cluster.

@@ -1,10 +1,10 @@
 //! The zones, keys and status of the cluster, fetched once for checking all zones.
 
-use crate::client::{Client, judge_signatures};
+use crate::client::Client;
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
-use gslb_api::operations::{GetDnssec, GetStatus, ListRecords, ListZones};
-use gslb_api::{DnssecReply, RecordLine, StatusReply, ZoneKeyLine, ZoneLine};
+use gslb_api::operations::{GetDnssec, ListRecords, ListZones};
+use gslb_api::{DnssecReply, RecordLine, StatusParams, StatusReply, ZoneKeyLine, ZoneLine};
 use gslb_model::Zone;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
@@ -28,7 +28,7 @@ impl Served {
             true => Some(client.get(ListZones).await?.zones),
             false => None,
         };
-        let status = judge_signatures(client.get(GetStatus).await?);
+        let status = client.status_with(&StatusParams::default()).await?;
         Ok(Self { config, status, signed: client.get(GetDnssec).await?, listed })
     }
 
@@ -39,6 +39,12 @@ impl Served {
             .iter()
             .filter(|line| !line.primary.as_ref().is_some_and(|primary| primary.is_catalog));
         zones.filter_map(|line| line.zone.parse().ok()).collect()
+    }
+
+    /// Returns whether a secondary zone was transferred once, and has expired since.
+    pub(crate) fn has_expired_zone(&self) -> bool {
+        let mut primaries = self.listed.iter().flatten().filter_map(|line| line.primary.as_ref());
+        primaries.any(|primary| primary.serial.is_none() && primary.transferred_ms.is_some())
     }
 
     /// Returns the addresses that the zones contain for their name servers.

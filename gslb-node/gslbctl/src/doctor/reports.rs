@@ -5,8 +5,8 @@ use crate::delegation::{Check, Findings, Level, Served};
 use crate::print::{now_ms, plural, utc};
 use crate::show::status_check::{CheckResult, Severity};
 use gslb_api::{
-    Expiry, ExpiryKind, MemberKind, Miss, NodeReport, SpaceLevel, StatusReply, WarningCode,
-    released_text,
+    Expiry, ExpiryKind, FindingSeverity, MemberKind, Miss, NodeReport, SpaceLevel, StatusFinding,
+    StatusReply, WarningCode,
 };
 use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
@@ -17,6 +17,8 @@ const DAY_S: i64 = 86_400;
 const EXPIRY_WARNING_S: i64 = 30 * DAY_S;
 /// The age at which a GeoIP database counts as no longer updated. Vendors publish at least monthly.
 const GEOIP_STALE_DAYS: u64 = 90;
+/// The kinds of the status warnings about disk space.
+const DISK_SPACE_KINDS: [&str; 2] = ["node/disk_space", "observer/disk_space"];
 
 pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let status = &served.status;
@@ -57,27 +59,44 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     for note in status.findings.iter().filter(|finding| is_setup(&finding.code)) {
         findings.check("cluster").add(Level::Warn, &note.text, "");
     }
-    let codes = status.codes.iter().map(Some).chain(std::iter::repeat(None));
-    for (warning, code) in status.warnings.iter().zip(codes) {
-        let check_name = match code {
-            Some(WarningCode::Certificate) => "certificate",
-            Some(
-                WarningCode::PlacesMissing | WarningCode::PlacesRefused | WarningCode::PlacesDiffer,
-            ) => "place data",
-            Some(WarningCode::ParentDs) => "delegation",
-            _ if reports
-                .iter()
-                .any(|report| released_text::reports_disk_space(warning, report)) =>
-            {
-                continue;
+    add_warnings(served, &reports, findings);
+}
+
+/// Adds the warnings of `gslbctl status`, each to the check that it concerns.
+fn add_warnings(served: &Served, reports: &[&NodeReport], findings: &mut Findings) {
+    for warning in &served.status.findings {
+        if warning.severity == FindingSeverity::Note || repeats_disk_check(warning, reports) {
+            continue;
+        }
+        let check_name = match warning.code {
+            WarningCode::Certificate => "certificate",
+            WarningCode::PlacesMissing | WarningCode::PlacesRefused | WarningCode::PlacesDiffer => {
+                "place data"
             }
+            WarningCode::ParentDs => "delegation",
             _ => "cluster",
         };
-        let is_fault =
-            released_text::reports_expiry(warning) || code == Some(&WarningCode::ClusterSplit);
+        let is_fault = match warning.code {
+            WarningCode::ClusterSplit => true,
+            WarningCode::Certificate => has_expired_certificate(&served.status),
+            WarningCode::SecondaryZone => served.has_expired_zone(),
+            _ => false,
+        };
         let level = if is_fault { Level::Fault } else { Level::Warn };
-        findings.check(check_name).add(level, warning, "");
+        findings.check(check_name).add(level, &warning.text, "");
     }
+}
+
+/// Returns whether a warning is about disk space that [`check_disks`] reports.
+fn repeats_disk_check(warning: &StatusFinding, reports: &[&NodeReport]) -> bool {
+    DISK_SPACE_KINDS.contains(&warning.kind.as_str())
+        && reports.iter().any(|report| warning.nodes.contains(&report.name))
+}
+
+/// Returns whether a certificate that the nodes need has expired.
+fn has_expired_certificate(status: &StatusReply) -> bool {
+    let needed = [ExpiryKind::Ca, ExpiryKind::Issuer, ExpiryKind::Node, ExpiryKind::Dns];
+    status.expiries.iter().any(|expiry| expiry.left_s <= 0 && needed.contains(&expiry.kind))
 }
 
 /// Checks the Raft connections between members. Uses the members' reports, because these connections cannot be tested

@@ -7,10 +7,10 @@ use crate::read::Read;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::StatusParams;
-use gslb_api::operations::{GetStatus, ListAudit, ListEvents, ListTransitions};
+use gslb_api::operations::{ListAudit, ListEvents, ListTransitions};
 use gslb_api::{
-    AuditLine, AuditParams, EventsReply, HealthState, PastEventKind, PeriodParams, ReadParams,
-    StatusReply, TurnLine,
+    AuditLine, AuditParams, EventsReply, FindingSeverity, HealthState, PastEventKind, PeriodParams,
+    ReadParams, StatusFinding, StatusReply, TurnLine,
 };
 use gslb_model::AppId;
 use serde::Serialize;
@@ -96,8 +96,7 @@ pub(crate) fn change(record: &AuditLine) -> String {
 pub(crate) struct Observation {
     /// The recent health transitions and changes.
     pub(crate) events: BTreeSet<Event>,
-    /// The active warnings, keyed by their text. The key omits numbers and times, because they change while a warning
-    /// is active.
+    /// The active warnings, by the keys of [`finding_keys`].
     warnings: BTreeMap<String, Event>,
     pub(crate) status: StatusReply,
 }
@@ -200,7 +199,7 @@ pub(crate) async fn observe(
     let (transitions, audit, status) = tokio::join!(
         client.call_within(ListTransitions, read, timeout),
         client.call_within(ListAudit, &newest, timeout),
-        client.call_within(GetStatus, &of_app, timeout),
+        client.status_within(&of_app, timeout),
     );
     let transitions = transitions?.turns.into_iter().map(|transition| Event {
         at_ms: transition.at_ms,
@@ -219,21 +218,45 @@ pub(crate) async fn observe(
         detail: format_timestamps(&record.reason),
     });
     let status = status?;
-    let warning = |text: &String| {
-        let (kind, detail) = (Kind::Warning, String::new());
-        (stable_text(text), Event { at_ms: status.now_ms, kind, what: text.clone(), detail })
-    };
-    let warnings: BTreeMap<_, _> = status.warnings.iter().map(warning).collect();
+    let warnings = active_warnings(&status);
     Ok(Observation { events: transitions.chain(changes).collect(), warnings, status })
 }
 
-/// Returns the text of a warning without numbers and time units. The result stays the same while the warning is active,
-/// so it identifies the warning.
-pub(crate) fn stable_text(warning: &str) -> String {
-    const TIMES: [&str; 10] =
-        ["s", "second", "seconds", "minute", "minutes", "hour", "hours", "day", "days", "ago"];
-    let stays = |word: &&str| !word.contains(|c: char| c.is_ascii_digit()) && !TIMES.contains(word);
-    warning.split(' ').filter(stays).collect::<Vec<_>>().join(" ")
+fn active_warnings(status: &StatusReply) -> BTreeMap<String, Event> {
+    let mut warnings = BTreeMap::new();
+    for (finding, key) in status.findings.iter().zip(finding_keys(&status.findings)) {
+        if finding.severity == FindingSeverity::Note {
+            continue;
+        }
+        let event = Event {
+            at_ms: status.now_ms,
+            kind: Kind::Warning,
+            what: finding.text.clone(),
+            detail: String::new(),
+        };
+        warnings.insert(key, event);
+    }
+    warnings
+}
+
+/// Returns a unique key for each finding, which stays the same while the finding's text changes.
+///
+/// A node of version 0.8 sends no IDs. Its findings are numbered among those whose other fields are equal.
+pub(crate) fn finding_keys(findings: &[StatusFinding]) -> Vec<String> {
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let mut keys = Vec::new();
+    for finding in findings {
+        let identity = if finding.has_parts() {
+            finding.id.clone()
+        } else {
+            let StatusFinding { code, nodes, command, incident, .. } = finding;
+            format!("{code}/{nodes:?}/{command:?}/{incident:?}")
+        };
+        let count = counts.entry(identity.clone()).or_default();
+        *count += 1;
+        keys.push(format!("{identity}/{count}"));
+    }
+    keys
 }
 
 fn print_stored(reply: &EventsReply, output: Output) -> Result<()> {
@@ -284,11 +307,27 @@ fn print_line(tone: Tone, time: &str, what: &str, detail: &str, output: Output) 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_replies;
+    use serde_json::{Value, json};
+
+    fn keys(findings: &[Value]) -> Vec<String> {
+        let status = test_replies::status(&json!({ "findings": findings }));
+        active_warnings(&status).into_keys().collect()
+    }
+
+    fn finding(id: &str, text: &str) -> Value {
+        json!({ "id": id, "code": "node", "severity": "warning", "text": text, "nodes": [] })
+    }
 
     #[test]
-    fn warning_identity_ignores_its_age() {
-        let at = |time: &str| stable_text(&format!("region fra failed over {time} ago"));
-        assert_eq!(at("59 s"), at("2 minutes"));
-        assert_ne!(stable_text("region fra is down"), stable_text("region iad is down"));
+    fn warning_is_identified_by_its_id() {
+        assert_eq!(keys(&[finding("n1", "for 59 s")]), keys(&[finding("n1", "for a minute")]));
+        assert_ne!(keys(&[finding("n1", "n1 is slow")]), keys(&[finding("n2", "n2 is slow")]));
+    }
+
+    #[test]
+    fn warnings_of_an_old_node_are_neither_repeated_nor_lost() {
+        assert_eq!(keys(&[finding("", "for 59 s")]), keys(&[finding("", "for a minute")]));
+        assert_eq!(keys(&[finding("", "one problem"), finding("", "another")]).len(), 2);
     }
 }

@@ -3,15 +3,8 @@
 
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result};
-use gslb_api::{
-    ClientsState, FindingSeverity, HealthState, MemberKind, NodeReport, SIGNATURES_LOW_S,
-    StatusReply, released_text,
-};
+use gslb_api::{CheckState, StatusReply, released_text};
 use serde::Serialize;
-
-/// The quorum counts as lost after this long without contact, in ms. With any setting of the Raft timers, a leader
-/// hears from its quorum several times within this period.
-const QUORUM_AGE_MS_MAX: u64 = 8_000;
 
 /// The state that the plugin reports. The discriminants are the exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -21,6 +14,17 @@ pub(crate) enum Severity {
     Warning = 1,
     Critical = 2,
     Unknown = 3,
+}
+
+impl Severity {
+    fn of(reply: &StatusReply) -> Self {
+        match reply.verdict.as_ref().map(|verdict| &verdict.state) {
+            Some(CheckState::Ok) => Self::Ok,
+            Some(CheckState::Warning) => Self::Warning,
+            Some(CheckState::Critical) => Self::Critical,
+            Some(CheckState::Unknown | CheckState::Other(_)) | None => Self::Unknown,
+        }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -37,7 +41,8 @@ pub(crate) struct CheckResult {
 
 impl CheckResult {
     pub(crate) fn from_status(reply: &StatusReply) -> Self {
-        let (state, mut summary) = (severity(reply), reply.summary.clone());
+        let state = Severity::of(reply);
+        let mut summary = reply.summary.clone();
         if !reply.down.is_empty() {
             // Add the number of down endpoints to the summary. `gslbctl status` does not warn about a down endpoint as
             // long as other endpoints in its region take over.
@@ -81,74 +86,11 @@ impl CheckResult {
     }
 }
 
-/// Returns whether the queried node has recently had contact with a quorum.
-pub(crate) fn has_quorum(reply: &StatusReply) -> bool {
-    let responder = reply.nodes.iter().find(|node| node.node.id == reply.asked);
-    let feed = responder.and_then(|node| node.report.as_ref()?.feed.as_ref());
-    (feed.is_some() || reply.leader.is_some())
-        && reply.read.age_ms.is_none_or(|ms| ms <= QUORUM_AGE_MS_MAX)
-}
-
-/// Determines the severity. The critical conditions match the critical Prometheus alerts.
-fn severity(reply: &StatusReply) -> Severity {
-    let responder = reply.nodes.iter().find(|node| node.node.id == reply.asked);
-    let feed = responder.and_then(|node| node.report.as_ref()?.feed.as_ref());
-    let clients = reply.clients.as_ref().map(|clients| clients.state);
-    if clients == Some(ClientsState::Unknown) || feed.is_some_and(|feed| feed.upstream.is_none()) {
-        return Severity::Unknown;
-    }
-    if reply.app.is_some() {
-        return app_severity(reply);
-    }
-    let mut reports = reply.nodes.iter().filter_map(|node| node.report.as_ref());
-    let has_region = |state| reply.regions.iter().any(|region| region.state == state);
-    let is_critical = !has_quorum(reply)
-        || clients == Some(ClientsState::Failing)
-        || reply.nodes.iter().any(|node| !node.heard && node.node.member == MemberKind::Voter)
-        || !reply.texts(&FindingSeverity::Critical).is_empty()
-        || reports.any(is_in_trouble);
-    if is_critical {
-        Severity::Critical
-    } else if reply.warnings.is_empty()
-        && reply.down.is_empty()
-        // An observer does not warn about unreachable members, so check reachability here.
-        && reply.nodes.iter().all(|node| node.heard)
-        && !has_region(HealthState::Unknown)
-    {
-        Severity::Ok
-    } else {
-        Severity::Warning
-    }
-}
-
-/// Determines the severity for one app. Without a quorum, the node's view of the app may be outdated.
-fn app_severity(reply: &StatusReply) -> Severity {
-    let is_unknown = |region: &gslb_api::RegionStatus| region.state == HealthState::Unknown;
-    if reply.has_failing_clients() || !reply.texts(&FindingSeverity::Critical).is_empty() {
-        Severity::Critical
-    } else if !has_quorum(reply) {
-        Severity::Unknown
-    } else if reply.warnings.is_empty()
-        && reply.down.is_empty()
-        && !reply.regions.iter().any(is_unknown)
-    {
-        Severity::Ok
-    } else {
-        Severity::Warning
-    }
-}
-
-fn is_in_trouble(report: &NodeReport) -> bool {
-    report.halted.is_some()
-        || report.zones_without_key.is_some_and(|zones| zones > 0)
-        || report.signing.as_ref().is_some_and(|signing| signing.ends_in_s < SIGNATURES_LOW_S)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::test_replies;
-    use gslb_api::WarningCode;
+    use gslb_api::{NodeReport, SIGNATURES_LOW_S, WarningCode};
     use serde_json::{Value, json};
 
     fn verdict(changed: &Value) -> CheckResult {
@@ -220,6 +162,16 @@ mod tests {
                 (reply["warnings"], reply["codes"]) = (json!(["x"]), json!([code]));
             }
             assert_eq!(verdict(&reply).state, state, "{reply}");
+        }
+    }
+
+    #[test]
+    fn verdict_of_the_node_decides_the_state() {
+        for (sent, state) in [("critical", Severity::Critical), ("future", Severity::Unknown)] {
+            let mut reply = test_replies::status(&json!({}));
+            let verdict = json!({ "state": sent, "has_quorum": true });
+            reply.verdict = serde_json::from_value(verdict).unwrap();
+            assert_eq!(CheckResult::from_status(&reply).state, state);
         }
     }
 

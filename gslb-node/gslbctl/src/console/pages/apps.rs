@@ -15,7 +15,7 @@ use askama::Template;
 use axum::extract::{Path, Query};
 use futures::future::join_all;
 use gslb_api::operations::{
-    CompareRevisions, GetHealth, GetStatus, ListApps, ListHistory, ListNames, ListSettings,
+    CompareRevisions, GetHealth, ListApps, ListHistory, ListNames, ListSettings,
 };
 use gslb_api::{
     AppLine, AppliedLine, EndpointHealth, HealthReply, HealthState, HistoryDiffParams,
@@ -99,7 +99,7 @@ pub(in crate::console) async fn app(
     let history = HistoryParams { app: Some(id.clone()), ..HistoryParams::default() };
     let (status, own, reply, health, settings, history, last_hour, timeline) = tokio::join!(
         visit.status(),
-        client.get_with(GetStatus, &status),
+        client.status_with(&status),
         client.get_with(ListNames, &names),
         client.get_with(GetHealth, &health),
         client.get_with(ListSettings, &settings),

@@ -7,7 +7,6 @@ use crate::console::filter::Filter;
 use crate::console::frame::{Failure, Frame, Page, Visit, render};
 use crate::console::widgets::load::Loads;
 use crate::console::widgets::mark::Mark;
-use crate::show::status_check::has_quorum;
 use askama::Template;
 use axum::Form;
 use axum::extract::Query;
@@ -51,7 +50,7 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
             // If a preview succeeds but reports a refusal, the cause is a missing quorum or region capacity. An admin
             // may override the latter.
             let refused = plan.refused.clone();
-            (Some(plan), refused, has_quorum(&status) || form.is_emergency())
+            (Some(plan), refused, status.has_quorum() || form.is_emergency())
         }
         Err(error) => match error.body() {
             body if body.code == ErrorCode::Unreachable => return Err(error.into()),
@@ -74,7 +73,7 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
         notes,
         refused,
         can_override: is_for_safety && visit.console.who.grant.has_role(Role::Admin),
-        offers_emergency: form.is_emergency() || (form.allows_emergency() && !has_quorum(&status)),
+        offers_emergency: form.is_emergency() || (form.allows_emergency() && !status.has_quorum()),
         plan,
         form,
     })

@@ -5,7 +5,6 @@ use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
 use crate::print::{self, span, utc};
-use crate::show::status_check::has_quorum;
 use crate::show::status_tables;
 use askama::Template;
 use gslb_api::operations::GetAnycast;
@@ -49,7 +48,7 @@ pub(in crate::console) async fn nodes(visit: Visit) -> Page {
     // The nodes are worth showing even if the request for the anycast sites fails.
     let (status, mut sites) = (status?, anycast.map(|reply| reply.sites).unwrap_or_default());
     let reachable = status.serving_nodes().filter(|node| node.heard).count();
-    let quorum = if has_quorum(&status) { "" } else { ", and there is no quorum" };
+    let quorum = if status.has_quorum() { "" } else { ", and there is no quorum" };
     let rows = status.nodes.iter().map(|node| row(node, &status));
     sites.retain(|site| {
         filter.matches([&site.site]) || filter.matches(site.nodes.iter().map(routers))
@@ -98,7 +97,7 @@ fn role(node: &NodeStatus, status: &StatusReply) -> String {
         _ if node.node.member == MemberKind::Lost => return MemberKind::Lost.to_string(),
         None => "unknown".to_owned(),
         Some(role) if !node.heard => format!("was {role}"),
-        Some(NodeRole::Leader) if node.node.id == status.asked && !has_quorum(status) => {
+        Some(NodeRole::Leader) if node.node.id == status.asked && !status.has_quorum() => {
             "was leader".to_owned()
         }
         Some(role) => status_tables::role(node, role).to_owned(),
@@ -148,7 +147,7 @@ fn row(node: &NodeStatus, status: &StatusReply) -> Row {
         is_short,
         clock: match clock_offset {
             Some(seconds) => format!("{seconds:+} s"),
-            None if node.heard && has_quorum(status) => "in step".to_owned(),
+            None if node.heard && status.has_quorum() => "in step".to_owned(),
             None => "unknown".to_owned(),
         },
         certificate: expires_s

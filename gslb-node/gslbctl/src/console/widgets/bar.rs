@@ -1,5 +1,7 @@
 //! The utilization bar of a region, with a vertical line at the region's capacity.
 
+use gslb_api::NEARLY_FULL_PERCENT;
+
 /// The full width of the bar, as a multiple of the capacity.
 const FULL_SCALE: f64 = 1.2;
 
@@ -10,7 +12,7 @@ pub(in crate::console) fn width(used_percent: f64) -> String {
 
 /// Returns whether a region's utilization is high enough to need attention.
 pub(super) fn is_nearly_full(used_percent: f64) -> bool {
-    used_percent >= 80.0
+    used_percent >= NEARLY_FULL_PERCENT
 }
 
 /// Returns the colour class for a utilization. `used_percent` is `None` if the region declares no capacity.

@@ -1,10 +1,11 @@
 //! The headline: one short sentence with the worst cause and its effect on clients.
 
-use crate::console::widgets::condition::{Condition, Level};
+use crate::console::widgets::condition::{Condition, level_words};
 use crate::console::widgets::mark::Mark;
 use crate::print::plural;
-use crate::show::status_check::has_quorum;
-use gslb_api::{ClientsState, HealthState, IncidentCause, StatusReply, WarningCode, percent};
+use gslb_api::{
+    ClientsState, HealthState, IncidentCause, RegionLevel, StatusReply, WarningCode, percent,
+};
 
 pub(super) struct Headline {
     pub(super) mark: Mark,
@@ -29,7 +30,7 @@ impl Headline {
         }
         let (regions, harm) = (Self::worst_regions(status), harm(status));
         let mark = if harm.is_some() { Mark::Failing } else { Mark::Down };
-        if has(WarningCode::ClusterSplit) || !has_quorum(status) {
+        if has(WarningCode::ClusterSplit) || !status.has_quorum() {
             let cause =
                 if has(WarningCode::ClusterSplit) { "The cluster is split" } else { "No quorum" };
             let effect = harm.or(regions.map(|regions| regions.cause));
@@ -84,11 +85,11 @@ impl Headline {
     /// Describes the regions in the worst condition. Returns `None` if no region has a problem.
     fn worst_regions(status: &StatusReply) -> Option<Self> {
         let conditions = || status.regions.iter().map(Condition::of).filter(Condition::is_problem);
-        let worst = conditions().min_by_key(|condition| condition.level)?;
+        let worst = conditions().min_by_key(|condition| condition.level.rank())?;
         let cause = match conditions().filter(|other| other.level == worst.level).count() {
-            1 if worst.level == Level::Failing => format!("{} is failing", worst.region.id),
+            1 if worst.level == RegionLevel::Failing => format!("{} is failing", worst.region.id),
             1 => format!("{} is {}", worst.region.id, worst.words()),
-            count => format!("{count} regions are {}", worst.level.word()),
+            count => format!("{count} regions are {}", level_words(&worst.level)),
         };
         Some(Self { mark: worst.mark(), cause, effect: lesser_effect(status) })
     }

@@ -20,7 +20,7 @@ use crate::console::widgets::map::{self, Flow, Position};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::operations::{GetStatus, GetTraffic};
+use gslb_api::operations::GetTraffic;
 use gslb_api::{EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply};
 use headline::Headline;
 use key_figures::Figure;
@@ -75,7 +75,7 @@ pub(in crate::console) struct Params {
 async fn app_status(visit: &Visit) -> Option<StatusReply> {
     let params =
         StatusParams { app: Some(visit.filter.text().parse().ok()?), ..StatusParams::default() };
-    visit.client().get_with(GetStatus, &params).await.ok()
+    visit.client().status_with(&params).await.ok()
 }
 
 /// Returns the status of the app that the filter names, and the last hour of that app or else of the cluster.

@@ -2,12 +2,12 @@
 
 use super::warnings::{self, Warning};
 use crate::console::filter::Filter;
-use crate::console::widgets::condition::{Condition, Level};
+use crate::console::widgets::condition::Condition;
 use crate::console::widgets::mark::Mark;
 use crate::print::{minute, utc};
 use crate::traffic::describe_override;
 use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
-use gslb_api::{StatusFinding, percent};
+use gslb_api::{RegionLevel, StatusFinding, percent};
 use gslb_model::{AppId, PoolId, RegionId};
 
 /// Numbers of regions and warnings that are visible until the user expands the list.
@@ -53,8 +53,13 @@ impl<'s> IncidentProblem<'s> {
     fn new(line: &'s IncidentLine, status: &StatusReply, regions: &mut Vec<Condition<'s>>) -> Self {
         let is_explained = |it: &mut Condition<'_>| {
             let region = it.region;
-            matches!(it.level, Level::Failing | Level::Down | Level::Partial | Level::Degraded)
-                && line.regions.iter().any(|id| id.as_str() == region.id)
+            matches!(
+                it.level,
+                RegionLevel::Failing
+                    | RegionLevel::Down
+                    | RegionLevel::Partial
+                    | RegionLevel::Degraded
+            ) && line.regions.iter().any(|id| id.as_str() == region.id)
                 && region.overridden.is_none()
         };
         let regions = regions.extract_if(.., is_explained).map(|it| describe(it, status)).collect();
@@ -138,7 +143,7 @@ impl<'s> Problems<'s> {
         regions.retain(|condition| condition.matches(filter));
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
-        regions.sort_by_key(|condition| condition.level);
+        regions.sort_by_key(|condition| condition.level.rank());
         let hidden_nodes = nodes.take_if(|nodes| !nodes.matches(filter)).iter().count();
         let filtered_out = total + hidden_nodes - incidents.len() - regions.len() - warnings.len();
         let regions = regions.into_iter().map(|condition| describe(condition, status)).collect();
@@ -183,7 +188,7 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
         details.push(format!("{unknown} of {all} endpoints have no health check result"));
     }
     if let Some(used) = region.used_percent
-        && matches!(condition.level, Level::Overloaded | Level::NearlyFull)
+        && matches!(condition.level, RegionLevel::Overloaded | RegionLevel::NearlyFull)
     {
         details.push(format!("{used:.0} % of its capacity is used"));
     }

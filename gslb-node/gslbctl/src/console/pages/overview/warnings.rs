@@ -1,10 +1,9 @@
-//! Merges the warnings that differ only in their node and in figures.
+//! Turns findings into the entries of the problem list. Findings of one kind about single nodes share an entry.
 
 use crate::console::widgets::mark::Mark;
-use crate::show::events::stable_text;
-use crate::show::status_check::has_quorum;
+use crate::show::events::finding_keys;
 use gslb_api::{FindingSeverity, StatusFinding, StatusReply, WarningCode};
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Number of bytes of a warning that are visible until the user expands it.
@@ -13,9 +12,10 @@ const LEAD_BYTES: usize = 200;
 pub(super) struct Warning {
     /// A unique identifier that does not change with the figures in the text.
     pub(super) key: String,
+    /// The line of the first finding.
     pub(super) text: String,
     pub(super) nodes: Vec<String>,
-    /// The text for each node, if the texts differ in figures or addresses.
+    /// The line of each finding, if the lines differ.
     pub(super) variants: Vec<String>,
     /// The commands that resolve the warning.
     pub(super) commands: Vec<String>,
@@ -24,6 +24,27 @@ pub(super) struct Warning {
 }
 
 impl Warning {
+    fn new(status: &StatusReply, group: &Group<'_>) -> Self {
+        let findings = &group.findings;
+        let mut lines = distinct(findings.iter().map(|finding| line(finding)));
+        let text = lines.first().cloned().unwrap_or_default();
+        if lines.len() == 1 {
+            lines.clear();
+        }
+
+        // The key becomes the ID of an element, and a finding's subject can have any character.
+        let mut hasher = DefaultHasher::new();
+        group.key.hash(&mut hasher);
+        Self {
+            key: format!("{:x}", hasher.finish()),
+            text,
+            nodes: distinct(findings.iter().flat_map(|finding| finding.nodes.clone())),
+            variants: lines,
+            commands: distinct(findings.iter().filter_map(|finding| finding.command.clone())),
+            is_critical: findings.iter().any(|finding| is_critical(status, finding)),
+        }
+    }
+
     pub(super) fn mark(&self) -> Mark {
         if self.is_critical { Mark::Failing } else { Mark::Warn }
     }
@@ -39,39 +60,29 @@ impl Warning {
     }
 }
 
-/// Warnings that are equal except for their nodes and figures.
-#[derive(Default)]
-struct Group<'s> {
-    texts: Vec<&'s str>,
-    nodes: Vec<NodeWarning<'s>>,
-    commands: Vec<String>,
+/// The findings that share an entry.
+struct Group<'f> {
+    /// The key of the first finding.
+    key: String,
+    findings: Vec<&'f StatusFinding>,
 }
 
-impl Group<'_> {
-    fn first_text(&self) -> &str {
-        self.texts.first().copied().unwrap_or_default()
-    }
-
-    fn into_warning(self, key: String) -> Warning {
-        let names = BTreeSet::from_iter(self.nodes.iter().map(|warning| warning.node.to_owned()));
-        let nodes = Vec::from_iter(names);
-        let (mut text, mut variants) = (self.first_text().to_owned(), Vec::new());
-        if let [NodeWarning { before, after, .. }, _, ..] = self.nodes.as_slice() {
-            if self.nodes.iter().all(|other| other.before == *before && other.after == *after) {
-                text =
-                    format!("{before}each of {} nodes ({}){after}", nodes.len(), nodes.join(", "));
-            } else {
-                variants.extend(self.texts.into_iter().map(str::to_owned));
-            }
+/// Merges the warnings of one incident, or those of no incident, and keeps their order.
+pub(super) fn merged(status: &StatusReply, findings: &[StatusFinding]) -> Vec<Warning> {
+    let mut groups: Vec<Group<'_>> = Vec::new();
+    let mut positions = HashMap::new();
+    for (finding, key) in findings.iter().zip(finding_keys(findings)) {
+        let position = if finding.has_parts() && finding.nodes.len() == 1 {
+            *positions.entry((&finding.kind, &finding.severity)).or_insert(groups.len())
+        } else {
+            groups.len()
+        };
+        match groups.get_mut(position) {
+            Some(group) => group.findings.push(finding),
+            None => groups.push(Group { key, findings: vec![finding] }),
         }
-        Warning { key, text, nodes, variants, commands: self.commands, is_critical: false }
     }
-}
-
-/// Returns the warning that reports the loss of the quorum, which is the first warning about nodes.
-fn quorum_warning(status: &StatusReply) -> Option<&String> {
-    let mut coded = status.codes.iter().zip(&status.warnings);
-    coded.find(|(code, _)| **code == WarningCode::Node && !has_quorum(status)).map(|(_, text)| text)
+    groups.iter().map(|group| Warning::new(status, group)).collect()
 }
 
 /// Returns whether a warning is about one of the named nodes. The loss of the quorum is a problem of its own.
@@ -81,129 +92,106 @@ pub(super) fn is_about_nodes(
     names: &[&str],
 ) -> bool {
     matches!(warning.code, WarningCode::Node | WarningCode::NameServer | WarningCode::Observer)
-        && Some(&warning.text) != quorum_warning(status)
-        && warning.nodes.iter().any(|it| names.contains(&it.as_str()))
+        && !reports_lost_quorum(status, warning)
+        && warning.nodes.iter().any(|node| names.contains(&node.as_str()))
 }
 
-/// A warning about one node, split around the words "node NAME" or "observer NAME".
-struct NodeWarning<'w> {
-    before: &'w str,
-    node: &'w str,
-    after: &'w str,
+fn is_critical(status: &StatusReply, warning: &StatusFinding) -> bool {
+    warning.severity == FindingSeverity::Critical || reports_lost_quorum(status, warning)
 }
 
-impl<'w> NodeWarning<'w> {
-    fn new(warning: &'w StatusFinding) -> Option<Self> {
-        let [node] = warning.nodes.as_slice() else { return None };
-        let split = |noun| warning.problem().split_once(&format!("{noun} {node}"));
-        let (before, after) = split("node").or_else(|| split("observer"))?;
-        Some(Self { before, node, after })
+/// Returns whether a warning explains why there is no quorum. That is the first warning about nodes.
+fn reports_lost_quorum(status: &StatusReply, warning: &StatusFinding) -> bool {
+    if status.has_quorum() {
+        return false;
+    }
+    status.findings.iter().find(|finding| finding.code == WarningCode::Node) == Some(warning)
+}
+
+/// Returns the problem and the advice of a finding. The page shows the command below them.
+fn line(finding: &StatusFinding) -> String {
+    if !finding.has_parts() {
+        return finding.text.clone();
+    }
+    let problem = &finding.problem;
+    match (&finding.advice, &finding.command) {
+        (Some(advice), Some(_)) => format!("{problem}. {advice}:"),
+        (Some(advice), None) => format!("{problem}. {advice}"),
+        (None, _) => problem.clone(),
     }
 }
 
-/// Merges the warnings of one incident, or those of no incident, and keeps their order.
-pub(super) fn merged(status: &StatusReply, findings: &[StatusFinding]) -> Vec<Warning> {
-    let mut warnings = merge(findings);
-    let is_critical = |it: &&StatusFinding| {
-        it.severity == FindingSeverity::Critical || Some(&it.text) == quorum_warning(status)
-    };
-    let critical =
-        BTreeSet::from_iter(findings.iter().filter(is_critical).map(StatusFinding::problem));
-    for warning in &mut warnings {
-        warning.key.extend(findings.first().and_then(|it| it.incident.as_deref()));
-        warning.is_critical = critical.contains(warning.text.as_str());
-    }
-    warnings
-}
-
-fn merge(warnings: &[StatusFinding]) -> Vec<Warning> {
-    let (mut groups, mut indexes) = (Vec::new(), HashMap::new());
-    for warning in warnings {
-        let (text, command) = (warning.problem(), warning.command.clone());
-        let node = NodeWarning::new(warning);
-        let key = match &node {
-            Some(node) => [node.before, node.after].map(stable_text),
-            None => [text.to_owned(), String::new()],
-        };
-        let index = *indexes.entry(key).or_insert_with(|| {
-            groups.push(Group::default());
-            groups.len() - 1
-        });
-        let Some(group) = groups.get_mut(index) else { continue };
-        if !group.texts.contains(&text) {
-            group.texts.push(text);
-            group.nodes.extend(node);
+/// Returns the first occurrence of each value, in order.
+fn distinct(values: impl Iterator<Item = String>) -> Vec<String> {
+    let mut kept = Vec::new();
+    for value in values {
+        if !kept.contains(&value) {
+            kept.push(value);
         }
-        group.commands.extend(command.filter(|command| !group.commands.contains(command)));
     }
-    let mut repeats: HashMap<u64, usize> = HashMap::new();
-    let warning = |group: Group<'_>| {
-        let mut hasher = DefaultHasher::new();
-        stable_text(group.first_text()).hash(&mut hasher);
-        let repeat = repeats.entry(hasher.finish()).or_default();
-        *repeat += 1;
-        group.into_warning(format!("{:x}-{repeat}", hasher.finish()))
-    };
-    groups.into_iter().map(warning).collect()
+    kept
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::test_replies;
+    use serde_json::{Value, json};
 
-    fn merge<const N: usize>(texts: [&str; N], names: &[&str]) -> Vec<Warning> {
-        super::merge(&texts.map(|text| {
-            StatusFinding {
-                code: WarningCode::Node,
-                severity: FindingSeverity::Warning,
-                text: text.to_owned(),
-                nodes: Vec::from_iter(
-                    text.split(' ')
-                        .find(|word| names.contains(&word.trim_end_matches(':')))
-                        .map(|name| name.replace(':', "")),
-                ),
-                command: text.find("gslbctl").map(|start| text[start..].to_owned()),
-                incident: None,
-            }
-        }))
+    fn entries(findings: &[Value]) -> Vec<Warning> {
+        let status = test_replies::status(&json!({ "findings": findings }));
+        merged(&status, &status.findings)
+    }
+
+    fn finding(topic: &str, node: &str, problem: &str) -> Value {
+        json!({ "id": format!("node/{topic}/node={node}"), "kind": format!("node/{topic}"), "code": "node",
+            "severity": "warning", "text": "", "problem": problem, "nodes": [node] })
+    }
+
+    fn drained(node: &str) -> Value {
+        let mut drained = finding("drained", node, &format!("node {node} is drained"));
+        drained["advice"] = json!("To end that");
+        drained["command"] = json!(format!("gslbctl node drain {node} --clear"));
+        drained
     }
 
     #[test]
-    fn equal_warnings_are_one_entry_with_the_command_for_each_node() {
-        let warnings = [
-            "node n1 is drained: gslbctl node drain n1 --clear",
-            "the certificate of node n1 has expired",
-            "node n10 is drained: gslbctl node drain n10 --clear",
-            "the certificate of node n10 has expired",
-        ];
-        let [drained, expired] = &merge(warnings, &["n1", "n10"])[..] else { panic!("not merged") };
-        assert_eq!(drained.text, "each of 2 nodes (n1, n10) is drained");
-        assert_eq!(
-            drained.commands,
-            ["n1", "n10"].map(|n| format!("gslbctl node drain {n} --clear"))
+    fn warnings_of_one_kind_are_one_entry_with_the_command_for_each_node() {
+        let slow = finding("slow_disk", "n1", "node n1 has a slow disk");
+        let entries = entries(&[drained("n1"), slow, drained("n10")]);
+        let [drained, slow] = entries.as_slice() else { panic!("not merged") };
+
+        assert_eq!(drained.text, "node n1 is drained. To end that:");
+        assert_eq!(drained.nodes, ["n1", "n10"]);
+        assert_eq!(drained.variants[1], "node n10 is drained. To end that:");
+        let commands = ["gslbctl node drain n1 --clear", "gslbctl node drain n10 --clear"];
+        assert_eq!(drained.commands, commands);
+        assert_eq!(slow.text, "node n1 has a slow disk");
+        assert!(slow.variants.is_empty());
+    }
+
+    #[test]
+    fn key_does_not_change_with_the_figures() {
+        let key = |problem: &str| entries(&[finding("disk_space", "n1", problem)]).remove(0).key;
+        assert_eq!(key("3 MiB free"), key("2 MiB free"));
+    }
+
+    #[test]
+    fn texts_of_an_old_node_are_shown_as_they_are() {
+        let texts = ["node n1: 3 MiB free", "node n1 is drained: gslbctl node drain n1 --clear"];
+        let findings = texts.map(
+            |text| json!({ "code": "node", "severity": "warning", "text": text, "nodes": ["n1"] }),
         );
-        assert_eq!(expired.text, "the certificate of each of 2 nodes (n1, n10) has expired");
-    }
-
-    #[test]
-    fn different_figures_are_kept_and_regions_named_like_nodes_are_not_merged() {
-        let warnings = [
-            "node n1: 3 MiB free",
-            "node n2: 9 MiB free",
-            "region n1 is full",
-            "region n2 is full",
-        ];
-        let entries = merge(warnings, &["n1", "n2"]);
-        assert_eq!(entries[0].variants, warnings[..2]);
-        assert_eq!([entries[1].text.as_str(), entries[2].text.as_str()], warnings[2..]);
-        assert_ne!(entries[1].key, entries[2].key);
+        let entries = entries(&findings);
+        assert_eq!([entries[0].text.as_str(), entries[1].text.as_str()], texts);
+        assert_ne!(entries[0].key, entries[1].key);
     }
 
     #[test]
     fn long_warning_is_folded_between_words() {
         for (length, rest) in [(LEAD_BYTES - 1, ""), (LEAD_BYTES, " end")] {
-            let text = "x".repeat(length) + " end";
-            assert_eq!(merge([text.as_str()], &[])[0].rest(), rest);
+            let problem = "x".repeat(length) + " end";
+            assert_eq!(entries(&[finding("long", "n1", &problem)])[0].rest(), rest);
         }
     }
 }
