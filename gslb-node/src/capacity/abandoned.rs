@@ -3,8 +3,9 @@
 //! Long polling looks the same as requests that hang, so these requests cause no warning and move no traffic.
 
 use super::balancers::ProbeResult;
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
-use gslb_api::AbandonedRequests;
+use gslb_api::{AbandonedRequests, WarningCode};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{EndpointId, RegionId};
 use gslb_state::State;
@@ -22,7 +23,7 @@ fn are_many(abandoned: &AbandonedRequests) -> bool {
 
 /// Returns one note for each region in which clients abandon many requests to a load balancer. Each load balancer is
 /// judged separately, because the average of a region would hide a small application.
-pub(crate) fn notes(state: &State, probes: &[ProbeResult]) -> Vec<String> {
+pub(super) fn notes(state: &State, probes: &[ProbeResult]) -> Vec<Finding> {
     let mut regions: BTreeMap<&RegionId, BTreeMap<&EndpointId, u16>> = BTreeMap::new();
     for probe in probes {
         if let Some(abandoned) = probe.load.and_then(|load| load.abandoned).filter(are_many)
@@ -37,7 +38,7 @@ pub(crate) fn notes(state: &State, probes: &[ProbeResult]) -> Vec<String> {
 }
 
 /// Returns the note for one region. `shares` has the abandoned requests of each load balancer, per mille.
-fn region_note(region: &RegionId, shares: BTreeMap<&EndpointId, u16>) -> Option<String> {
+fn region_note(region: &RegionId, shares: BTreeMap<&EndpointId, u16>) -> Option<Finding> {
     let mut worst = Vec::from_iter(shares);
     worst.sort_by_key(|(_, permille)| Reverse(*permille));
     let &(_, highest) = worst.first()?;
@@ -45,10 +46,17 @@ fn region_note(region: &RegionId, shares: BTreeMap<&EndpointId, u16>) -> Option<
     let up_to = if worst.len() > 1 { "up to " } else { "" };
     let share = format_per_mille(highest);
     let balancers = first_and_more(worst.iter().map(|(id, _)| id));
-    Some(format!(
+    let problem = format!(
         "region {region}: clients abandon {up_to}{share} of the requests to load balancer {balancers} before any \
-         response. Check whether requests hang. No traffic moves, because long polling looks the same"
-    ))
+         response"
+    );
+    let advice =
+        "Check whether requests hang. No traffic moves, because long polling looks the same";
+    Some(
+        Finding::note(WarningCode::RequestsAbandoned, "many", problem)
+            .region(region)
+            .advice(advice),
+    )
 }
 
 #[cfg(test)]
@@ -57,7 +65,7 @@ mod tests {
     use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_api::BalancerLoad;
 
-    fn notes_for(permille: u16, count: u64) -> Vec<String> {
+    fn notes_for(permille: u16, count: u64) -> Vec<Finding> {
         let abandoned = Some(AbandonedRequests { permille, count, requests_per_second: 10 });
         let probe = |node| ProbeResult {
             node,
@@ -79,6 +87,6 @@ mod tests {
         let start =
             "region fra: clients abandon 5.1 % of the requests to load balancer web-fra-1 before";
         assert_eq!(notes.len(), 1);
-        assert!(notes[0].starts_with(start), "{notes:?}");
+        assert!(notes[0].problem.starts_with(start), "{notes:?}");
     }
 }

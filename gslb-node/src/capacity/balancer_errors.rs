@@ -6,7 +6,7 @@ use super::leader::errors::pools::automatic_limit;
 use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::first_and_more;
 use crate::probe::error_rate::clearly_exceeds_limit;
-use gslb_api::BalancerLoad;
+use gslb_api::{BalancerLoad, WarningCode};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::{EndpointState, State};
@@ -26,7 +26,7 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
 
 /// Returns one warning for each region in which such a load balancer is in the answers. `reported` has the pools and
 /// regions whose error rate and next step an incident shows.
-pub(crate) fn warnings(
+pub(super) fn warnings(
     state: &State,
     probes: &[ProbeResult],
     reported: &BTreeSet<(PoolId, RegionId)>,
@@ -66,46 +66,48 @@ fn region_warning(
     worst.sort_by_key(|(_, (permille, _))| Reverse(*permille));
     let &(first, (permille, is_shedding)) = worst.first()?;
     let (pool, endpoint) = state.config.endpoint(first)?;
-    let site = Some(endpoint.physical_region());
     let balancers = first_and_more(worst.iter().map(|(id, _)| id));
+    let warning = |problem: String| {
+        Finding::warning(WarningCode::BalancerErrors, "errors", problem)
+            .pool(&pool.id)
+            .region(endpoint.physical_region())
+            .object(region)
+    };
 
     if reported.contains(&(pool.id.clone(), region.clone())) {
-        let text = format!(
+        let problem = format!(
             "region {region}: load balancer {balancers} passes its health checks, but fails requests"
         );
-        return Some(Finding::about(&pool.id, site, text));
+        return Some(warning(problem));
     }
 
-    // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
-    let advice = if permille > MOST && !is_shedding && may_drain(&pool.id, region) {
-        Finding::with_change(
-            format!("To move the clients of {first}:"),
-            format!("drain {first} --for 1h --reason \"...\""),
-        )
-    } else {
-        "Clients move only while that helps them".to_owned().into()
-    };
-    let text = format!(
-        "region {region}: {}{} % of the requests to load balancer {balancers} end with server errors, although its \
-         health checks pass.",
-        if worst.len() > 1 { "up to " } else { "" },
-        permille / 10,
+    let up_to = if worst.len() > 1 { "up to " } else { "" };
+    let percent = permille / 10;
+    let problem = format!(
+        "region {region}: {up_to}{percent} % of the requests to load balancer {balancers} end with server errors, \
+         although its health checks pass"
     );
-    Some(Finding::about(&pool.id, site, advice.after(text)))
+    // Below that rate, the other regions fail too, or the failures have stayed behind when the clients left.
+    if permille > MOST && !is_shedding && may_drain(&pool.id, region) {
+        let command = format!("gslbctl drain {first} --for 1h --reason \"...\"");
+        return Some(warning(problem).change(format!("To move the clients of {first}"), command));
+    }
+    Some(warning(problem).advice("Clients move only while that helps them"))
 }
 
 /// Returns a note for each region whose limit `relearn` has raised in a pool.
-pub(crate) fn accepted_notes(state: &State) -> Vec<String> {
+pub(super) fn accepted_notes(state: &State) -> Vec<Finding> {
     let accepted = state.relearned.keys().map(|key| (key, state.accepted_errors(key)));
     let mut notes = Vec::new();
     for ((pool, region), rate) in accepted.filter(|(_, rate)| *rate > 0) {
         let limit = format_per_mille(automatic_limit(rate));
         let command = format!("gslbctl relearn {region} --pool {pool} --clear");
-        let note = format!(
+        let problem = format!(
             "for a day after `relearn`, pool {pool} sheds no traffic in {region} while up to {limit} of the requests \
-             fail. To end this: {command}"
+             fail"
         );
-        notes.push(note);
+        let note = Finding::note(WarningCode::Degraded, "errors-accepted", problem);
+        notes.push(note.pool(pool).region(region).change("To end this", command));
     }
     notes
 }
@@ -141,10 +143,11 @@ mod tests {
     fn warning_repeats_no_incident_and_advises_no_harmful_drain() {
         let (state, probes) = (declared(&traffic_file()), [probe(None, 900, false)]);
         let warning = warnings(&state, &probes, &BTreeSet::new(), &|_, _| false).remove(0);
-        assert!(warning.contains("90 %") && warning.command.is_none(), "{warning}");
+        assert!(warning.problem.contains("90 %"), "{warning:?}");
+        assert_eq!(warning.advice.unwrap().command, None);
 
-        let reported = BTreeSet::from([(warning.pool.unwrap(), "fra".parse().unwrap())]);
-        let warning = warnings(&state, &probes, &reported, &|_, _| true).remove(0);
+        let reported = BTreeSet::from([(warning.subject.pool.unwrap(), "fra".parse().unwrap())]);
+        let warning = warnings(&state, &probes, &reported, &|_, _| true).remove(0).text();
         assert!(warning.ends_with("passes its health checks, but fails requests"), "{warning}");
     }
 
@@ -158,7 +161,7 @@ mod tests {
         ] {
             assert_eq!(warnings_for(average, latest, is_idle).len(), count, "{average:?} {latest}");
         }
-        let warning = warnings_for(Some(300), 1_000, false).remove(0);
+        let warning = warnings_for(Some(300), 1_000, false).remove(0).text();
         assert!(warning.starts_with("region fra: 100 % of the requests"), "{warning}");
         assert!(
             warning.ends_with(": gslbctl drain web-fra-1 --for 1h --reason \"...\""),

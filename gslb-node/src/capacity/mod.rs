@@ -9,8 +9,8 @@
 //! demand, history -> region_loss: the forecast of losing each region
 //! ```
 
-pub(crate) mod abandoned;
-pub(crate) mod balancer_errors;
+mod abandoned;
+mod balancer_errors;
 pub(crate) mod balancers;
 pub(crate) mod demand;
 pub(crate) mod history;

@@ -3,7 +3,7 @@
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
-use gslb_api::{NodeStatus, ServfailLine, percent};
+use gslb_api::{NodeStatus, ServfailLine, WarningCode, percent};
 use gslb_data_path::demand::{QueryRates, SERVFAIL_WINDOW_S};
 use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::{DnsName, SteeredName};
@@ -114,7 +114,7 @@ impl ClusterServfail {
     }
 
     /// Returns a warning for each failure. Omits names whose pool is down, because the pool has its own warning.
-    pub(crate) fn warnings(&self, state: &ServedState) -> Vec<Finding> {
+    pub(super) fn warnings(&self, state: &ServedState) -> Vec<Finding> {
         if self.failures.is_empty() {
             return Vec::new();
         }
@@ -129,17 +129,16 @@ impl ClusterServfail {
             let (queries, window) = (failure.line.queries, format_span(SERVFAIL_WINDOW_S));
             let noun = if queries == 1 { "query" } else { "queries" };
             let (subject, answer) = (failure.subject(), failure.describe());
-            Finding::from(format!(
-                "{subject} answers {answer}: {queries} {noun} in the last {window}"
-            ))
+            let problem =
+                format!("{subject} answers {answer}: {queries} {noun} in the last {window}");
+            Finding::warning(WarningCode::Servfail, "queries", problem).object(subject)
         };
         let mut warnings: Vec<Finding> =
             failures.by_ref().take(WARNINGS_MAX).map(warning).collect();
         if failures.next().is_some() {
-            warnings.push(Finding::with_command(
-                "more zones or names answer SERVFAIL:",
-                "names --problems",
-            ));
+            let problem = "more zones or names answer SERVFAIL";
+            let more = Finding::warning(WarningCode::Servfail, "more", problem);
+            warnings.push(more.command("To list them", "gslbctl names --problems"));
         }
         warnings
     }
@@ -176,6 +175,7 @@ pub(crate) fn describe_servfail(reason: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_api::{NodeLine, NodeReport};
 
@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(servfail.summary().as_deref(), Some(summary));
         let warning = "zone z0.example answers SERVFAIL (expired) on node a and 1 more: 30 queries in \
                        the last 2 minutes";
-        assert_eq!(servfail.warnings(&ServedState::default()), [warning]);
+        assert_eq!(texts(&servfail.warnings(&ServedState::default())), [warning]);
         assert_eq!(ClusterServfail::new(&nodes[2..]).summary(), None);
     }
 

@@ -6,7 +6,7 @@ use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Body, Context, Principal, Result};
 use crate::telemetry::{Exposition, by};
 use axum::{Extension, Json};
-use gslb_api::{NodeStatus, XdpLine, XdpReply, XdpRequest, XdpState};
+use gslb_api::{NodeStatus, WarningCode, XdpLine, XdpReply, XdpRequest, XdpState};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_serve::{InterfaceReport, InterfaceState, XdpMode};
 use std::fmt;
@@ -61,14 +61,14 @@ fn line(InterfaceReport { name, state, totals }: InterfaceReport) -> XdpLine {
 }
 
 /// Returns a warning for each interface that has fallen back to the sockets.
-pub(crate) fn warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
+pub(super) fn warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let warnings = reachable_reports(nodes).flat_map(|report| {
         report.xdp.iter().filter_map(|XdpLine { interface, reason, .. }| {
             let (node, reason) = (&report.name, reason.as_ref()?);
-            Some(Finding::of_node(
-                node,
-                format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}"),
-            ))
+            let problem = format!("{node} uses sockets instead of AF_XDP on {interface}: {reason}");
+            Some(
+                Finding::warning(WarningCode::Xdp, "sockets", problem).node(node).object(interface),
+            )
         })
     });
     warnings.collect()

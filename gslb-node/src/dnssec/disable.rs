@@ -2,8 +2,9 @@
 //! has the leader's steps and the messages that operators see in the meantime.
 
 use super::clock_jumps::WaitClock;
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
-use gslb_api::{ParentLine, ds_seen_absent, ds_ttl_ms};
+use gslb_api::{ParentLine, WarningCode, ds_seen_absent, ds_ttl_ms};
 use gslb_model::DnsName;
 use gslb_model::limits::CACHED_MS_MAX;
 use gslb_state::dnssec::{DisableStep, DisableZone, SignZone, SignedZone, UnsignZone};
@@ -63,22 +64,32 @@ pub(crate) fn disable_notes(state: &State, command: &Command) -> Vec<String> {
     vec![note]
 }
 
-pub(crate) fn disabling_warnings(state: &State, clock: WaitClock) -> Vec<String> {
+pub(super) fn disabling_warnings(state: &State, clock: WaitClock) -> Vec<Finding> {
     let warning = |(zone, signed): (&DnsName, &SignedZone)| {
         let disabling = signed.disabling?;
-        Some(match disabling.until_ms.map(|until_ms| clock.end_ms(disabling.since_ms, until_ms)) {
-            None => format!(
-                "{zone} is being disabled (DNSSEC) and waits for its parent to remove the DS record. Once it has, run gslbctl \
-             dnssec disable {zone} --reason \"...\", unless the nodes watch the parent"
-            ),
-            Some(until_ms) => format!(
-                "{zone} is being disabled (DNSSEC): it stays signed for another {}, until caches have forgotten its DS record \
-             and keys",
-                format_span(until_ms.saturating_sub(clock.now_ms).div_ceil(1_000))
-            ),
-        })
+        let Some(until_ms) = disabling.until_ms else {
+            return Some(awaited_removal_warning(zone));
+        };
+
+        let end_ms = clock.end_ms(disabling.since_ms, until_ms);
+        let left = format_span(end_ms.saturating_sub(clock.now_ms).div_ceil(1_000));
+        let problem = format!(
+            "{zone} is being disabled (DNSSEC): it stays signed for another {left}, until caches have forgotten its \
+             DS record and keys"
+        );
+        Some(Finding::warning(WarningCode::ZoneKeys, "awaits-caches", problem).object(zone))
     };
     state.dnssec.iter().filter_map(warning).collect()
+}
+
+fn awaited_removal_warning(zone: &DnsName) -> Finding {
+    let problem = format!(
+        "{zone} is being disabled (DNSSEC) and waits for its parent to remove the DS record"
+    );
+    let command = format!("gslbctl dnssec disable {zone} --reason \"...\"");
+    Finding::warning(WarningCode::ZoneKeys, "awaits-ds-removal", problem)
+        .object(zone)
+        .change("Unless the nodes watch the parent, confirm the removal", command)
 }
 
 #[cfg(test)]
@@ -130,7 +141,7 @@ mod tests {
         assert_eq!(due(Some(Some(1_000)), &BTreeMap::new()), Some(DisableStep::End));
         assert_eq!(disable_steps(&state, &gone, 1_000, 994), [], "the clocks have jumped");
         let warning =
-            disabling_warnings(&state, WaitClock { now_ms: 5_000, steady_ms: 0 })[0].clone();
+            disabling_warnings(&state, WaitClock { now_ms: 5_000, steady_ms: 0 })[0].text();
         assert!(warning.contains("stays signed for another 1 s,"), "{warning}");
     }
 }

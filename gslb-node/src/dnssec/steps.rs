@@ -4,7 +4,8 @@
 use super::Dnssec;
 use super::disable::disabling_warnings;
 use super::warnings::stalled_rollover_warnings;
-use gslb_api::{NodeStatus, SigningReport};
+use crate::context::finding::Finding;
+use gslb_api::{NodeStatus, SigningReport, WarningCode};
 use gslb_model::DnsName;
 use gslb_model::limits::CACHED_MS_MAX;
 use gslb_state::dnssec::{AllowDs, Stage, StepRollover, StepZoneSigning};
@@ -80,7 +81,7 @@ pub(crate) fn steps(state: &State) -> Vec<Step<'_>> {
 }
 
 /// Returns warnings about key steps that have waited too long for the parent zone or for a node.
-pub(crate) fn key_warnings(dnssec: &Dnssec, state: &State, nodes: &[NodeStatus]) -> Vec<String> {
+pub(super) fn key_warnings(dnssec: &Dnssec, state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
     let cluster = &dnssec.context.cluster;
     let now_ms = cluster.time_ms();
     let mut warnings = stalled_rollover_warnings(state, now_ms);
@@ -97,7 +98,7 @@ fn late_warnings(
     own: Option<&SigningReport>,
     nodes: &[NodeStatus],
     now_ms: u64,
-) -> Vec<String> {
+) -> Vec<Finding> {
     let Some(own) = own else { return Vec::new() };
     // Warn about an overdue step only if this node itself has served the current keys for the whole waiting time.
     // Otherwise the keys have changed again since the wait began.
@@ -109,17 +110,23 @@ fn late_warnings(
         let blocker =
             |node: &NodeStatus| Some((node.node.name.clone(), step.blocking_reason(own, node)?));
         let (name, reason) = nodes.iter().find_map(blocker)?;
-        Some(format!(
-            "{} waits with its next key step (gslbctl dnssec status) for node {name}, which {reason}",
-            step.zone
-        ))
+        let zone = step.zone;
+        let problem =
+            format!("{zone} waits with its next key step for node {name}, which {reason}");
+        let warning = Finding::warning(WarningCode::ZoneKeys, "step-overdue", problem).object(zone);
+        Some(warning.command("To see the step", "gslbctl dnssec status"))
     };
-    late.filter_map(warning).collect()
+
+    // A zone can have several pending steps.
+    let mut warnings: Vec<Finding> = late.filter_map(warning).collect();
+    warnings.dedup_by(|next, first| next.subject == first.subject);
+    warnings
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::dnssec::warnings::tests::signed;
     use crate::members::alarms::tests::node;
     use gslb_api::ServedZone;
@@ -159,7 +166,8 @@ mod tests {
             nodes[2].heard = heard;
             nodes
         };
-        let late = |nodes: &[NodeStatus], now_ms| late_warnings(&state, Some(&own), nodes, now_ms);
+        let late =
+            |nodes: &[NodeStatus], now_ms| texts(&late_warnings(&state, Some(&own), nodes, now_ms));
         assert_eq!(late(&with(Some(own.clone()), true), OVERDUE_WARNING_MS + 61_000), [""; 0]);
         for (signing, heard, reason) in [
             (Some(signing("a", 59)), true, "was restarted recently"),

@@ -1,9 +1,12 @@
 //! Warnings about DS records and signatures that are outdated, or that make resolvers reject a zone's answers.
 
+use super::Dnssec;
+use super::steps::key_warnings;
 use crate::context::Context;
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_list;
-use gslb_api::{NodeStatus, ParentLine, SigningReport};
+use gslb_api::{NodeStatus, ParentLine, SigningReport, WarningCode};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
 use gslb_model::moment::utc;
@@ -14,10 +17,20 @@ use std::collections::BTreeMap;
 /// How long a parent zone may take to act on CDS records, in ms.
 const CDS_GRACE_MS: u64 = 86_400_000;
 
-pub(crate) fn parent_warnings(
+/// `serving` has those of the `nodes` that answer DNS queries.
+pub(crate) fn findings(
+    dnssec: &Dnssec,
     state: &State,
-    parents: &BTreeMap<DnsName, ParentLine>,
-) -> Vec<String> {
+    nodes: &[NodeStatus],
+    serving: &[NodeStatus],
+) -> Vec<Finding> {
+    let mut findings = Vec::from_iter(signature_warning(&dnssec.context, nodes));
+    findings.extend(parent_warnings(state, &dnssec.parents()));
+    findings.extend(key_warnings(dnssec, state, serving));
+    findings
+}
+
+fn parent_warnings(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> Vec<Finding> {
     // Skip zones that are not in the traffic file, because this cluster does not serve them.
     let served = parents.iter().filter(|(zone, _)| state.config.zones.contains_key(*zone));
     served.filter_map(|(zone, parent)| warning(state, zone, &parent.keys)).collect()
@@ -25,47 +38,55 @@ pub(crate) fn parent_warnings(
 
 /// Returns a warning if nodes serve signatures that are invalid by the voters' clocks. An observer cannot read those
 /// clocks, and returns none.
-pub(crate) fn signature_warnings(context: &Context, nodes: &[NodeStatus]) -> Vec<String> {
+fn signature_warning(context: &Context, nodes: &[NodeStatus]) -> Option<Finding> {
     let now_ms = context.cluster.voters_ms();
     let is_invalid = |signing: &SigningReport| signing.is_invalid_at(now_ms / 1_000);
     let invalid = reachable_reports(nodes).filter(|it| it.signing.as_ref().is_some_and(is_invalid));
     let names = Vec::from_iter(invalid.map(|it| &it.name));
     if names.is_empty() || context.cluster.is_observer() {
-        return Vec::new();
+        return None;
     }
-    vec![format!(
-        "the DNSSEC signatures of {} are invalid by the voters' clocks, which show {}. If that time is right, \
-         validating resolvers reject these answers. Check the clocks and logs of the nodes",
-        format_list(&names, "and", "nodes"),
-        utc(now_ms)
-    )]
+
+    let (names, now) = (format_list(&names, "and", "nodes"), utc(now_ms));
+    let problem = format!(
+        "the DNSSEC signatures of {names} are invalid by the voters' clocks, which show {now}. If that time is \
+         right, validating resolvers reject these answers"
+    );
+    let warning = Finding::warning(WarningCode::InvalidSignatures, "invalid", problem);
+    Some(warning.advice("Check the clocks and logs of the nodes"))
 }
 
 /// Returns a warning for each rollover that has waited a day for the new DS record. A scheduled rollover would
 /// otherwise go unnoticed.
-pub(crate) fn stalled_rollover_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(super) fn stalled_rollover_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let due = |(zone, signed): (&DnsName, &SignedZone)| {
         let rollover = signed.rollover.as_ref()?;
         let is_late = now_ms.saturating_sub(rollover.since_ms) >= CDS_GRACE_MS;
         let key = key_tag(&signed.dnskey());
         let is_served = state.config.zones.contains_key(zone);
         (rollover.stage == Stage::Previous && is_late && is_served).then(|| {
-            format!(
-                "the key of {zone} is being replaced: its parent should have the DS record of key {key} and no other \
-                 (gslbctl dnssec ds {zone}). Then run gslbctl dnssec roll {zone} --reason \"...\""
-            )
+            let problem = format!(
+                "the key of {zone} is being replaced: its parent should have the DS record of key {key} and no other"
+            );
+            let advice = format!("Give the parent the output of `gslbctl dnssec ds {zone}`. Then continue");
+            Finding::warning(WarningCode::ZoneKeys, "rollover-stalled", problem)
+                .object(zone)
+                .change(advice, format!("gslbctl dnssec roll {zone} --reason \"...\""))
         })
     };
     state.dnssec.iter().filter_map(due).collect()
 }
 
-fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<String> {
+fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<Finding> {
     let first = at_parent.first()?;
     let Some(signed) = state.dnssec.get(zone) else {
-        return Some(format!(
+        let problem = format!(
             "the parent of {zone} has a DS record for key {first}, but the zone is not signed: resolvers that validate \
-             reject every answer. Have the record removed, or take that key over (gslbctl dnssec enable --import)"
-        ));
+             reject every answer"
+        );
+        let warning = Finding::warning(WarningCode::ParentDs, "unsigned", problem).object(zone);
+        let import = format!("gslbctl dnssec enable {zone} --import KEY_FILE --reason \"...\"");
+        return Some(warning.change("Have the record removed, or take that key over", import));
     };
     let own = key_tag(&signed.dnskey());
     let second = signed.rollover.as_ref().filter(|rollover| rollover.is_published());
@@ -78,21 +99,27 @@ fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<String> {
     if let Some(kept) =
         signing.map(|key| key_tag(&key.dnskey())).find(|tag| at_parent.contains(tag))
     {
-        return Some(format!(
-            "the parent of {zone} has a DS record for key {kept}, which is kept only for that record since a takeover. \
-             Replace the record with that of key {own} (gslbctl dnssec ds {zone})"
-        ));
+        let problem = format!(
+            "the parent of {zone} has a DS record for key {kept}, which is kept only for that record since a takeover"
+        );
+        let warning = Finding::warning(WarningCode::ParentDs, "kept-key", problem).object(zone);
+        let advice = format!("Replace the record with that of key {own}");
+        return Some(warning.command(advice, format!("gslbctl dnssec ds {zone}")));
     }
-    Some(format!(
-        "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: \
-             resolvers that validate reject every answer. Replace the record with the output of gslbctl dnssec ds \
-             {zone} --early"
-    ))
+
+    let problem = format!(
+        "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: resolvers that \
+         validate reject every answer"
+    );
+    let warning = Finding::warning(WarningCode::ParentDs, "other-key", problem).object(zone);
+    let advice = "Replace the record with the output of this command";
+    Some(warning.command(advice, format!("gslbctl dnssec ds {zone} --early")))
 }
 
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::declared;
     use gslb_model::SigningAlgorithm;
     use gslb_state::dnssec::KeptKey;
@@ -124,7 +151,7 @@ pub(crate) mod tests {
         let tag = key_tag(&state.dnssec.get(&zone).unwrap().dnskey());
         let warning_for = |state: &State, keys: &[u16]| {
             let line = ParentLine { keys: keys.to_vec(), ..ParentLine::default() };
-            parent_warnings(state, &[(zone.clone(), line)].into()).pop().unwrap_or_default()
+            texts(&parent_warnings(state, &[(zone.clone(), line)].into())).concat()
         };
         assert_eq!(
             (warning_for(&plain, &[]), warning_for(&state, &[])),
@@ -141,14 +168,14 @@ pub(crate) mod tests {
         let (public, sealed, stage) = (vec![8; 32], Vec::new(), Stage::Previous);
         let old = Rollover { public, sealed, stage, since_ms: 5, until_ms: 5 };
         Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().rollover = Some(old);
-        let due = |now_ms| stalled_rollover_warnings(&state, now_ms);
+        let due = |now_ms| texts(&stalled_rollover_warnings(&state, now_ms));
         assert!(due(CDS_GRACE_MS).is_empty());
         let gone = State { config: Arc::default(), ..state.clone() };
         assert_eq!(
             (warning_for(&gone, &[tag ^ 1]), stalled_rollover_warnings(&gone, u64::MAX).len()),
             (String::new(), 0)
         );
-        let wanted = format!("of key {tag} and no other (gslbctl dnssec ds shop.example.)");
+        let wanted = format!("of key {tag} and no other. Give the parent the output of");
         assert!(due(CDS_GRACE_MS + 5)[0].contains(&wanted), "{:?}", due(CDS_GRACE_MS + 5));
     }
 }

@@ -8,6 +8,7 @@ mod harm;
 pub(crate) mod leader;
 pub(crate) mod reports;
 pub(crate) mod schedules;
+pub(crate) mod warnings;
 
 use crate::telemetry::Exposition;
 use gslb_state::State;

@@ -1,13 +1,13 @@
-//! Builds drill reports, and warnings about running and aborted drills.
+//! Builds drill reports.
 
-use crate::context::text::{format_span, node_name};
+use crate::context::text::node_name;
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
 use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, SettingsParams};
 use gslb_state::State;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::FULL_SHARE;
-use gslb_state::drill::{Drill, End, Ended, Phase, Refusal, TakenStep};
+use gslb_state::drill::{Drill, Ended, Phase, Refusal, TakenStep};
 use std::sync::Arc;
 
 /// Handles the operation `ListDrills`.
@@ -36,48 +36,6 @@ fn ended(state: &State) -> Vec<DrillReport> {
     let mut ended: Vec<DrillReport> = regions.chain(sites).collect();
     ended.sort_by_key(|drill| drill.ended.as_ref().map(|ended| ended.at_ms));
     ended
-}
-
-/// How long the warning about an aborted drill is shown, in ms.
-const ABORT_WARNING_MS: u64 = 3_600_000;
-
-/// Returns warnings for running drills, with their remaining time, and for recently aborted drills.
-pub(crate) fn drill_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    let region_drills = state.drills.running.values().map(|drill| running_warning(drill, now_ms));
-    // Warn about an aborted drill only if it is the latest drill of its region.
-    let is_last = |drill: &Drill| {
-        let ended = state.drills.ended.iter().map(|drill| &**drill);
-        let mut others = ended.chain(state.drills.running.values());
-        !others.any(|other| other.region == drill.region && other.id > drill.id)
-    };
-    let ended = state.drills.ended.iter().filter(|drill| is_last(drill)).filter_map(|drill| {
-        let ended = drill.ended.as_ref().filter(|ended| ended.how == End::Aborted)?;
-        let ago_ms = now_ms.saturating_sub(ended.at_ms);
-        let (id, scope, reason) = (drill.id, drill.scope(), &ended.reason);
-        let ago = format_span(ago_ms / 1_000);
-        let warning = format!(
-            "drill {id} on {scope} was aborted {ago} ago: {reason} (gslbctl drill report {id})"
-        );
-        (ago_ms < ABORT_WARNING_MS).then_some(warning)
-    });
-    let site_drills = state.site_drills.running.iter().map(|drill| {
-        let remaining = format_span(drill.ends_ms().saturating_sub(now_ms).div_ceil(1_000));
-        let SiteDrill { id, site, owner, reason, .. } = drill;
-        format!("drill {id} is running on site {site}, ends in {remaining} (by {owner}: {reason})")
-    });
-    region_drills.chain(site_drills).chain(ended).collect()
-}
-
-fn running_warning(drill: &Drill, now_ms: u64) -> String {
-    let remaining = drill.ends_ms().unwrap_or(now_ms).saturating_sub(now_ms);
-    let remaining = format_span(remaining.div_ceil(1_000));
-    let scope = drill.scope();
-    let phase = drill.phase();
-    let kept = f64::from(drill.keep) / 10.0;
-    let Drill { id, owner, reason, .. } = drill;
-    format!(
-        "drill {id} is running on {scope}: {phase}, traffic at {kept:.1} %, ends in {remaining} (by {owner}: {reason})"
-    )
 }
 
 fn report(state: &State, drill: &Drill) -> DrillReport {

@@ -1,4 +1,4 @@
-//! Lists the weekly drill schedules, and warns about skipped drills.
+//! Lists the weekly drill schedules.
 
 use crate::context::now_ms;
 use crate::context::{Context, Params, Result};
@@ -21,17 +21,6 @@ pub(crate) async fn list(
         state.drills.schedules.iter().map(|(name, schedule)| line(name, schedule, now_ms));
     let (revision, schedules) = (state.revision(), schedules.collect());
     Ok(Json(SchedulesReply { revision, read, now_ms, schedules }))
-}
-
-pub(crate) fn skipped_warnings(state: &State) -> Vec<String> {
-    let warnings =
-        state.drills.schedules.iter().filter_map(|(name, schedule)| match &schedule.last_outcome {
-            Some(ScheduleOutcome::Skipped(reason)) => {
-                Some(format!("the last drill of schedule {name} was skipped: {reason}"))
-            }
-            _ => None,
-        });
-    warnings.collect()
 }
 
 fn line(name: &str, schedule: &Schedule, now_ms: u64) -> ScheduleLine {

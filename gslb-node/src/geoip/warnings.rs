@@ -2,42 +2,52 @@
 
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
-use gslb_api::{NodeReport, NodeStatus};
+use gslb_api::{NodeReport, NodeStatus, WarningCode};
 use gslb_model::Filter;
 use gslb_state::State;
 use gslb_state::geoip::names;
 use std::collections::BTreeSet;
 
-pub(crate) fn differing_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let editions: BTreeSet<&str> = reachable_reports(nodes).map(|r| r.places.id.as_str()).collect();
-    if editions.len() < 2 {
-        return Vec::new();
-    }
-    let label = |r: &NodeReport| format!("{} on {}", r.places.label, r.name);
-    let list = reachable_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
-    vec![format!(
-        "the nodes use different GeoIP data and may give different answers: {list}. Install the same files on all"
-    )]
+/// `serving` has those of the `nodes` that answer DNS queries.
+pub(crate) fn findings(
+    state: &State,
+    nodes: &[NodeStatus],
+    serving: &[NodeStatus],
+) -> Vec<Finding> {
+    let lacking = reachable_reports(serving).filter(|report| report.places.lacks_rollout);
+    let mut findings = Vec::from_iter(lacking.map(|report| missing_warning(state, report)));
+    findings.extend(reachable_reports(nodes).filter_map(refused_warning));
+    findings.extend(differing_warning(serving));
+    findings
 }
 
-pub(crate) fn refused_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
-    let serving = reachable_reports(nodes).filter(|report| !report.places.lacks_rollout);
-    let refused = serving.filter_map(|r| Some((r, r.places.refused.as_ref()?)));
-    refused
-        .map(|(r, reason)| {
-            let (name, label) = (&r.name, &r.places.label);
-            if has_no_data(r) {
-                return Finding::of_node(
-                    name,
-                    format!("node {name} has no GeoIP data to locate clients: {reason}"),
-                );
-            }
-            Finding::of_node(
-                name,
-                format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}"),
-            )
-        })
-        .collect()
+fn differing_warning(nodes: &[NodeStatus]) -> Option<Finding> {
+    let editions: BTreeSet<&str> =
+        reachable_reports(nodes).map(|report| report.places.id.as_str()).collect();
+    if editions.len() < 2 {
+        return None;
+    }
+
+    let label = |report: &NodeReport| format!("{} on {}", report.places.label, report.name);
+    let list = reachable_reports(nodes).map(label).collect::<Vec<_>>().join(", ");
+    let problem =
+        format!("the nodes use different GeoIP data and may give different answers: {list}");
+    let warning = Finding::warning(WarningCode::PlacesDiffer, "editions", problem);
+    Some(warning.advice("Install the same files on all"))
+}
+
+fn refused_warning(report: &NodeReport) -> Option<Finding> {
+    let reason = report.places.refused.as_ref().filter(|_| !report.places.lacks_rollout)?;
+    let (name, label) = (&report.name, &report.places.label);
+
+    let (topic, problem) = if has_no_data(report) {
+        ("no-data", format!("node {name} has no GeoIP data to locate clients: {reason}"))
+    } else {
+        let problem =
+            format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}");
+        ("old-data", problem)
+    };
+    Some(Finding::warning(WarningCode::PlacesRefused, topic, problem).node(name))
 }
 
 /// Returns whether a node lacks the GeoIP data by which some name is steered.
@@ -53,21 +63,21 @@ fn has_no_data(report: &NodeReport) -> bool {
     report.places.refused.is_some() && report.places.built_s == 0
 }
 
-/// Returns a warning for each node that steers by data other than the active rollout.
-pub(crate) fn missing_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
+/// Returns the warning for a node that steers by data other than the active rollout.
+fn missing_warning(state: &State, report: &NodeReport) -> Finding {
     let files = names(&state.places.active.files);
-    let warning = |report: &NodeReport| {
-        let (name, label) = (&report.name, &report.places.label);
-        let reason = match &report.places.refused {
-            None => "it is still loading them".to_owned().into(),
-            Some(error) => Finding::with_change(
-                format!("{error}. Roll out these or newer files:"),
-                "geo rollout",
-            ),
-        };
-        Finding::of_node(name, reason).after(format!(
-            "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}):"
-        ))
+    let (name, label) = (&report.name, &report.places.label);
+    let warning = |topic: &'static str, reason: &str| {
+        let problem = format!(
+            "node {name} steers by {label} instead of the rolled-out GeoIP files ({files}): {reason}"
+        );
+        Finding::warning(WarningCode::PlacesMissing, topic, problem).node(name)
     };
-    reachable_reports(nodes).filter(|report| report.places.lacks_rollout).map(warning).collect()
+
+    match &report.places.refused {
+        None => warning("loading", "it is still loading them"),
+        Some(error) => {
+            warning("refused", error).change("Roll out these or newer files", "gslbctl geo rollout")
+        }
+    }
 }

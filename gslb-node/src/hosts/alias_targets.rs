@@ -3,7 +3,9 @@
 //! The results move no clients. A name that this node has never found may be private, so only its loss is reported.
 
 use super::HostNames;
+use super::warnings::host_warning;
 use crate::config::Family;
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use futures::StreamExt as _;
 use gslb_dns_client::stub::Answer;
@@ -80,7 +82,7 @@ impl HostNames {
         answers.into_iter().flatten().filter_map(addresses).flatten().collect()
     }
 
-    pub(crate) fn deleted_alias_warnings(&self, state: &State) -> Vec<String> {
+    pub(super) fn deleted_alias_warnings(&self, state: &State) -> Vec<Finding> {
         let exists = self.alias_targets.lock().clone();
         if exists.values().all(|exists| *exists) {
             return Vec::new();
@@ -88,11 +90,12 @@ impl HostNames {
         let deleted =
             unwatched(state).into_iter().filter(|(name, _)| exists.get(name) == Some(&false));
         let warning = |(name, endpoints): (DnsName, BTreeSet<_>)| {
-            format!(
-                "{name} no longer exists, but clients of {} still get a CNAME to it. Correct the endpoint, or give it \
-                 a monitor so that its clients fail over",
-                first_and_more(&endpoints)
-            )
+            let endpoints = first_and_more(&endpoints);
+            let problem = format!(
+                "{name} no longer exists, but clients of {endpoints} still get a CNAME to it"
+            );
+            let advice = "Correct the endpoint, or give it a monitor so that its clients fail over";
+            host_warning("deleted", problem).object(name).advice(advice)
         };
         deleted.take(WARNINGS_MAX).map(warning).collect()
     }

@@ -1,10 +1,12 @@
 //! The warnings of `status` about the lookups of host names, from the results of all nodes.
 
+use super::HostNames;
 use super::merge::{FamilyLookups, Verdict};
 use super::own_names::own_name_warnings;
 use super::report::{Outcome, Reports, results_for};
 use super::resolver::{NO_ADDRESSES, NO_AGREEMENT, NO_SUCH_NAME};
-use super::warnings::{endpoints_by_name, waiting};
+use super::warnings::{endpoints_by_name, host_warning, waiting};
+use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_span, node_name};
 use gslb_model::DnsName;
 use gslb_state::State;
@@ -29,8 +31,9 @@ enum Problem {
 /// The record type and the IP version of a family.
 type Labels = (&'static str, &'static str);
 
+/// The problems that the lookups of all nodes reveal.
 #[derive(Default)]
-struct Findings<'s> {
+struct Survey<'s> {
     /// The reason why each name has no addresses.
     unresolved: BTreeMap<&'s DnsName, String>,
     problems: Vec<(Problem, &'s DnsName, Labels)>,
@@ -38,26 +41,30 @@ struct Findings<'s> {
     by_node: BTreeMap<u64, (BTreeSet<&'s DnsName>, String)>,
 }
 
-pub(crate) fn lookup_warnings(reports: &Reports, state: &State) -> Vec<String> {
-    let reported = reports.values().flat_map(|report| report.0.keys());
-    let names: BTreeSet<&DnsName> = reported.chain(state.hosts.keys()).collect();
-    let mut findings = Findings::default();
-    for name in names {
-        findings.examine(name, reports, state);
-    }
-    let mut lines = waiting(state, &|name| findings.unresolved.get(name).map(String::as_str));
-    lines.extend(own_name_warnings(state));
-    if !(findings.unresolved.is_empty()
-        && findings.problems.is_empty()
-        && findings.by_node.is_empty())
-    {
-        findings.problems.sort_unstable();
-        lines.extend(findings.lines(state));
-    }
-    lines
+pub(crate) fn findings(host_names: &HostNames, state: &State, reports: &Reports) -> Vec<Finding> {
+    let mut findings = lookup_warnings(reports, state);
+    findings.extend(host_names.deleted_alias_warnings(state));
+    findings
 }
 
-impl<'s> Findings<'s> {
+fn lookup_warnings(reports: &Reports, state: &State) -> Vec<Finding> {
+    let reported = reports.values().flat_map(|report| report.0.keys());
+    let names: BTreeSet<&DnsName> = reported.chain(state.hosts.keys()).collect();
+    let mut survey = Survey::default();
+    for name in names {
+        survey.examine(name, reports, state);
+    }
+
+    let mut warnings = waiting(state, &|name| survey.unresolved.get(name).map(String::as_str));
+    warnings.extend(own_name_warnings(state));
+    if !(survey.unresolved.is_empty() && survey.problems.is_empty() && survey.by_node.is_empty()) {
+        survey.problems.sort_unstable();
+        warnings.extend(survey.warnings(state));
+    }
+    warnings
+}
+
+impl<'s> Survey<'s> {
     fn examine(&mut self, name: &'s DnsName, reports: &Reports, state: &State) {
         let (results, committed) = (results_for(reports, name), state.hosts.get(name));
         let both = FamilyLookups::both(&results, committed, reports.len());
@@ -97,38 +104,41 @@ impl<'s> Findings<'s> {
     }
 
     /// Returns the warnings about names that are in use.
-    fn lines(&self, state: &State) -> Vec<String> {
+    fn warnings(&self, state: &State) -> Vec<Finding> {
         let by_name = endpoints_by_name(state);
         let endpoints = |name: &DnsName| {
             Some(by_name.get(name)?.iter().copied().collect::<Vec<_>>().join(", "))
         };
         let unresolved = self.unresolved.iter().filter_map(|(name, reason)| {
             let endpoints = endpoints(name)?;
-            Some(format!(
+            let problem = format!(
                 "no address of {name} is known ({reason}): no client is sent to {endpoints}"
-            ))
+            );
+            Some(host_warning("unresolved", problem).object(name))
         });
         let problems = self.problems.iter().filter_map(|(problem, name, labels)| {
-            Some(problem.describe(name, *labels, &endpoints(name)?, state))
+            let description = problem.describe(name, *labels, &endpoints(name)?, state);
+            let (rtype, _) = labels;
+            Some(host_warning(problem.topic(), description).object(format!("{name} {rtype}")))
         });
-        let mut lines: Vec<String> = unresolved.chain(problems).collect();
-        if let Some(more) = lines.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
-            lines.truncate(WARNINGS_MAX);
-            lines.push(format!("more warnings about host names: {more}"));
+        let mut warnings: Vec<Finding> = unresolved.chain(problems).collect();
+        if let Some(more) = warnings.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
+            warnings.truncate(WARNINGS_MAX);
+            warnings.push(host_warning("more", format!("more warnings about host names: {more}")));
         }
+
         for (node, (names, reason)) in &self.by_node {
             let in_use: Vec<_> = names.iter().filter(|name| by_name.contains_key(**name)).collect();
             if !in_use.is_empty() {
-                let line = format!(
-                    "node {} cannot look up {} ({reason}): the results of the other nodes are used. Check the \
-                     node's resolvers",
-                    node_name(state, *node),
-                    first_and_more(&in_use)
+                let (node, names) = (node_name(state, *node), first_and_more(&in_use));
+                let problem = format!(
+                    "node {node} cannot look up {names} ({reason}): the results of the other nodes are used"
                 );
-                lines.push(line);
+                let warning = host_warning("resolvers", problem).node(node);
+                warnings.push(warning.advice("Check the node's resolvers"));
             }
         }
-        lines
+        warnings
     }
 }
 
@@ -178,6 +188,16 @@ fn is_recent_loss(outcome: &Outcome) -> bool {
 }
 
 impl Problem {
+    fn topic(&self) -> &'static str {
+        match self {
+            Self::Lost => "family-lost",
+            Self::Kept => "family-kept",
+            Self::Failing { .. } => "lookups-fail",
+            Self::PrivateDisagreement => "no-agreement",
+            Self::Union => "union",
+        }
+    }
+
     fn describe(&self, name: &DnsName, labels: Labels, endpoints: &str, state: &State) -> String {
         let (rtype, version) = labels;
         match self {
@@ -256,7 +276,7 @@ mod tests {
         ] {
             let state = state([(name(), addresses(committed))].into());
             let lines = lookup_warnings(&reports(nodes), &state);
-            assert!(lines.len() == 1 && lines[0].contains(expected), "{nodes}: {lines:?}");
+            assert!(lines.len() == 1 && lines[0].problem.contains(expected), "{nodes}: {lines:?}");
         }
     }
 
@@ -279,7 +299,10 @@ mod tests {
         {
             let gone = |n| (format!("h{n}.example.net").parse().unwrap(), Vec::new());
             let lines = lookup_warnings(&Reports::new(), &state((0..count).map(gone).collect()));
-            assert!(lines.len() == count && lines[count - 1].starts_with(last), "{lines:?}");
+            assert!(
+                lines.len() == count && lines[count - 1].problem.starts_with(last),
+                "{lines:?}"
+            );
         }
     }
 }

@@ -25,7 +25,7 @@ mod resolver;
 mod results;
 pub(crate) mod warnings;
 
-pub(crate) use findings::lookup_warnings;
+pub(crate) use findings::findings;
 pub(crate) use leader::OwnLookups;
 pub use lookup::run_lookups;
 pub(crate) use new_names::{LOOKUP_TIMEOUT, Lookups, resolve_new};

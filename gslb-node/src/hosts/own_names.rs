@@ -1,5 +1,7 @@
 //! Errors and warnings about aliases to names in the cluster's own zones.
 
+use super::warnings::host_warning;
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_model::host_name::HostName;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
@@ -40,26 +42,28 @@ pub(crate) fn new_flattening_error(before: &State, after: &State) -> Option<Stri
 
 /// Returns a warning for each flattened alias whose answers differ from the records of its host name, or are empty.
 /// Also reports the aliases to names that only some sources get.
-pub(super) fn own_name_warnings(state: &State) -> Vec<String> {
+pub(super) fn own_name_warnings(state: &State) -> Vec<Finding> {
     if state.own_hosts.is_empty() {
         return Vec::new();
     }
     let aliases =
         state.config.endpoints().filter_map(|(_, it)| Some((&it.id, state.alias_of(it)?)));
-    let mut lines = Vec::new();
+    let mut warnings = Vec::new();
     for (id, host) in aliases.filter(|(_, host)| has_only_sources(state, host)) {
-        let line = format!(
+        let problem = format!(
             "every pool of {host} has `sources`, which an alias does not see: endpoint {id} is always down"
         );
-        lines.push(line);
+        warnings.push(host_warning("only-sources", problem).object(id));
     }
     let others = flattened(state).filter(|(_, host)| !has_only_sources(state, host));
-    lines.extend(others.filter_map(|(id, at)| warning(state, id, at)));
-    if let Some(more) = lines.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
-        lines.truncate(WARNINGS_MAX);
-        lines.push(format!("more warnings about aliases to your own names: {more}"));
+    warnings.extend(others.filter_map(|(id, at)| warning(state, id, at)));
+
+    if let Some(more) = warnings.len().checked_sub(WARNINGS_MAX).filter(|more| *more > 0) {
+        warnings.truncate(WARNINGS_MAX);
+        let problem = format!("more warnings about aliases to your own names: {more}");
+        warnings.push(host_warning("more-aliases", problem));
     }
-    lines
+    warnings
 }
 
 fn has_only_sources(state: &State, host: &DnsName) -> bool {
@@ -67,31 +71,38 @@ fn has_only_sources(state: &State, host: &DnsName) -> bool {
     state.config.names.get(&name).is_some_and(|name| name.public_pools().next().is_none())
 }
 
-fn warning(state: &State, id: &EndpointId, host: &DnsName) -> Option<String> {
+fn warning(state: &State, id: &EndpointId, host: &DnsName) -> Option<Finding> {
     if let Some(kept) = state.kept_addresses.get(id) {
-        return Some(format!(
-            "endpoint {id} still serves deleted addresses of {host} ({}), because no healthy address replaces \
-             them. They stay until they fail, for at most an hour. Restore the records, or add new ones",
-            first_and_more(kept.keys())
-        ));
+        let addresses = first_and_more(kept.keys());
+        let problem = format!(
+            "endpoint {id} still serves deleted addresses of {host} ({addresses}), because no healthy address \
+             replaces them"
+        );
+        let advice =
+            "They stay until they fail, for at most an hour. Restore the records, or add new ones";
+        return Some(host_warning("deleted-addresses", problem).object(id).advice(advice));
     }
     if state.foreign_name(host).is_some() {
         return None;
     }
+
     let (all, used) = (state.all_addresses_of(host)?.len(), state.addresses_of(host)?.len());
-    if state.is_fenced(host) {
-        Some(format!(
-            "{host} has a fence, which flattening would bypass: no client is sent to {id}"
-        ))
+    let warning = if state.is_fenced(host) {
+        let problem =
+            format!("{host} has a fence, which flattening would bypass: no client is sent to {id}");
+        host_warning("fenced", problem)
     } else if all == 0 {
-        Some(format!("{host} has no address in its zone: no client is sent to {id}"))
+        let problem = format!("{host} has no address in its zone: no client is sent to {id}");
+        host_warning("no-address", problem)
+    } else if used < all {
+        let problem = format!(
+            "{host} has {all} addresses: endpoint {id} uses only {ALIAS_ADDRESSES_MAX} of them"
+        );
+        host_warning("too-many-addresses", problem)
     } else {
-        (used < all).then(|| {
-            format!(
-                "{host} has {all} addresses: endpoint {id} uses only {ALIAS_ADDRESSES_MAX} of them"
-            )
-        })
-    }
+        return None;
+    };
+    Some(warning.object(id))
 }
 
 #[cfg(test)]
@@ -149,7 +160,7 @@ mod tests {
             let lines =
                 own_name_warnings(&state(Generation::NEWEST, &[alias.to_owned()], &records));
             assert_eq!(lines.len(), usize::from(expected.is_some()), "{lines:?}");
-            assert!(expected.is_none_or(|text| lines[0].contains(text)), "{lines:?}");
+            assert!(expected.is_none_or(|text| lines[0].problem.contains(text)), "{lines:?}");
         }
     }
 
@@ -159,7 +170,7 @@ mod tests {
         {
             let aliases: Vec<String> = (0..count).map(|n| format!("h{n}")).collect();
             let lines = own_name_warnings(&state(Generation::NEWEST, &aliases, ""));
-            assert!(lines.len() == count && lines[count - 1].contains(last), "{lines:?}");
+            assert!(lines.len() == count && lines[count - 1].problem.contains(last), "{lines:?}");
         }
     }
 }

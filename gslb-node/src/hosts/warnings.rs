@@ -2,6 +2,8 @@
 
 use super::Lookups;
 use super::own_names::own_name_warnings;
+use crate::context::finding::Finding;
+use gslb_api::WarningCode;
 use gslb_model::{DnsName, Endpoint, Target};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,8 +14,10 @@ const NOTES_MAX: usize = 10;
 /// Returns the notes for the reply to a change that produces the state `after`.
 pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
     let reason = |name: &DnsName| lookups.failures.get(name).map(|it| it.reason.as_str());
-    let mut notes = waiting(after, &reason);
-    notes.extend(own_name_warnings(after));
+    let mut warnings = waiting(after, &reason);
+    warnings.extend(own_name_warnings(after));
+
+    let mut notes: Vec<String> = warnings.iter().map(Finding::text).collect();
     if !lookups.failures.is_empty() {
         let others = after.config.endpoints().map(|(_, endpoint)| endpoint);
         let others = others.filter(|endpoint| !after.previous_targets.contains_key(&endpoint.id));
@@ -36,12 +40,12 @@ pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
     notes
 }
 
-/// Returns a line for each endpoint that follows its previous target. `reason` returns why a name does not resolve.
+/// Returns a warning for each endpoint that follows its previous target. `reason` returns why a name does not resolve.
 pub(super) fn waiting<'r>(
     state: &State,
     reason: &dyn Fn(&DnsName) -> Option<&'r str>,
-) -> Vec<String> {
-    let mut lines = Vec::new();
+) -> Vec<Finding> {
+    let mut warnings = Vec::new();
     for (id, previous) in state.previous_targets.iter() {
         let Some((_, endpoint)) = state.config.endpoint(id) else { continue };
         let Some(name) = previous.waits_for.iter().find(|name| !state.resolves(name)) else {
@@ -53,14 +57,19 @@ pub(super) fn waiting<'r>(
             }
             false => format!("the endpoint follows {}", previous.target),
         };
-        lines.push(match reason(name) {
+        let problem = match reason(name) {
             Some(reason) => format!(
                 "{name} of endpoint {id} does not resolve ({reason}); until the name resolves, {kept}"
             ),
             None => format!("until {name} of endpoint {id} has resolved, {kept}"),
-        });
+        };
+        warnings.push(host_warning("waiting", problem).object(id));
     }
-    lines
+    warnings
+}
+
+pub(super) fn host_warning(topic: &'static str, problem: String) -> Finding {
+    Finding::warning(WarningCode::HostNames, topic, problem)
 }
 
 /// Returns the IDs of the endpoints whose answers or probes need the addresses of each external host name.

@@ -4,14 +4,14 @@ use super::names::to_percent;
 use super::requests::{NameRequests, Requests};
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_list, without_dot};
-use gslb_api::percent;
+use gslb_api::{WarningCode, percent};
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns a warning for each pool in which the requests of some name in `state` fail. It is critical once a name is
 /// harmed.
-pub(crate) fn failing_requests(state: &State, requests: &Requests) -> Vec<Finding> {
+pub(crate) fn findings(state: &State, requests: &Requests) -> Vec<Finding> {
     let mut by_pool: BTreeMap<&PoolId, Vec<(&DnsName, &NameRequests)>> = BTreeMap::new();
     for (name, of_name) in &requests.names {
         let Some(steered) = state.config.names.get(name) else { continue };
@@ -37,6 +37,8 @@ fn pool_warning(pool: &PoolId, names: &[(&DnsName, &NameRequests)]) -> Finding {
         "at the moment".to_owned()
     };
 
-    let text = format!("{share} of the requests for {listed} end with server errors {place}");
-    Finding::about(pool, None, text).critical_if(is_harmed)
+    let problem = format!("{share} of the requests for {listed} end with server errors {place}");
+    Finding::warning(WarningCode::RequestsFail, "server-errors", problem)
+        .pool(pool)
+        .critical_if(is_harmed)
 }

@@ -2,10 +2,11 @@
 
 use super::message::{Event, about_cluster};
 use super::receiver::{Outcome, describe_status, send};
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Context, Operator, Read, Result};
 use axum::Json;
 use axum::extract::Path;
-use gslb_api::{WebhookLine, WebhookTest, WebhooksReply};
+use gslb_api::{WarningCode, WebhookLine, WebhookTest, WebhooksReply};
 use gslb_model::AppId;
 use gslb_state::State;
 use std::sync::Arc;
@@ -59,14 +60,18 @@ pub(crate) async fn test(
 }
 
 /// Returns a note for each webhook whose last delivery failed. `app` limits the notes to the webhooks of that app.
-pub(crate) fn notes(state: &State, app: Option<&AppId>) -> Vec<String> {
+pub(crate) fn findings(state: &State, app: Option<&AppId>) -> Vec<Finding> {
     let selected = lines(state).filter(|line| app.is_none() || line.app.as_ref() == app);
-    let note = |WebhookLine { name, host, waiting, dropped, failure, .. }| {
-        Some(format!(
-            "webhook {name} cannot deliver to {host}: {}. Messages waiting: {waiting}, dropped: {dropped}. To correct \
-             its URL, add it again (gslbctl notify add)",
-            failure?
-        ))
+    let note = |line: WebhookLine| {
+        let WebhookLine { name, host, app, waiting, dropped, failure, .. } = line;
+        let failure = failure?;
+        let problem = format!(
+            "webhook {name} cannot deliver to {host}: {failure}. Messages waiting: {waiting}, dropped: {dropped}"
+        );
+        let app = app.map_or_else(String::new, |app| format!(" --app {app}"));
+        let command = format!("gslbctl notify add {name}{app} --url-file FILE");
+        let note = Finding::note(WarningCode::Webhook, "undelivered", problem).object(name);
+        Some(note.change("To correct its URL, add it again", command))
     };
     selected.filter_map(note).collect()
 }

@@ -10,6 +10,7 @@ use super::taken_back::reverted_changes;
 use super::{apply, apps, history, rollback};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::control::changes::effect::affected_region;
@@ -323,10 +324,5 @@ fn hidden_notes(state: &State, next: &Arc<Config>) -> Vec<String> {
         return Vec::new();
     }
     let hidden = HiddenReport::new(&state.with_config(Arc::clone(next)));
-    hidden
-        .steered_warnings()
-        .into_iter()
-        .chain(hidden.record_warnings())
-        .map(|it| it.text)
-        .collect()
+    hidden.warnings().iter().map(Finding::text).collect()
 }

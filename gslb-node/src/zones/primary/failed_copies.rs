@@ -4,6 +4,7 @@ use super::failover::by_owner;
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, without_dot};
 use crate::zones::Zones;
+use gslb_api::WarningCode;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::{Endpoint, Pool, RecordRef, Target};
 use gslb_state::{CheckResult, Checks, State};
@@ -12,9 +13,7 @@ use std::net::IpAddr;
 
 #[derive(Default)]
 pub(crate) struct FailedCopies {
-    pub(crate) warnings: Vec<Finding>,
-    /// The findings about secondaries that do not follow health.
-    pub(crate) notes: Vec<Finding>,
+    pub(in crate::zones) findings: Vec<Finding>,
 }
 
 impl FailedCopies {
@@ -49,21 +48,24 @@ impl FailedCopies {
                 }
             }
             let Some(pool) = first_pool else { continue };
-            let (list, advice) = match secondary.follows_health {
-                true => (&mut found.warnings, ""),
-                false => (
-                    &mut found.notes,
-                    "; to let it fail over, repeat its `secondary add` command with --follow-health",
-                ),
-            };
-            let text = format!(
-                "secondary {id} gives its clients failed endpoints for {}{advice}",
-                first_and_more(names)
-            );
-            list.push(Finding::about(pool, None, text));
+            let finding = copy_finding(id, secondary.follows_health, &first_and_more(names));
+            found.findings.push(finding.pool(pool));
         }
         found
     }
+}
+
+/// Returns a warning, or a note if the secondary does not follow health.
+fn copy_finding(secondary: &str, follows_health: bool, names: &str) -> Finding {
+    let problem = format!("secondary {secondary} gives its clients failed endpoints for {names}");
+    if follows_health {
+        return Finding::warning(WarningCode::SecondaryAnswers, "failed-endpoints", problem)
+            .object(secondary);
+    }
+    let advice = "To let it fail over, repeat its `secondary add` command with --follow-health";
+    Finding::note(WarningCode::SecondaryAnswers, "ignores-health", problem)
+        .object(secondary)
+        .advice(advice)
 }
 
 /// Returns the failed addresses and host names of a pool and of the steered names behind it.

@@ -3,6 +3,7 @@
 use crate::context::finding::Finding;
 use crate::zones::Zones;
 use crate::zones::warnings::listed;
+use gslb_api::WarningCode;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Config, DnsName};
 use gslb_state::secondary_zones::{HiddenNames, SecondaryZones};
@@ -12,6 +13,8 @@ use std::sync::Arc;
 
 /// Maximum number of hidden names that one warning lists.
 const NAMES_LISTED_MAX: usize = 5;
+
+const CORRECT_ZONE: &str = "Correct the zone at the primary";
 
 /// The hidden names of all secondary zones in one state.
 #[derive(Clone, Default)]
@@ -72,45 +75,55 @@ impl HiddenReport {
         })
     }
 
-    pub(crate) fn steered_warnings(&self) -> Vec<Finding> {
-        let all: Vec<_> =
-            entries(&self.by_zone).filter(|(_, hidden)| !hidden.steered.is_empty()).collect();
-        listed(&all, more_hidden("steered names"), |(apex, HiddenNames { by, steered, .. })| {
+    /// Returns the warnings about hidden steered names, names that are not hidden yet, and other hidden names.
+    pub(crate) fn warnings(&self) -> Vec<Finding> {
+        [self.steered_warnings(), self.pending_warnings(), self.static_warnings()].concat()
+    }
+
+    fn steered_warnings(&self) -> Vec<Finding> {
+        let all = entries(&self.by_zone).filter(|(_, hidden)| !hidden.steered.is_empty());
+        let warnings = all.map(|(apex, HiddenNames { by, steered, .. })| {
             let noun = if steered.len() == 1 { "name" } else { "names" };
-            format!(
-                "{by} in secondary zone {apex} hides the steered {noun} {}, so drains and failover have no \
-                 effect there. Correct the zone at the primary",
-                list(steered)
-            )
+            let names = list(steered);
+            let problem = format!(
+                "{by} in secondary zone {apex} hides the steered {noun} {names}, so drains and failover have no \
+                 effect there"
+            );
+            Finding::warning(WarningCode::SteeredHidden, "hidden", problem)
+                .object(format!("{by} in {apex}"))
+                .advice(CORRECT_ZONE)
+        });
+        listed(warnings, |count| {
+            more_hidden(WarningCode::SteeredHidden, "more", count, "steered names")
         })
     }
 
-    /// Returns the warnings about hidden names that are not steered, and about names that are not hidden yet.
-    pub(crate) fn record_warnings(&self) -> Vec<Finding> {
-        [self.pending_warnings(), self.static_warnings()].concat()
-    }
-
     fn pending_warnings(&self) -> Vec<Finding> {
-        let all: Vec<_> = entries(&self.pending).collect();
-        listed(&all, more_hidden("names soon"), |(apex, HiddenNames { by, steered, others })| {
-            format!(
-                "from the next transfer of secondary zone {apex}, {by} will hide {}: move these names, or correct \
-                 the zone at the primary",
-                list(&[steered.as_slice(), others.as_slice()].concat())
-            )
+        let warnings = entries(&self.pending).map(|(apex, HiddenNames { by, steered, others })| {
+            let names = list(&[steered.as_slice(), others.as_slice()].concat());
+            let problem =
+                format!("from the next transfer of secondary zone {apex}, {by} will hide {names}");
+            Finding::warning(WarningCode::RecordsHidden, "pending", problem)
+                .object(format!("{by} in {apex}"))
+                .advice("Move these names, or correct the zone at the primary")
+        });
+        listed(warnings, |count| {
+            more_hidden(WarningCode::RecordsHidden, "more-pending", count, "names soon")
         })
     }
 
     fn static_warnings(&self) -> Vec<Finding> {
-        let all: Vec<_> =
-            entries(&self.by_zone).filter(|(_, hidden)| !hidden.others.is_empty()).collect();
-        listed(&all, more_hidden("records"), |(apex, HiddenNames { by, others, .. })| {
-            format!(
-                "{by} in secondary zone {apex} hides records of {}, which are not served. Correct the zone at the \
-                 primary",
-                list(others)
-            )
-        })
+        let all = entries(&self.by_zone).filter(|(_, hidden)| !hidden.others.is_empty());
+        let warnings = all.map(|(apex, HiddenNames { by, others, .. })| {
+            let names = list(others);
+            let problem = format!(
+                "{by} in secondary zone {apex} hides records of {names}, which are not served"
+            );
+            Finding::warning(WarningCode::RecordsHidden, "hidden", problem)
+                .object(format!("{by} in {apex}"))
+                .advice(CORRECT_ZONE)
+        });
+        listed(warnings, |count| more_hidden(WarningCode::RecordsHidden, "more", count, "records"))
     }
 }
 
@@ -120,8 +133,10 @@ fn entries(
     by_zone.iter().flat_map(|(apex, all)| all.iter().map(move |hidden| (apex, hidden)))
 }
 
-fn more_hidden(names: &str) -> Finding {
-    format!("more delegations or DNAME records hide {names}: gslbctl zone export marks them").into()
+fn more_hidden(code: WarningCode, topic: &'static str, count: usize, names: &str) -> Finding {
+    let problem = format!("{count} more delegations or DNAME records hide {names}");
+    Finding::warning(code, topic, problem)
+        .command("The export of a zone marks them", "gslbctl zone export ZONE")
 }
 
 fn list(names: &[DnsName]) -> String {
@@ -131,6 +146,7 @@ fn list(names: &[DnsName]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::zones::secondary::harm_tests::{serving, zone};
 
     #[test]
@@ -140,12 +156,12 @@ mod tests {
         let mut report = HiddenReport::new(&state);
         let expected = "the delegation of lb.a.example. in secondary zone a.example. hides the steered name \
                         lb.a.example., so drains and failover have no effect there. Correct the zone at the primary";
-        assert_eq!(report.steered_warnings(), [expected]);
-        assert!(report.record_warnings()[0].contains("h5.lb.a.example., which"));
+        assert_eq!(texts(&report.steered_warnings()), [expected]);
+        assert!(report.static_warnings()[0].problem.contains("h5.lb.a.example., which"));
 
         let state = state.with_transferred(&zone("a.example.", &hosts(6)));
         report.update(&state);
-        assert!(report.record_warnings()[0].contains("h5.lb.a.example. and 1 more"));
+        assert!(report.static_warnings()[0].problem.contains("h5.lb.a.example. and 1 more"));
         let unsteered = Config { names: Default::default(), ..(*state.config).clone() };
         let state = state.with_config(Arc::new(unsteered));
         report.update(&state);
@@ -160,6 +176,6 @@ mod tests {
         let state = old.with_transferred(&zone("a.example.", "@ DNAME b.example."));
         let report = HiddenReport::new(&state);
         assert_eq!(report.counts(), (0, 0));
-        assert!(report.record_warnings()[0].contains("will hide lb.a.example."));
+        assert!(report.warnings()[0].problem.contains("will hide lb.a.example."));
     }
 }

@@ -4,17 +4,20 @@ use super::Server;
 use super::progress::{Lag, Problem, ProblemKind};
 use super::requests::RefusedRequest;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use crate::zones::Zones;
 use crate::zones::primary::remote::Response;
 use crate::zones::refusals::Cause;
-use gslb_api::{LagLine, LagState};
+use gslb_api::{LagLine, LagState, WarningCode};
 use gslb_state::State;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
 const INSTALL_KEY: &str =
     "Install the current key on the secondary, or import its key with gslbctl key add --import";
+const FORCE_TRANSFER: &str = "Check that it has no other primary, and that no unreachable member has taken over. \
+                              Then force a full transfer there, such as with rndc retransfer";
 
 #[derive(Default)]
 pub(in crate::zones) struct Findings {
@@ -35,7 +38,7 @@ impl Findings {
             return;
         };
         if before != Some(problem.kind) {
-            let reason = describe(server, &problem, others, None);
+            let reason = describe(server, &problem, others, None).text();
             tracing::warn!(secondary = server.name, reason, "the secondary does not follow");
         }
         self.worst.insert(server.clone(), (problem, others));
@@ -74,7 +77,7 @@ impl Zones {
 
     /// Returns the kind and the warning for each server that does not follow. The warning is `None` if the warning
     /// about unanswered NOTIFY messages covers the problem.
-    fn failing_secondaries(&self, state: &State) -> Vec<(ProblemKind, Option<String>)> {
+    fn failing_secondaries(&self, state: &State) -> Vec<(ProblemKind, Option<Finding>)> {
         let (now, is_stale) = (Instant::now(), has_lost_quorum(&self.context.cluster.status()));
         let refused = |name: &str| self.secondary_requests.lock().last_refused(name, now);
         let (mut findings, silent) = (self.findings.lock().worst.clone(), self.silent().clone());
@@ -85,8 +88,10 @@ impl Zones {
         for (name, _) in state.secondaries.iter().filter(|(_, known)| known.notify.is_empty()) {
             if let Some(request) = refused(name).filter(|request| request.has_wrong_key) {
                 findings.remove(&Server { name: name.clone(), address: None });
-                let warning = format!("secondary {name} gets no zones. {}", own_refusal(request));
-                failing.push((ProblemKind::Key, Some(warning)));
+                let problem = format!("secondary {name} gets no zones");
+                let warning =
+                    Finding::warning(WarningCode::Secondary, "wrong-key", problem).object(name);
+                failing.push((ProblemKind::Key, Some(with_own_refusal(warning, request))));
             }
         }
         for (server, (problem, others)) in &findings {
@@ -98,7 +103,7 @@ impl Zones {
         failing
     }
 
-    pub(in crate::zones) fn failing_secondary_warnings(&self, state: &State) -> Vec<String> {
+    pub(in crate::zones) fn failing_secondary_warnings(&self, state: &State) -> Vec<Finding> {
         self.failing_secondaries(state).into_iter().filter_map(|(_, warning)| warning).collect()
     }
 
@@ -117,13 +122,13 @@ impl Zones {
     }
 }
 
-/// Formats the problem, its cause and its remedy. The text contains no strings from the secondary.
+/// Returns a warning with the problem, its cause and its remedy. It contains no strings from the secondary.
 fn describe(
     server: &Server,
     problem: &Problem,
     others: usize,
     refused: Option<RefusedRequest>,
-) -> String {
+) -> Finding {
     let Problem { zone, own, .. } = problem;
     let at = server.address.map_or_else(String::new, |address| format!(" at {address}"));
     let span = format_span(problem.since.elapsed().as_secs());
@@ -147,32 +152,35 @@ fn describe(
         }
         (_, None) => format!("has not been seen with serial {own} of {zone} for {span}"),
     };
-    let advice = match (problem.kind, refused) {
-        (ProblemKind::Ahead, _) => String::from(
-            "Check that it has no other primary, and that no unreachable member has taken over. Then force a full \
-             transfer there, such as with rndc retransfer",
-        ),
+
+    let subject = format!("{}{at}", server.name);
+    let description = format!("secondary {subject} {state}{more}");
+    let warning =
+        Finding::warning(WarningCode::Secondary, "not-following", description).object(subject);
+    match (problem.kind, refused) {
+        (ProblemKind::Ahead, _) => warning.advice(FORCE_TRANSFER),
         (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => {
-            own_refusal(request)
+            with_own_refusal(warning, request)
         }
-        _ => notify_advice(problem.notify),
-    };
-    format!("secondary {}{at} {state}{more}. {advice}", server.name)
+        _ => warning.advice(notify_advice(problem.notify)),
+    }
 }
 
-/// Explains a request of the secondary that this node refused.
-fn own_refusal(request: RefusedRequest) -> String {
+/// Adds the advice for a request of the secondary that this node refused.
+fn with_own_refusal(warning: Finding, request: RefusedRequest) -> Finding {
     let (source, reason) = (request.source, request.cause.description());
+    let refusal = format!("This node refused its request from {source}, because {reason}");
     let remedy = match request.cause {
         Cause::BadKey | Cause::BadSignature => INSTALL_KEY,
         Cause::BadTime => "Synchronize the clocks",
         Cause::NotAllowed => {
-            "Compare its key and address with KEY and FROM in gslbctl secondary list"
+            let advice = format!("{refusal}. Compare its key and address with KEY and FROM");
+            return warning.command(advice, "gslbctl secondary list");
         }
         Cause::NeedsTls => "Enable TLS for transfers on the secondary",
         _ => "Check the log of this node",
     };
-    format!("This node refused its request from {source}, because {reason}. {remedy}")
+    warning.advice(format!("{refusal}. {remedy}"))
 }
 
 /// Explains the response to a NOTIFY. `None` stands for a secondary without a NOTIFY address.
@@ -221,7 +229,7 @@ mod tests {
         ] {
             let (zone, since) = ("a.example.".parse().unwrap(), Instant::now());
             let problem = Problem { kind, zone, own: 7, theirs, notify: Some(notify), since };
-            let warning = describe(&server, &problem, 2, None);
+            let warning = describe(&server, &problem, 2, None).text();
             assert!(warning.starts_with("secondary ns2 at 192.0.2.1:53 "), "{warning}");
             assert!(warning.contains(expected), "{warning}");
         }
