@@ -24,10 +24,9 @@ fn note(region: &RegionId, pools: &BTreeSet<&PoolId>) -> Finding {
         "region {region} is flapping in pool {pools}. It works at the moment, and its incident ends once it has \
          worked for {calm}"
     );
-    let command = format!("gslbctl health --history --region {region}");
     Finding::note(WarningCode::Degraded, "flapping", problem)
         .region(region)
-        .command("To see why it failed", command)
+        .command("To see why it failed", "gslbctl health --history")
 }
 
 #[cfg(test)]
