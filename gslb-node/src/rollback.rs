@@ -4,6 +4,7 @@
 use crate::context::finding::Finding;
 use crate::context::{ApiError, Context, Result, now_ms};
 use crate::telemetry::Exposition;
+use gslb_api::WarningCode;
 use gslb_consensus::raft::Origin;
 use gslb_model::moment::utc;
 use gslb_state::State;
@@ -77,18 +78,18 @@ pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
 
 /// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
 /// `status --check` before it confirms the change.
-pub(crate) fn overdue_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
+pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
     let pending = state.pending_rollbacks().map(|(_, pending)| pending);
     let overdue = pending.filter(|pending| now_ms.saturating_sub(pending.deadline_ms) > OVERDUE_MS);
     let mut warnings = Vec::new();
     for pending in overdue {
         let revision = pending.revision;
         let deadline = utc(pending.deadline_ms);
-        let text = format!(
-            "the rollback of {revision} was due at {deadline} and is not committed yet. It needs a quorum, and the \
-             leader logs any other cause. To retry it:"
-        );
-        warnings.push(Finding::with_change(text, format!("undo {revision}")));
+        let problem =
+            format!("the rollback of {revision} was due at {deadline} and is not committed yet");
+        let advice = "It needs a quorum, and the leader logs any other cause. To retry it";
+        let warning = Finding::warning(WarningCode::RollbackOverdue, "overdue", problem);
+        warnings.push(warning.object(revision).change(advice, format!("gslbctl undo {revision}")));
     }
     warnings
 }
@@ -117,9 +118,9 @@ mod tests {
         proposal.details.rollback = Some(Rollback::After(60_000));
         let state = State { generation: Generation::NEWEST, ..State::default() };
         let state = state.dry_run(proposal).unwrap();
-        assert!(overdue_warnings(&state, 60_000 + OVERDUE_MS).is_empty());
-        let warnings = overdue_warnings(&state, 60_000 + OVERDUE_MS + 1);
-        assert!(warnings[0].ends_with(": gslbctl undo 0.1"), "{warnings:?}");
+        assert!(findings(&state, 60_000 + OVERDUE_MS).is_empty());
+        let warnings = findings(&state, 60_000 + OVERDUE_MS + 1);
+        assert!(warnings[0].text().ends_with(": gslbctl undo 0.1"), "{warnings:?}");
     }
 
     #[test]

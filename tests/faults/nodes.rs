@@ -12,11 +12,8 @@ pub(crate) fn leader_killed(scene: &mut Scene<'_>) {
     let name = scene.name(leader);
     scene.kill(leader);
     scene.wait_for_changes();
-    scene.expect_warning(other, &["of 3 voters", &format!("stopped: {name}"), "Start it again"]);
-    scene.expect_warning(
-        other,
-        &[&format!("node {name} has been unreachable"), "refuses connections", "Start it"],
-    );
+    let unreachable = format!("node {name} has been unreachable");
+    scene.expect_warning(other, &[&unreachable, "is not running", "If one more fails", "Start it"]);
     scene.start(leader);
 }
 

@@ -2,35 +2,52 @@
 
 use super::expiries::certificate_reports;
 use crate::context::finding::Finding;
-use gslb_api::{Expiry, ExpiryKind, NodeStatus};
+use gslb_api::{Expiry, ExpiryKind, NodeStatus, WarningCode};
 
 /// The expiries that are warnings. The others are notes, which change no exit code.
 const WARNINGS: [ExpiryKind; 4] =
     [ExpiryKind::Ca, ExpiryKind::Issuer, ExpiryKind::Node, ExpiryKind::Dns];
 
-pub(crate) fn certificate_warnings(nodes: &[NodeStatus], expiries: &[Expiry]) -> Vec<Finding> {
+pub(crate) fn findings(nodes: &[NodeStatus], expiries: &[Expiry]) -> Vec<Finding> {
+    let mut findings = rejection_warnings(nodes);
+    findings.extend(expiries.iter().filter(|expiry| expiry.is_due()).map(expiry_finding));
+    findings
+}
+
+fn rejection_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for (node, report) in certificate_reports(nodes) {
-        let dns = report.dns.as_ref().and_then(|dns| dns.refused.as_ref());
-        for (files, reason) in
-            [("certificate files", report.refused.as_ref()), ("files for DNS over TLS", dns)]
-        {
-            warnings.extend(reason.map(|reason| {
-                Finding::of_node(
-                    node,
-                    format!(
-                        "node {node} rejected its new {files} and keeps the old ones: {reason}"
-                    ),
-                )
-            }));
+        let dns_refused = report.dns.as_ref().and_then(|dns| dns.refused.as_ref());
+        let rejections = [
+            ("rejected", "certificate files", report.refused.as_ref()),
+            ("dns_rejected", "files for DNS over TLS", dns_refused),
+        ];
+        for (topic, files, reason) in rejections {
+            let Some(reason) = reason else { continue };
+            let problem =
+                format!("node {node} rejected its new {files} and keeps the old ones: {reason}");
+            warnings.push(Finding::warning(WarningCode::Certificate, topic, problem).node(node));
         }
     }
-    let due = expiries.iter().filter(|it| it.is_due() && WARNINGS.contains(&it.kind));
-    warnings.extend(due.map(|it| it.to_string().into()));
     warnings
 }
 
-pub(crate) fn expiry_notes(expiries: &[Expiry]) -> Vec<String> {
-    let due = expiries.iter().filter(|it| it.is_due() && !WARNINGS.contains(&it.kind));
-    due.map(Expiry::to_string).collect()
+fn expiry_finding(expiry: &Expiry) -> Finding {
+    let Expiry { kind, name, renew, .. } = expiry;
+    let finding = if WARNINGS.contains(kind) {
+        Finding::warning(WarningCode::Certificate, "expiry", expiry.problem())
+    } else {
+        Finding::note(WarningCode::Expiry, "expiry", expiry.problem())
+    };
+
+    let finding = match kind {
+        ExpiryKind::Ca | ExpiryKind::Issuer => finding.object(kind),
+        ExpiryKind::Node | ExpiryKind::Dns | ExpiryKind::Probe => finding.node(name).object(kind),
+        _ => finding.object(format!("{kind}:{name}")),
+    };
+    match kind {
+        // A user's certificate is renewed by a single command.
+        ExpiryKind::User => finding.command("To renew it", renew),
+        _ => finding.advice(format!("To renew it, {renew}")),
+    }
 }

@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::finding::Finding;
-use gslb_api::EmergencyLine;
+use gslb_api::{EmergencyLine, WarningCode};
 use gslb_state::State;
 
 pub(crate) const NOT_STORED: &str = "no node could write this change to its disk. The nodes serve it from memory, \
@@ -11,17 +11,15 @@ pub(crate) const NOT_STORED: &str = "no node could write this change to its disk
 
 /// Returns the notes for the reply to an emergency change, and for its preview.
 pub(crate) fn notes(context: &Context) -> Vec<String> {
-    unconfirmed(context)
-        .into_iter()
-        .chain(secondaries(&context.cluster.state()).map(|it| it.text))
-        .collect()
+    let findings = [unconfirmed(context), secondaries(&context.cluster.state())];
+    findings.iter().flatten().map(Finding::text).collect()
 }
 
 /// Returns the same notes as warnings of `status`, while they apply.
-pub(crate) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<Finding> {
+pub(super) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     if has_lost_quorum(&context.cluster.status()) {
-        warnings.extend(unconfirmed(context).map(Finding::from));
+        warnings.extend(unconfirmed(context));
     }
     if lines.iter().any(EmergencyLine::is_active) {
         warnings.extend(secondaries(&context.cluster.state()));
@@ -46,19 +44,23 @@ pub(crate) fn unreachable_members(context: &Context) -> Option<String> {
     })
 }
 
-fn unconfirmed(context: &Context) -> Option<String> {
+fn unconfirmed(context: &Context) -> Option<Finding> {
     let changes = context.cluster.unconfirmed_changes();
     let listed: Vec<String> = changes
         .iter()
         .map(|change| format!("{} (by {})", change.proposal.summary(), change.actor))
         .collect();
-    (!listed.is_empty()).then(|| {
-        format!(
-            "this node does not serve these unconfirmed changes, but they can take effect in a takeover or when the \
-             quorum returns: {}. A later emergency change to the same target, such as a clear, takes precedence",
-            listed.join(", ")
-        )
-    })
+    if listed.is_empty() {
+        return None;
+    }
+
+    let problem = format!(
+        "this node does not serve these unconfirmed changes, but they can take effect in a takeover or when the \
+         quorum returns: {}",
+        listed.join(", ")
+    );
+    let advice = "A later emergency change to the same target, such as a clear, takes precedence";
+    Some(Finding::warning(WarningCode::Emergency, "unconfirmed", problem).advice(advice))
 }
 
 /// Names the secondary servers that keep their answers. A transfer needs a new serial, and without a quorum two nodes
@@ -66,11 +68,14 @@ fn unconfirmed(context: &Context) -> Option<String> {
 fn secondaries(state: &State) -> Option<Finding> {
     let steered = state.secondaries.iter().filter(|(_, secondary)| secondary.steered.is_some());
     let names: Vec<&str> = steered.map(|(name, _)| name.as_str()).collect();
-    (!names.is_empty()).then(|| {
-        Finding::with_command(format!(
-            "secondary servers keep their old answers until emergency changes are committed: {}. If the quorum will \
-             not return soon:",
-            names.join(", ")
-        ), "cluster take-over --plan")
-    })
+    if names.is_empty() {
+        return None;
+    }
+
+    let problem = format!(
+        "secondary servers keep their old answers until emergency changes are committed: {}",
+        names.join(", ")
+    );
+    let warning = Finding::warning(WarningCode::Emergency, "secondaries", problem);
+    Some(warning.command("If the quorum will not return soon", "gslbctl cluster take-over --plan"))
 }

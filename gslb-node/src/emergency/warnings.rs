@@ -1,7 +1,9 @@
 //! The sentence that starts `status` while emergency changes are served, and the warnings about these changes.
 
+use super::caveats;
+use crate::context::Context;
 use crate::context::finding::Finding;
-use gslb_api::EmergencyLine;
+use gslb_api::{EmergencyLine, WarningCode};
 use gslb_model::moment::utc;
 
 /// Puts the number of active changes in front of the summary line of `status`.
@@ -15,35 +17,43 @@ pub(crate) fn lead_summary(lines: &[EmergencyLine], summary: String) -> String {
     }
 }
 
+pub(crate) fn findings(context: &Context, lines: &[EmergencyLine]) -> Vec<Finding> {
+    let mut findings = uncommitted(lines, context.cluster.emergency_file_error());
+    findings.extend(dropped(lines));
+    findings.extend(caveats::warnings(context, lines));
+    findings
+}
+
 /// Returns a warning for each change that awaits its commit, and one for `file_error`, which is a failure to read or
 /// write the stored changes.
-pub(crate) fn uncommitted(lines: &[EmergencyLine], file_error: Option<String>) -> Vec<String> {
+fn uncommitted(lines: &[EmergencyLine], file_error: Option<String>) -> Vec<Finding> {
     let warnings = lines.iter().filter(|line| !line.is_dropped()).map(|line| {
         let condition = match (&line.conflict, line.expires_ms) {
             (Some(conflict), _) => format!("is not served, because {conflict}"),
             (None, Some(at_ms)) => format!("is not committed, and expires at {}", utc(at_ms)),
             (None, None) => "is not committed".to_owned(),
         };
-        format!("the emergency change {} {condition}", line.describe())
+        let problem = format!("the emergency change {} {condition}", line.describe());
+        Finding::warning(WarningCode::Emergency, "uncommitted", problem).object(&line.id)
     });
     let file = file_error.map(|error| {
-        format!("this node may lack emergency changes, or lose them in a restart: {error}")
+        let problem =
+            format!("this node may lack emergency changes, or lose them in a restart: {error}");
+        Finding::warning(WarningCode::Emergency, "file_error", problem)
     });
     warnings.chain(file).collect()
 }
 
 /// Returns a warning for each dropped change that is not acknowledged.
-pub(crate) fn dropped(lines: &[EmergencyLine]) -> Vec<Finding> {
+fn dropped(lines: &[EmergencyLine]) -> Vec<Finding> {
     let warnings = lines.iter().filter(|line| line.is_dropped()).map(|line| {
-        let id = &line.id;
-        Finding::with_change(
-            format!(
-                "the emergency change {} was dropped, because {}. To end this warning:",
-                line.describe(),
-                line.conflict.as_deref().unwrap_or_default()
-            ),
-            format!("emergency acknowledge {id}"),
-        )
+        let cause = line.conflict.as_deref().unwrap_or_default();
+        let problem =
+            format!("the emergency change {} was dropped, because {cause}", line.describe());
+        let command = format!("gslbctl emergency acknowledge {}", line.id);
+        Finding::warning(WarningCode::EmergencyDropped, "dropped", problem)
+            .object(&line.id)
+            .change("To end this warning", command)
     });
     warnings.collect()
 }
@@ -90,10 +100,11 @@ mod tests {
         let endings = ["expires at 1970-01-01 00:01:01Z", "would have no region", "disk is full"];
         assert_eq!(waiting.len(), endings.len());
         for (warning, ending) in waiting.iter().zip(endings) {
-            assert!(warning.ends_with(ending), "{warning}");
+            assert!(warning.problem.ends_with(ending), "{warning:?}");
         }
         let lost = dropped(&lines);
-        let commands: Vec<_> = lost.iter().map(|warning| warning.command.clone()).collect();
+        let commands: Vec<_> =
+            lost.iter().map(|warning| warning.advice.clone().unwrap().command).collect();
         assert_eq!(commands, [Some("gslbctl emergency acknowledge 1000-3".to_owned())]);
     }
 }

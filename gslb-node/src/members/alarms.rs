@@ -4,21 +4,28 @@ use super::Members;
 use super::upgrade::upgrade_alarms;
 use crate::context::finding::Finding;
 use crate::context::text::format_span;
-use gslb_api::MemberKind;
+use gslb_api::{MemberKind, WarningCode};
 use gslb_state::Revision;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns a note if cluster time is more than a minute ahead of the voters' clocks.
-pub(crate) fn time_notes(cluster_ms: u64, voters_ms: u64) -> Vec<String> {
+pub(crate) fn time_note(cluster_ms: u64, voters_ms: u64) -> Option<Finding> {
     let ahead_s = cluster_ms.saturating_sub(voters_ms) / 1_000;
-    let note = || {
-        format!(
-            "the clocks are {} behind cluster time, which never goes back. Until they meet, end \
-             times are ahead by that much, and durations such as --for last 5 % longer",
-            format_span(ahead_s)
-        )
-    };
-    Vec::from_iter((ahead_s > 60).then(note))
+    if ahead_s <= 60 {
+        return None;
+    }
+
+    let problem = format!(
+        "the clocks are {} behind cluster time, which never goes back. Until they meet, end \
+         times are ahead by that much, and durations such as --for last 5 % longer",
+        format_span(ahead_s)
+    );
+    Some(Finding::note(WarningCode::ClusterTime, "ahead", problem))
+}
+
+/// Returns a warning about one member.
+pub(super) fn node_alarm(node: &str, topic: &'static str, problem: String) -> Finding {
+    Finding::warning(WarningCode::Node, topic, problem).node(node)
 }
 
 impl Members<'_> {
@@ -42,13 +49,14 @@ impl Members<'_> {
         let mut alarms = Vec::new();
         for id in lost {
             let node = self.name(id);
-            let text = format!(
+            let problem = format!(
                 "node {node} lost changes that it had already confirmed. The leader has sent them again, \
-                 but the next loss could undo a change for the whole cluster. Either its disk loses writes \
-                 when the power fails: turn off the write cache (hdparm -W 0) or use a disk with power-loss \
-                 protection. Or an old copy of its data directory was restored: never do that"
+                 but the next loss could undo a change for the whole cluster"
             );
-            alarms.push(Finding::of_node(&node, text));
+            let advice = "Either its disk loses writes when the power fails: turn off the write cache (hdparm -W 0) \
+                          or use a disk with power-loss protection. Or an old copy of its data directory was \
+                          restored: never do that";
+            alarms.push(node_alarm(&node, "lost_entries", problem).advice(advice));
         }
         alarms
     }
@@ -60,11 +68,13 @@ impl Members<'_> {
         for id in cloned {
             let node = self.name(id);
             let address = self.address(id);
-            let text = format!(
+            let problem = format!(
                 "several processes run as node {node}, probably because its machine or its directories were \
-                 copied. They can vote twice and lose changes. Keep the one at {address}; stop the copy and empty its directories"
+                 copied. They can vote twice and lose changes"
             );
-            alarms.push(Finding::of_node(&node, text));
+            let advice =
+                format!("Keep the one at {address}; stop the copy and empty its directories");
+            alarms.push(node_alarm(&node, "cloned", problem).advice(advice));
         }
         alarms
     }
@@ -76,26 +86,28 @@ impl Members<'_> {
             && self.reports().count() == 2
             && ahead_s.signum() != behind_s.signum()
         {
-            let nodes = Vec::from([one, other].map(|id| self.name(*id).to_string()));
-            let text = format!(
-                "the clocks of nodes {} are {} apart, and no third node shows which one is wrong. Check both \
-                 clocks (chronyc tracking, timedatectl)",
+            let nodes = [one, other].map(|id| self.name(*id));
+            let problem = format!(
+                "the clocks of nodes {} are {} apart, and no third node shows which one is wrong",
                 nodes.join(" and "),
                 format_span(ahead_s.unsigned_abs())
             );
-            return vec![Finding { nodes, ..text.into() }];
+            let alarm = Finding::warning(WarningCode::Node, "clocks_apart", problem).nodes(nodes);
+            return vec![alarm.advice("Check both clocks (chronyc tracking, timedatectl)")];
         }
 
+        // A new leader and its predecessor can both report the same clock.
+        let offsets_s: BTreeMap<_, _> = skewed.into_iter().collect();
         let mut alarms = Vec::new();
-        for (id, offset_s) in skewed {
+        for (id, offset_s) in offsets_s {
             let node = self.name(*id);
             let direction = if *offset_s > 0 { "ahead of" } else { "behind" };
             let span = format_span(offset_s.unsigned_abs());
-            let text = format!(
-                "the clock of node {node} is {span} {direction} the others. The cluster uses the other \
-                 clocks. Correct the clock (chronyc tracking, timedatectl), or the others if this one is right"
+            let problem = format!(
+                "the clock of node {node} is {span} {direction} the others. The cluster uses the other clocks"
             );
-            alarms.push(Finding::of_node(&node, text));
+            let advice = "Correct the clock (chronyc tracking, timedatectl), or the others if this one is right";
+            alarms.push(node_alarm(&node, "clock", problem).advice(advice));
         }
         alarms
     }
@@ -106,21 +118,19 @@ impl Members<'_> {
         for status in self.nodes {
             let (node, role) = (&status.node.name, status.node.seat);
             if role.drained {
-                let text = format!(
-                    "node {node} is drained: it cannot be leader, and /readyz answers 503. To end \
-                     this:"
-                );
-                let finding = Finding::with_change(text, format!("node drain {node} --clear"));
-                alarms.push(Finding::of_node(node, finding));
+                let problem =
+                    format!("node {node} is drained: it cannot be leader, and /readyz answers 503");
+                let command = format!("gslbctl node drain {node} --clear");
+                alarms.push(node_alarm(node, "drained", problem).change("To end this", command));
             }
             if let Some(successor) = role.replaced_by
                 && status.node.member == MemberKind::Voter
             {
                 let successor = self.name(successor);
-                let text = format!(
+                let problem = format!(
                     "node {node} will be replaced by {successor} as soon as {successor} has caught up"
                 );
-                alarms.push(Finding::of_node(node, text));
+                alarms.push(node_alarm(node, "being_replaced", problem));
             }
         }
         alarms
@@ -131,12 +141,13 @@ impl Members<'_> {
 pub(crate) mod tests {
     use super::*;
     use crate::config::WhenStale;
+    use crate::context::finding::texts;
     use gslb_api::{
-        DiskPace, Miss, NodeLine, NodeReport, NodeStatus, SeatLine, Space, SpaceLevel, Way,
+        DiskPace, FindingSeverity, Miss, NodeLine, NodeReport, NodeStatus, SeatLine, Space,
+        SpaceLevel, Way,
     };
     use gslb_consensus::raft::{Member, RaftStatus, Role, Timers};
     use gslb_state::Generation;
-    use std::collections::BTreeMap;
 
     const REVISION: Revision = Revision { history: 1, index: 40 };
 
@@ -199,8 +210,8 @@ pub(crate) mod tests {
             self
         }
 
-        fn alarms(&self) -> Vec<Finding> {
-            self.alarms_in(Generation::NEWEST)
+        fn alarms(&self) -> Vec<String> {
+            texts(&self.alarms_in(Generation::NEWEST))
         }
 
         fn alarms_in(&self, generation: Generation) -> Vec<Finding> {
@@ -269,7 +280,7 @@ pub(crate) mod tests {
                     None => cluster.nodes[id - 1].heard = false,
                 }
             }
-            upgrade_alarms(&cluster.nodes, at)
+            texts(&upgrade_alarms(&cluster.nodes, at))
         };
         assert_eq!(upgrade_alarms_for([Some(1); 3], first), [""; 0]);
         assert_eq!(upgrade_alarms_for([Some(2); 3], second), [""; 0]);
@@ -290,21 +301,40 @@ pub(crate) mod tests {
     #[test]
     fn unreachable_voter_alarm_gives_margin_and_cause() {
         let refused = TestCluster::new(3).with_unreachable(2, Miss::Refused);
-        assert_alarms(
-            &refused,
-            &[
-                "1 of 3 voters unreachable or stopped: n2. If one more fails ... gslbctl node replace",
-                "node n2 has been unreachable for 12 s ... 192.0.2.2:8054 refuses ... Start it ... code 3",
-            ],
-        );
+        let stopped = "node n2 has been unreachable for 12 s: gslb-node is not running there. If one more fails \
+                       ... Start it ... code 3";
+        assert_alarms(&refused, &[stopped]);
+
         let frozen = TestCluster::new(5).with_unreachable(2, Miss::Silence);
-        let down = "node n2 has been unreachable ... is down or hangs ... Check the machine";
-        assert_alarms(
-            &frozen,
-            &["1 of 5 voters unreachable or stopped: n2. 1 more can fail", down],
-        );
+        let down =
+            "is down or hangs, or the network is broken. Check the machine ... 192.0.2.2:8054";
+        assert_alarms(&frozen, &[down]);
+
         let other = TestCluster::new(5).with_unreachable(4, Miss::Distrust);
-        assert_alarms(&other, &["stopped: n4", "certificates do not match ... clocks"]);
+        assert_alarms(&other, &["node n4 ... certificates do not match ... clocks"]);
+    }
+
+    #[test]
+    fn only_an_unreachable_voter_or_a_lost_quorum_is_critical() {
+        let critical = |cluster: &TestCluster| {
+            let mut alarms = cluster.alarms_in(Generation::NEWEST);
+            alarms.retain(|alarm| alarm.severity == FindingSeverity::Critical);
+            Vec::from_iter(
+                alarms.iter().map(|it| format!("{} {}", it.topic, it.subject.nodes.join(","))),
+            )
+        };
+
+        let mut dead = TestCluster::new(3).with_unreachable(2, Miss::Refused);
+        assert_eq!(critical(&dead), ["unreachable n2"]);
+        dead.raft.leader = None;
+        assert_eq!(critical(&dead), ["no_quorum n2"]);
+
+        let broken_link = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);
+        assert_eq!(critical(&broken_link), ["voters_lost n2"]);
+
+        let mut emptied = TestCluster::new(3);
+        emptied.report(2).is_stranger = true;
+        assert_eq!(critical(&emptied), [""; 0]);
     }
 
     #[test]
@@ -324,7 +354,7 @@ pub(crate) mod tests {
         ] {
             assert!(alarms[0].contains(part), "{alarms:#?}");
         }
-        let upgrading = &cluster.alarms_in(Generation::FOURTEENTH)[0];
+        let upgrading = cluster.alarms_in(Generation::FOURTEENTH)[0].text();
         assert!(upgrading.contains("restore a backup") && !upgrading.contains("add --emergency"));
         cluster.raft.leader = Some(1);
         let alarms = cluster.alarms();
@@ -383,12 +413,12 @@ pub(crate) mod tests {
 
     #[test]
     fn upgrade_that_waits_for_observer_reports_has_a_warning() {
-        use crate::members::upgrade::finishing_warnings;
+        use crate::members::upgrade::finishing_warning;
         let mut nodes = TestCluster::new(3).nodes;
-        assert_eq!(finishing_warnings(&nodes, Generation::FOURTEENTH).len(), 0);
+        assert!(finishing_warning(&nodes, Generation::FOURTEENTH).is_none());
         nodes[2].node.member = MemberKind::Observer;
-        assert_eq!(finishing_warnings(&nodes, Generation::FOURTEENTH).len(), 1);
-        assert_eq!(finishing_warnings(&nodes, Generation::NEWEST).len(), 0);
+        assert!(finishing_warning(&nodes, Generation::FOURTEENTH).is_some());
+        assert!(finishing_warning(&nodes, Generation::NEWEST).is_none());
     }
 
     #[test]

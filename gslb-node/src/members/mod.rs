@@ -8,18 +8,92 @@
 pub(crate) mod alarms;
 pub(crate) mod metrics;
 pub(crate) mod name_servers;
-pub(crate) mod observers;
+mod observers;
 pub(crate) mod quorum;
 mod self_checks;
 mod unreachable;
 pub(crate) mod upgrade;
 
 use crate::config::WhenStale;
+use crate::context::Context;
+use crate::context::consistency::has_lost_quorum;
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
-use gslb_api::{NodeReport, NodeRole, NodeStatus};
+use gslb_api::{MemberKind, NodeReport, NodeRole, NodeStatus};
 use gslb_consensus::raft::{RaftStatus, Timers};
-use gslb_state::Generation;
+use gslb_state::{Generation, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
+
+pub(crate) struct Inputs<'a> {
+    pub(crate) context: &'a Context,
+    pub(crate) state: &'a State,
+    pub(crate) raft: &'a RaftStatus,
+    pub(crate) members: &'a [NodeStatus],
+    pub(crate) observers: &'a [NodeStatus],
+    /// The members, followed by the observers.
+    pub(crate) nodes: &'a [NodeStatus],
+    /// The revision of the replicated state when the nodes were polled.
+    pub(crate) revision: Revision,
+    pub(crate) now_ms: u64,
+    /// The time on the voters' clocks.
+    pub(crate) voters_ms: u64,
+}
+
+/// Returns the findings about members and observers. Within each code, the most urgent come first.
+pub(crate) fn findings(inputs: &Inputs<'_>) -> Vec<Finding> {
+    let &Inputs { context, state, nodes, .. } = inputs;
+
+    let mut findings = member_alarms(inputs);
+    findings.extend(name_servers::warnings(state, nodes, &context.heartbeats, inputs.now_ms));
+    findings.extend(observers::warnings(inputs.observers, inputs.revision));
+    findings.extend(upgrade::note(nodes, state.generation));
+    findings.extend(alarms::time_note(state.time_ms, inputs.voters_ms));
+    findings
+}
+
+/// Returns whether this node is a member whose state may be outdated, because it was removed or has no quorum.
+pub(crate) fn is_stale(context: &Context, raft: &RaftStatus) -> bool {
+    !context.cluster.is_observer() && (context.was_removed() || has_lost_quorum(raft))
+}
+
+fn member_alarms(inputs: &Inputs<'_>) -> Vec<Finding> {
+    let &Inputs { context, state, .. } = inputs;
+    if context.cluster.is_observer() {
+        let lacks_voter = inputs.members.iter().any(is_unheard_voter);
+        let warning = observers::disconnected_warning(context);
+        return Vec::from_iter(warning.map(|warning| warning.critical_if(lacks_voter)));
+    }
+    if context.was_removed() {
+        return vec![quorum::removed_alarm()];
+    }
+
+    // Lost nodes have their own warning.
+    let mut nodes = inputs.members.to_vec();
+    nodes.retain(|status| status.node.member != MemberKind::Lost);
+    let former_nodes = state.former_nodes.recent(state.time_ms);
+    let former_names: BTreeMap<u64, String> =
+        former_nodes.map(|node| (node.id, node.record.name.clone())).collect();
+    let conflicts = context.cluster.takeover_status().conflicts;
+    let other_side: BTreeSet<u64> =
+        conflicts.into_iter().flat_map(|side| side.nodes.into_keys()).collect();
+    let members = Members {
+        nodes: &nodes,
+        former_names: &former_names,
+        raft: inputs.raft,
+        timers: context.cluster.timers(),
+        when_stale: context.when_stale,
+        generation: state.generation,
+        other_side: &other_side,
+    };
+
+    let mut alarms = members.alarms(inputs.revision);
+    alarms.extend(upgrade::finishing_warning(inputs.nodes, state.generation));
+    alarms
+}
+
+fn is_unheard_voter(status: &NodeStatus) -> bool {
+    !status.heard && status.node.member == MemberKind::Voter
+}
 
 #[derive(Clone, Copy)]
 pub(crate) struct Members<'a> {

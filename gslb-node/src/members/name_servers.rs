@@ -10,7 +10,7 @@ use crate::context::peers::Heartbeats;
 use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span};
 use geo::Prefix;
-use gslb_api::{NodeReport, NodeStatus};
+use gslb_api::{NodeReport, NodeStatus, WarningCode};
 use gslb_data_path::compare::Host;
 use gslb_model::record::rtype;
 use gslb_model::{DnsName, RecordRef};
@@ -62,11 +62,11 @@ struct LostNode<'a> {
 enum Cause {
     Unreachable,
     Witness,
-    Removed { ms_ago: u64 },
+    Removed { id: u64, ms_ago: u64 },
 }
 
 /// Returns one warning for each witness, dead or removed node that an NS record names. `nodes` holds members and observers.
-pub(crate) fn warnings(
+pub(super) fn warnings(
     state: &State,
     nodes: &[NodeStatus],
     heartbeats: &Heartbeats,
@@ -96,24 +96,34 @@ pub(crate) fn warnings(
 
 fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Finding {
     let (servers, zones, name) = (first_and_more(servers), first_and_more(zones), node.name);
-    let problem = match node.cause {
-        Cause::Removed { ms_ago } => format!(
-            "was removed {} ago: resolvers that try that server get outdated answers or none. If another node \
-             replaces it, give the name server that node's addresses. Otherwise remove",
-            format_span(ms_ago / 1_000)
-        ),
-        Cause::Witness => "is a witness and answers no queries. Remove".to_owned(),
-        Cause::Unreachable => String::from(
-            "is unreachable: resolvers that try that server wait for a timeout. Start the node, or remove",
-        ),
+    let warning = |topic: &'static str, condition: &str| {
+        let problem =
+            format!("name server {servers} of zone {zones} is node {name}, which {condition}");
+        Finding::warning(WarningCode::NameServer, topic, problem).node(name)
     };
-    Finding::of_node(
-        name,
-        format!(
-            "name server {servers} of zone {zones} is node {name}, which {problem} its NS record and addresses from the \
-         zone and from the parent zone"
-        ),
-    )
+    let records = "its NS record and addresses from the zone and from the parent zone";
+
+    match node.cause {
+        Cause::Removed { id, ms_ago } => {
+            let condition = format!(
+                "was removed {} ago: resolvers that try that server get outdated answers or none",
+                format_span(ms_ago / 1_000)
+            );
+            let advice = format!(
+                "If another node replaces it, give the name server that node's addresses. Otherwise remove {records}"
+            );
+            // Several former nodes can have the same name.
+            warning("removed", &condition).object(id).advice(advice)
+        }
+        Cause::Witness => {
+            let condition = "is a witness and answers no queries";
+            warning("witness", condition).advice(format!("Remove {records}"))
+        }
+        Cause::Unreachable => {
+            let condition = "is unreachable: resolvers that try that server wait for a timeout";
+            warning("unreachable", condition).advice(format!("Start the node, or remove {records}"))
+        }
+    }
 }
 
 /// Returns whether a node answers queries, and this node or any peer reaches it.
@@ -139,7 +149,10 @@ fn lost_nodes<'a>(
         let report = heartbeats.last(former.id).map(|last| last.report);
         LostNode {
             name: &former.record.name,
-            cause: Cause::Removed { ms_ago: now_ms.saturating_sub(former.removed_ms) },
+            cause: Cause::Removed {
+                id: former.id,
+                ms_ago: now_ms.saturating_sub(former.removed_ms),
+            },
             hosts: hosts_of_node(state, [&former.record.raft, &former.record.api], report.as_ref()),
         }
     });
@@ -210,6 +223,7 @@ fn records_of<'s>(state: &'s State, apex: &DnsName, name: &'s DnsName) -> Vec<Re
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::declared;
     use crate::members::alarms::tests::node;
     use gslb_api::{AnycastReport, Way};
@@ -217,7 +231,7 @@ mod tests {
 
     /// Returns the warnings for a zone whose only name server has `address`, after `change` has modified two nodes.
     /// Node 1 (192.0.2.1) runs, and node 2 (192.0.2.2) is dead.
-    fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<Finding> {
+    fn warnings_for(address: &str, change: impl FnOnce(&mut [NodeStatus])) -> Vec<String> {
         let records = format!(
             "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\n@ 60 NS ns.other.test.\nns 60 A {address}"
         );
@@ -227,7 +241,7 @@ mod tests {
         let mut nodes = [1, 2].map(|id| node(id, BTreeMap::new()));
         nodes[1].heard = false;
         change(&mut nodes);
-        warnings(&state, &nodes, &Heartbeats::default(), 0)
+        texts(&warnings(&state, &nodes, &Heartbeats::default(), 0))
     }
 
     fn report(status: &mut NodeStatus) -> &mut NodeReport {

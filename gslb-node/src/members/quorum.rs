@@ -1,17 +1,19 @@
 //! Alarms about the quorum: whether changes are accepted, and how many more voters may fail.
 
-use super::Members;
-use crate::context::consistency::QUORUM_AGE_MS_MAX;
+use super::{Members, is_unheard_voter};
+use crate::context::consistency::{QUORUM_AGE_MS_MAX, has_lost_quorum};
 use crate::context::finding::Finding;
-use gslb_api::{CriticalSite, Miss};
+use gslb_api::{CriticalSite, Miss, WarningCode};
 use gslb_consensus::raft::RaftStatus;
 use gslb_state::{Feature, Revision, State};
 
-/// The alarm that is shown first on a node that was removed from the cluster. The node receives no more updates, so the
-/// rest of its status is outdated.
-pub(crate) const REMOVED: &str = "this node was removed from the cluster, so this status \
-                                              is outdated: use another node (`servers` in ctl.toml), \
-                                              and stop this one. To join again it needs empty directories";
+/// Returns the only alarm of a node that was removed from the cluster, and therefore receives no more updates.
+pub(super) fn removed_alarm() -> Finding {
+    let problem = "this node was removed from the cluster, so this status is outdated";
+    let advice = "Use another node (`servers` in ctl.toml), and stop this one. To join again it needs empty \
+                  directories";
+    Finding::warning(WarningCode::Node, "removed", problem).advice(advice).critical_if(true)
+}
 
 /// Returns the sites whose loss would lose the quorum.
 pub(crate) fn critical_sites(state: &State, raft: &RaftStatus) -> Vec<CriticalSite> {
@@ -19,46 +21,93 @@ pub(crate) fn critical_sites(state: &State, raft: &RaftStatus) -> Vec<CriticalSi
     CriticalSite::find(voters.map(|voter| state.sites.get(&voter.id).map_or("", String::as_str)))
 }
 
-/// The advice for an operator who cannot restore the quorum soon.
-const WITHOUT_QUORUM: &str = "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear. To \
-                              continue with the reachable members alone:";
+/// The consequence of a quorum without a margin.
+pub(super) const NO_MARGIN: &str = "If one more fails, changes are refused";
 
-const EMERGENCY_ONLY: &str =
+const EMERGENCY: &str =
     "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear";
 
 /// The advice for a cluster that lost its quorum before it supported emergency changes and takeovers.
-const WITHOUT_QUORUM_OR_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
-                                         version 0.4 has not finished. If the quorum cannot return, restore a backup";
+const WITHOUT_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
+                               version 0.4 has not finished. If the quorum cannot return, restore a backup";
+
+/// Why there is no quorum, and how to get it back.
+struct Recovery {
+    cause: String,
+    advice: String,
+    command: Option<&'static str>,
+}
+
+impl Recovery {
+    fn new(cause: String, advice: String) -> Self {
+        Self { cause, advice, command: None }
+    }
+
+    /// Returns a recovery that also offers emergency changes and a takeover, in case `remedy` takes too long.
+    fn with_takeover(cause: String, remedy: &str) -> Self {
+        let advice = format!("{remedy}. {EMERGENCY}. To continue with the reachable members alone");
+        Self { cause, advice, command: Some("gslbctl cluster take-over --plan") }
+    }
+}
 
 impl Members<'_> {
     /// Returns an alarm if the cluster has no quorum, or if some voters are lost and the quorum is at risk.
-    pub(crate) fn quorum(&self) -> Option<Finding> {
+    pub(super) fn quorum(&self) -> Option<Finding> {
+        let (lost, voters) = self.lost_voters();
+        let alarm = match self.spare_voters() {
+            // The alarm about each dead voter states the margin itself.
+            Some(_) if lost.iter().all(|id| self.is_dead_voter(*id)) => return None,
+            Some(spare) => self.margin_alarm(&lost, voters, spare),
+            None => self.no_quorum_alarm(&lost, voters),
+        };
+
+        let is_critical = has_lost_quorum(self.raft) || self.nodes.iter().any(is_unheard_voter);
+        Some(alarm.nodes(lost.iter().map(|id| self.name(*id))).critical_if(is_critical))
+    }
+
+    /// Returns how many more voters can fail before changes are refused, or `None` if there seems to be no quorum.
+    pub(super) fn spare_voters(&self) -> Option<usize> {
+        if has_lost_quorum(self.raft) {
+            return None;
+        }
+        let (lost, voters) = self.lost_voters();
+        (voters.saturating_sub(1) / 2).checked_sub(lost.len())
+    }
+
+    fn is_dead_voter(&self, id: u64) -> bool {
+        self.status(id).is_some_and(is_unheard_voter) && !self.is_reached_by_peer(id)
+    }
+
+    fn no_quorum_alarm(&self, lost: &[u64], voters: usize) -> Finding {
+        let Recovery { cause, advice, command } = self.recovery(lost, voters);
+        let problem = format!("{}. {cause}", self.refusal());
+
+        let alarm = Finding::warning(WarningCode::Node, "no_quorum", problem);
+        match command {
+            Some(command) => alarm.command(advice, command),
+            None => alarm.advice(advice),
+        }
+    }
+
+    /// Describes since when changes are refused, and what happens to DNS answers meanwhile.
+    fn refusal(&self) -> String {
         let meanwhile = if self.has_state() {
             let exception = if self.supports_emergency() { " without --emergency" } else { "" };
             format!("changes are refused{exception}; {}", self.when_stale.describe())
         } else {
             "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
         };
-        let (lost, voters) = self.lost_voters();
-        let finding = match self.raft.quorum_age_ms {
-            _ if self.raft.leader.is_none() => {
-                Some(self.recovery_advice(&lost, voters).after(format!("no leader: {meanwhile}.")))
-            }
+
+        match self.raft.quorum_age_ms {
+            _ if self.raft.leader.is_none() => format!("no leader: {meanwhile}"),
+            None => format!("no quorum since this node started: {meanwhile}"),
             Some(ms) if ms > QUORUM_AGE_MS_MAX => {
-                let (seconds, advice) = (ms / 1_000, self.recovery_advice(&lost, voters));
-                Some(advice.after(format!(
-                    "no quorum for {seconds} s, as seen from this node: {meanwhile}."
-                )))
+                format!("no quorum for {} s, as seen from this node: {meanwhile}", ms / 1_000)
             }
-            None => {
-                let advice = self.recovery_advice(&lost, voters);
-                Some(advice.after(format!("no quorum since this node started: {meanwhile}.")))
-            }
-            _ if lost.is_empty() => None,
-            _ => Some(self.margin(&lost, voters)),
-        };
-        let nodes = lost.iter().map(|id| self.name(*id).to_string()).collect();
-        Some(Finding { nodes, ..finding? })
+            // Too few voters seem reachable, although Raft still reports a quorum. Either Raft has not detected the
+            // loss yet, or Raft reaches more voters than this node's heartbeats do.
+            Some(_) => "changes may be refused".to_owned(),
+        }
     }
 
     fn supports_emergency(&self) -> bool {
@@ -87,127 +136,128 @@ impl Members<'_> {
         reports.map(|it| it.id).collect()
     }
 
-    /// Returns the advice if lost or unwritable disks prevent a quorum.
-    fn disk_advice(&self, lost: &[u64], voters: usize) -> Option<Finding> {
+    fn recovery(&self, lost: &[u64], voters: usize) -> Recovery {
+        if voters == 0 {
+            let cause = "This node has not joined: it waits until the other nodes reach it";
+            let advice = "Check that they run, and that its address in [raft] is the one that `gslbctl node add` was \
+                          given. If all members have lost their data, restore a backup (docs/backup-and-upgrade.md)";
+            return Recovery::new(cause.to_owned(), advice.to_owned());
+        }
+        if !self.other_side.is_empty() {
+            return Recovery {
+                cause: "The cluster is split, and this side has too few voters".to_owned(),
+                advice: "Choose the side that stays".to_owned(),
+                command: Some("gslbctl cluster choose NODE --plan"),
+            };
+        }
+        if let Some(recovery) = self.disk_recovery(lost, voters) {
+            return recovery;
+        }
+
+        if let Some(leader) = self.leader_behind_broken_link() {
+            let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
+            let cause = format!("{leader} still leads a quorum, but {own_name} cannot reach it");
+            let advice = format!(
+                "Make changes through {leader}, and check the network between the two nodes"
+            );
+            return Recovery::new(cause, advice);
+        }
+
+        let reachable = voters - lost.len();
+        if reachable > voters / 2 {
+            let cause = format!(
+                "{reachable} of {voters} voters are reachable, so an election is in progress"
+            );
+            let advice =
+                "If it takes longer than half a minute, look for errors in the logs of the nodes";
+            return Recovery::new(cause, advice.to_owned());
+        }
+        self.network_recovery(lost, voters)
+    }
+
+    /// Returns the recovery if lost or unwritable disks prevent a quorum.
+    fn disk_recovery(&self, lost: &[u64], voters: usize) -> Option<Recovery> {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
+        let need = format!("A quorum needs {needed} of {voters} voters");
+
         let emptied = self.reports().filter(|it| it.is_stranger && lost.contains(&it.id));
         let emptied = Vec::from_iter(emptied.map(|it| it.id));
         if voters - emptied.len() < needed {
-            return Some(Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan").after(format!(
-                "A quorum needs {needed} of {voters} voters, but {} lost their data. Without a quorum, they cannot be \
-                 readmitted; after a takeover, they join by themselves.",
-                self.names(&emptied)
-            )));
+            let cause = format!("{need}, but {} lost their data", self.names(&emptied));
+            let remedy = "Without a quorum, they cannot be readmitted; after a takeover, they join by themselves";
+            return Some(Recovery::with_takeover(cause, remedy));
         }
+
         let unwritable = self.unwritable(lost);
-        if reachable < needed && !unwritable.is_empty() {
-            let step = match reachable {
-                0 => EMERGENCY_ONLY.to_owned().into(),
-                _ => Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan"),
-            };
-            let remedy = if reachable + unwritable.len() >= needed {
-                ". Repair the disks, and the nodes continue by themselves".to_owned()
-            } else {
-                let others =
-                    Vec::from_iter(lost.iter().copied().filter(|id| !unwritable.contains(id)));
-                format!(
-                    ", and {} cannot be reached. Start the nodes, and repair the disks",
-                    self.names(&others)
-                )
-            };
-            return Some(step.after(format!(
-                "A quorum needs {needed} of {voters} voters, but {} cannot write to disk{remedy}.",
-                self.names(&unwritable)
-            )));
+        if reachable >= needed || unwritable.is_empty() {
+            return None;
         }
-        None
+        let mut cause = format!("{need}, but {} cannot write to disk", self.names(&unwritable));
+        let remedy = if reachable + unwritable.len() >= needed {
+            "Repair the disks, and the nodes continue by themselves"
+        } else {
+            let others = Vec::from_iter(lost.iter().copied().filter(|id| !unwritable.contains(id)));
+            cause += &format!(", and {} cannot be reached", self.names(&others));
+            "Start the nodes, and repair the disks"
+        };
+        Some(match reachable {
+            0 => Recovery::new(cause, format!("{remedy}. {EMERGENCY}")),
+            _ => Recovery::with_takeover(cause, remedy),
+        })
     }
 
-    fn recovery_advice(&self, lost: &[u64], voters: usize) -> Finding {
+    /// Returns the recovery if this node reaches too few voters.
+    fn network_recovery(&self, lost: &[u64], voters: usize) -> Recovery {
         let (needed, reachable) = (voters / 2 + 1, voters - lost.len());
-        if voters == 0 {
-            return "This node has not joined: it waits until the other nodes reach it. Check that they run, and \
-                    that its address in [raft] is the one that `gslbctl node add` was given. If all \
-                    members have lost their data, restore a backup (docs/backup-and-upgrade.md)".to_owned().into();
-        }
-        if !self.other_side.is_empty() {
-            return Finding::with_command(
-                "The cluster is split, and this side has too few voters:",
-                "cluster choose NODE --plan",
-            );
-        }
-        if let Some(advice) = self.disk_advice(lost, voters) {
-            return advice;
-        }
-        if let Some(leader) = self.leader_behind_broken_link() {
-            let (leader, own_name) = (self.name(leader), self.name(self.raft.node_id));
-            return Finding::from(format!(
-                "{leader} still leads a quorum, but {own_name} cannot reach it. Make changes through {leader}, and \
-                 check the network between the two nodes"
-            ));
-        }
-        if reachable >= needed {
-            return Finding::from(format!(
-                "{reachable} of {voters} voters are reachable, so an election is in progress. If it takes \
-                 longer than half a minute, look for errors in the logs of the nodes"
-            ));
-        }
         let (own_name, names) = (self.name(self.raft.node_id), self.names(lost));
-        let meanwhile = if self.supports_emergency() {
-            Finding::with_command(WITHOUT_QUORUM, "cluster take-over --plan")
-        } else {
-            WITHOUT_QUORUM_OR_UPGRADE.to_owned().into()
-        };
+        let cause = format!(
+            "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself"
+        );
+
         let fails_tls = |id: &u64| {
             self.reports()
                 .any(|it| it.ways.get(id).is_some_and(|way| way.missed == Some(Miss::Distrust)))
         };
         let distrusted = Vec::from_iter(lost.iter().copied().filter(fails_tls));
-        if !distrusted.is_empty() {
-            return meanwhile.after(format!(
-                "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. TLS \
-                 fails with {}: check the clocks. If they are right, replace expired certificates with gslbctl node \
-                 renew (docs/certificates.md).",
+        let remedy = if !distrusted.is_empty() {
+            format!(
+                "TLS fails with {}: check the clocks. If they are right, replace expired certificates with gslbctl \
+                 node renew (docs/certificates.md)",
                 self.names(&distrusted)
-            ));
+            )
+        } else if lost.len() == 1 {
+            format!(
+                "If {names} is running, check the network between the nodes. Otherwise start {names} again. If it \
+                 has a new address, list that address as `peers` in [raft] of every node.toml, and restart the nodes"
+            )
+        } else {
+            format!(
+                "If {names} are running, {own_name} is cut off: check its network. Otherwise start them again. If \
+                 they have new addresses, list these as `peers` in [raft] of every node.toml, and restart the nodes"
+            )
+        };
+
+        if self.supports_emergency() {
+            Recovery::with_takeover(cause, &remedy)
+        } else {
+            Recovery::new(cause, format!("{remedy}. {WITHOUT_UPGRADE}"))
         }
-        if lost.len() == 1 {
-            return meanwhile.after(format!(
-                "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
-                 {names} is running, check the network between the nodes. Otherwise start {names} again. If it \
-                 has a new address, list that address as `peers` in [raft] of every node.toml, and restart the \
-                 nodes."
-            ));
-        }
-        meanwhile.after(format!(
-            "A quorum needs {needed} of {voters} voters; {own_name} reaches {reachable}, including itself. If \
-             {names} are running, {own_name} is cut off: check its network. Otherwise start them again. \
-             If they have new addresses, list these as `peers` in [raft] of every node.toml, and restart \
-             the nodes."
-        ))
     }
 
-    fn margin(&self, lost: &[u64], voters: usize) -> Finding {
-        if voters - lost.len() < voters / 2 + 1 {
-            // Too few voters seem reachable, although Raft still reports a quorum. Either Raft has not detected the
-            // loss yet, or Raft reaches more voters than this node's heartbeats do.
-            return self.recovery_advice(lost, voters).after("changes may be refused.");
-        }
-        let spare = (voters.saturating_sub(1) / 2).saturating_sub(lost.len());
+    /// Returns the alarm about lost voters while there is a quorum. The other alarms about these nodes have the advice.
+    fn margin_alarm(&self, lost: &[u64], voters: usize, spare: usize) -> Finding {
+        let condition = if self.unwritable(lost) == lost {
+            "cannot write to disk"
+        } else {
+            "unreachable or stopped"
+        };
+        let margin = match spare {
+            0 => NO_MARGIN.to_owned(),
+            more => format!("{more} more can fail before changes are refused"),
+        };
+
         let (count, names) = (lost.len(), self.names(lost));
-        let is_stranger = |id: &u64| self.reports().any(|it| it.id == *id && it.is_stranger);
-        let unwritable = self.unwritable(lost);
-        let needs_no_restart = lost.iter().all(|id| is_stranger(id) || unwritable.contains(id));
-        let state =
-            if unwritable == lost { "cannot write to disk" } else { "unreachable or stopped" };
-        let lost = format!("{count} of {voters} voters {state}: {names}");
-        Finding::from(match spare {
-            0 if needs_no_restart => format!("{lost}. If one more fails, changes are refused"),
-            0 => format!(
-                "{lost}. If one more fails, changes are refused. Start it again, or add a node and run gslbctl \
-                 node replace"
-            ),
-            more => format!("{lost}. {more} more can fail before changes are refused"),
-        })
+        let problem = format!("{count} of {voters} voters {condition}: {names}. {margin}");
+        Finding::warning(WarningCode::Node, "voters_lost", problem)
     }
 }

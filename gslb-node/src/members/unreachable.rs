@@ -9,9 +9,11 @@
 //! ```
 
 use super::Members;
+use super::alarms::node_alarm;
+use super::quorum::NO_MARGIN;
 use crate::context::finding::Finding;
 use crate::context::text::format_span;
-use gslb_api::{MemberKind, Miss, NodeStatus, Way};
+use gslb_api::{MemberKind, Miss, NodeStatus, WarningCode, Way};
 use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +24,7 @@ impl Members<'_> {
         let mut alarms: Vec<Finding> =
             self.nodes.iter().filter_map(|n| self.unreachable_alarm(n)).collect();
         alarms.extend(self.broken_link_alarms());
-        alarms.extend(self.slow_link_alarm().map(Finding::from));
+        alarms.extend(self.slow_link_alarm());
         alarms
     }
 
@@ -32,40 +34,51 @@ impl Members<'_> {
             return None;
         }
         if status.node.member == MemberKind::Added {
+            let problem = format!("node {name} was added but has not joined");
             let address = self.address(id);
-            return Some(Finding::of_node(
-                name,
-                format!(
-                    "node {name} was added but has not joined: start it. If it is running, check that \
-                 {address} is its address"
-                ),
-            ));
+            let advice = format!("Start it. If it is running, check that {address} is its address");
+            return Some(node_alarm(name, "not_joined", problem).advice(advice));
         }
+
         let since = match status.heard_ms_ago {
             Some(ms) => format!("has been unreachable for {}", format_span(ms / 1_000)),
             None => "is unreachable".to_owned(),
         };
+        let (cause, advice) = self.cause_and_advice(id);
+        // Without a quorum, the alarm about the quorum is the critical one.
+        let spare = self.spare_voters().filter(|_| status.node.member == MemberKind::Voter);
+        let problem = match spare {
+            Some(0) => format!("node {name} {since}: {cause}. {NO_MARGIN}"),
+            _ => format!("node {name} {since}: {cause}"),
+        };
+        Some(node_alarm(name, "unreachable", problem).advice(advice).critical_if(spare.is_some()))
+    }
+
+    /// Returns why this node cannot reach node `id`, and what to do about it.
+    fn cause_and_advice(&self, id: u64) -> (String, String) {
         let address = self.address(id);
         let own_report = self.reports().find(|report| report.id == self.raft.node_id);
-        let reason = match own_report.and_then(|report| report.ways.get(&id)) {
-            Some(Way { missed: Some(Miss::Refused), .. }) => format!(
-                "{address} refuses connections, so gslb-node is not running there. Start it; if it \
-                 exits at once, its log says why (exit code 3: run gslb-node data verify)"
-            ),
-            Some(Way { missed: Some(Miss::Distrust), why: reason, .. }) => format!(
-                "{address} answers, but {}. Check the clocks (timedatectl) and identity directories of both nodes",
-                reason.as_deref().unwrap_or("the certificates do not match")
-            ),
-            Some(Way { missed: Some(Miss::Silence), pings: true, .. }) => format!(
-                "{address} answers only small requests, so the node is alive but may be behind. Check its load, and the MTU of \
-                 its links (gslbctl doctor)"
-            ),
-            _ => format!(
-                "no reply from {address}: the machine is down or hangs, or the network is broken. \
-                 Check the machine, then routes and firewalls"
-            ),
-        };
-        Some(Finding::of_node(name, format!("node {name} {since}: {reason}")))
+        match own_report.and_then(|report| report.ways.get(&id)) {
+            Some(Way { missed: Some(Miss::Refused), .. }) => {
+                let advice = "Start it; if it exits at once, its log says why (exit code 3: run gslb-node data verify)";
+                ("gslb-node is not running there".to_owned(), advice.to_owned())
+            }
+            Some(Way { missed: Some(Miss::Distrust), why, .. }) => {
+                let reason = why.as_deref().unwrap_or("the certificates do not match");
+                let advice =
+                    "Check the clocks (timedatectl) and identity directories of both nodes";
+                (format!("{address} answers, but {reason}"), advice.to_owned())
+            }
+            Some(Way { missed: Some(Miss::Silence), pings: true, .. }) => {
+                let cause = "it answers only small requests, so it is alive but may be behind";
+                let advice = "Check its load, and the MTU of its links (gslbctl doctor)";
+                (cause.to_owned(), advice.to_owned())
+            }
+            _ => {
+                let advice = format!("Check the machine, then routes and firewalls to {address}");
+                ("it is down or hangs, or the network is broken".to_owned(), advice)
+            }
+        }
     }
 
     /// Returns an alarm for each link that is down although the nodes at both ends are running.
@@ -82,16 +95,17 @@ impl Members<'_> {
                     .via
                     .map(|via| format!(". Meanwhile, {} relays their messages", self.name(via)))
                     .unwrap_or_default();
-                alarms.push(Finding::of_node(from, format!(
-                    "node {from} cannot reach {to} ({address}), although other nodes can: check \
-                     routes and firewalls between the two{relay}"
-                )));
+                let problem = format!(
+                    "node {from} cannot reach {to} ({address}), although other nodes can{relay}"
+                );
+                let alarm = node_alarm(from, "broken_link", problem).object(to);
+                alarms.push(alarm.advice("Check routes and firewalls between the two"));
             }
         }
         alarms
     }
 
-    fn slow_link_alarm(&self) -> Option<String> {
+    fn slow_link_alarm(&self) -> Option<Finding> {
         let limit = self.timers.longest_round_trip();
         let mut slow_links: BTreeMap<(u64, u64), u64> = BTreeMap::new();
         for report in self.reports() {
@@ -117,14 +131,16 @@ impl Members<'_> {
             ),
             None => "make these nodes non-voting (gslbctl node demote)".to_owned(),
         };
-        Some(format!(
+        let problem = format!(
             "high round-trip time between {links}: the timers \"{timers}\" allow at most {limit} ms, \
-             so the leader may change needlessly. Check the network, or {advice}"
-        ))
+             so the leader may change needlessly"
+        );
+        let alarm = Finding::warning(WarningCode::Node, "slow_links", problem);
+        Some(alarm.advice(format!("Check the network, or {advice}")))
     }
 
     /// Returns whether any reachable node reports that it reaches node `id`.
-    fn is_reached_by_peer(&self, id: u64) -> bool {
+    pub(super) fn is_reached_by_peer(&self, id: u64) -> bool {
         self.reports().any(|report| report.ways.get(&id).is_some_and(|link| link.heard))
     }
 }

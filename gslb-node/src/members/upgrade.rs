@@ -1,8 +1,9 @@
 //! Alarms and notes about an unfinished upgrade.
 
+use super::alarms::node_alarm;
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
-use gslb_api::{MemberKind, NodeStatus};
+use gslb_api::{MemberKind, NodeStatus, WarningCode};
 use gslb_state::Generation;
 
 /// Returns the alarms about the format generation. If members block the automatic part of an upgrade, a single alarm
@@ -24,58 +25,57 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<F
     };
     let behind: Vec<String> = members().filter_map(blocking_reason).collect();
     if newest > current && !behind.is_empty() {
-        return vec![Finding::from(format!(
+        let problem = format!(
             "the upgrade is not finished: {}. Until all nodes run the new version, its new features \
              are refused, and you can still go back to the old version",
             behind.join(", ")
-        ))];
+        );
+        return vec![Finding::warning(WarningCode::Node, "upgrade_blocked", problem)];
     }
     let too_old = nodes.iter().filter(|status| reads(status).is_some_and(|reads| reads < current));
     let mut alarms = Vec::new();
     for status in too_old {
-        let text = format!(
-            "node {} runs a version that is too old for the cluster, which writes generation {current}. Upgrade it",
-            status.node.name
+        let name = &status.node.name;
+        let problem = format!(
+            "node {name} runs a version that is too old for the cluster, which writes generation {current}"
         );
-        alarms.push(Finding::of_node(&status.node.name, text));
+        alarms.push(node_alarm(name, "too_old", problem).advice("Upgrade it"));
     }
     alarms
 }
 
 /// Returns a warning while all members and observers are upgraded, but the leader still waits for the reports of the
 /// observers. Without observers, the leader raises the format generation at once.
-pub(crate) fn finishing_warnings(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
+pub(super) fn finishing_warning(nodes: &[NodeStatus], current: Generation) -> Option<Finding> {
     let is_upgraded = |status: &NodeStatus| {
         status.heard
             && status.report.as_ref().is_some_and(|report| report.reads_generation > current)
     };
     let has_observers = nodes.iter().any(|status| status.node.member == MemberKind::Observer);
-    let warning = "the upgrade is not finished: new features are refused until the members have collected the \
+    let problem = "the upgrade is not finished: new features are refused until the members have collected the \
                    reports of all observers, about 30 s after the last restart";
-    Vec::from_iter(
-        (current < Generation::LAST_AUTOMATIC && has_observers && nodes.iter().all(is_upgraded))
-            .then(|| warning.to_owned().into()),
-    )
+    let is_finishing =
+        current < Generation::LAST_AUTOMATIC && has_observers && nodes.iter().all(is_upgraded);
+    is_finishing.then(|| Finding::warning(WarningCode::Node, "upgrade_finishing", problem))
 }
 
 /// Returns the note about an upgrade that waits for the operator.
-pub(crate) fn notes(nodes: &[NodeStatus], current: Generation) -> Vec<Finding> {
+pub(super) fn note(nodes: &[NodeStatus], current: Generation) -> Option<Finding> {
     if !(Generation::LAST_AUTOMATIC..Generation::NEWEST).contains(&current) {
-        return Vec::new();
+        return None;
     }
     let (old, new) = (current.formats().release, Generation::NEWEST.formats().release);
     let older: Vec<_> =
         nodes.iter().filter(|status| is_older(status)).map(|status| &status.node.name).collect();
-    let when = match older.is_empty() {
+    let advice = match older.is_empty() {
         true => "To finish it".to_owned(),
         false => format!("Upgrade {}, then finish it", first_and_more(&older)),
     };
-    vec![Finding::with_change(
-        format!(
-            "the upgrade to {new} is not finished, so any node can still return to {old}. {when}:"
-        ),
-        "cluster finish-upgrade",
-    )]
+
+    let problem =
+        format!("the upgrade to {new} is not finished, so any node can still return to {old}");
+    let note = Finding::note(WarningCode::UpgradeUnfinished, "waiting", problem);
+    Some(note.change(advice, "gslbctl cluster finish-upgrade"))
 }
 
 /// Returns whether the last report of a node came from an older version.

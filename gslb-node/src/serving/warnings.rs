@@ -3,12 +3,20 @@
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
-use gslb_api::{NodeReport, NodeStatus, ServingPart};
+use gslb_api::{NodeReport, NodeStatus, ServingPart, WarningCode};
 use gslb_state::State;
 
-pub(crate) fn failed_build_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
-    let reports = nodes.iter().filter(|node| node.heard).filter_map(|node| node.report.as_ref());
-    reports.filter_map(warning).collect()
+/// `nodes` holds the members and the observers.
+pub(crate) fn findings(
+    state: &State,
+    nodes: &[NodeStatus],
+    members: &[NodeStatus],
+    now_ms: u64,
+) -> Vec<Finding> {
+    let failed = reachable_reports(nodes).filter_map(failed_build_warning);
+    let serving = reachable_reports(members).filter(|report| !state.is_witness(report.id));
+    let late = serving.flat_map(|report| late_warnings(report, state, now_ms));
+    failed.chain(late).collect()
 }
 
 /// Returns whether the node has stopped building a change that crashed it. Such a node serves an older revision.
@@ -16,7 +24,7 @@ pub(crate) fn has_failed_build(report: &NodeReport) -> bool {
     report.pending.as_ref().is_some_and(|pending| !pending.failed.is_empty())
 }
 
-fn warning(report: &NodeReport) -> Option<Finding> {
+fn failed_build_warning(report: &NodeReport) -> Option<Finding> {
     let failed = &report.pending.as_ref().filter(|_| has_failed_build(report))?.failed;
     let (parts, remedies): (Vec<_>, Vec<_>) = failed.iter().map(|part| describe(*part)).unzip();
     let meanwhile = match report.served.index {
@@ -31,16 +39,14 @@ fn warning(report: &NodeReport) -> Option<Finding> {
         }
         false => "",
     };
-    Some(Finding::of_node(
-        &report.name,
-        format!(
-            "node {} died twice while it built {}, probably for lack of memory. {meanwhile}. Go back ({}), or give the \
-         node more memory and restart it{regions}",
-            report.name,
-            parts.join(" and "),
-            remedies.join("; ")
-        ),
-    ))
+
+    let (name, parts, remedies) = (&report.name, parts.join(" and "), remedies.join("; "));
+    let problem = format!(
+        "node {name} died twice while it built {parts}, probably for lack of memory. {meanwhile}"
+    );
+    let advice =
+        format!("Go back ({remedies}), or give the node more memory and restart it{regions}");
+    Some(Finding::warning(WarningCode::BuildFailed, "died", problem).node(name).advice(advice))
 }
 
 /// Returns the display name of a part of the state, and advice on how to roll back a change to that part.
@@ -59,24 +65,19 @@ fn describe(part: ServingPart) -> (&'static str, &'static str) {
 /// Duration after which a build counts as late, in ms.
 const LATE_MS: u64 = 30_000;
 
-pub(crate) fn late_warnings(state: &State, members: &[NodeStatus], now_ms: u64) -> Vec<Finding> {
-    let serving = reachable_reports(members).filter(|report| !state.is_witness(report.id));
-    serving.flat_map(|report| warnings_for(report, state, now_ms)).collect()
-}
-
-fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding> {
+fn late_warnings(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding> {
     let building = report.building.unwrap_or_default();
     // If the node has not loaded the pending GeoIP rollout, assume that it has been building since the rollout began.
     // This covers nodes that fail to load the files.
     let unloaded = state.places.next.as_ref().filter(|next| report.places.next != Some(next.index));
     let geoip_ms = building.geoip_ms.max(unloaded.map(|next| now_ms.saturating_sub(next.at_ms)));
     let builds = [
-        ("latency table", building.latency_ms, state.latency.next.is_some()),
-        ("GeoIP data", geoip_ms, state.places.next.is_some()),
+        ("latency", "latency table", building.latency_ms, state.latency.next.is_some()),
+        ("geoip", "GeoIP data", geoip_ms, state.places.next.is_some()),
     ];
 
     let mut warnings = Vec::new();
-    for (change, elapsed_ms, is_pending) in builds {
+    for (topic, change, elapsed_ms, is_pending) in builds {
         let Some(elapsed_ms) = elapsed_ms.filter(|ms| *ms > LATE_MS) else { continue };
         let elapsed = format_span(elapsed_ms / 1_000);
         let effect = if is_pending {
@@ -84,11 +85,12 @@ fn warnings_for(report: &NodeReport, state: &State, now_ms: u64) -> Vec<Finding>
         } else {
             "and may answer differently from the other nodes"
         };
-        let text = format!(
-            "node {} is late: it has not built the new {change} after {elapsed}, {effect}. Check its CPU, memory and log",
-            report.name
+        let name = &report.name;
+        let problem = format!(
+            "node {name} is late: it has not built the new {change} after {elapsed}, {effect}"
         );
-        warnings.push(Finding::of_node(&report.name, text));
+        let warning = Finding::warning(WarningCode::LateBuild, topic, problem).node(name);
+        warnings.push(warning.advice("Check its CPU, memory and log"));
     }
     warnings
 }
@@ -108,14 +110,14 @@ mod tests {
             ..NodeReport::default()
         };
         let mut state = State::default();
-        assert!(warnings_for(&node(LATE_MS), &state, 0).is_empty());
-        let active = warnings_for(&node(LATE_MS + 1), &state, 0).concat();
+        assert!(late_warnings(&node(LATE_MS), &state, 0).is_empty());
+        let active = late_warnings(&node(LATE_MS + 1), &state, 0)[0].text();
         assert!(
             active.starts_with("node n2 is late") && active.contains("differently"),
             "{active}"
         );
         Arc::make_mut(&mut state.latency).next = Some(Arc::default());
-        let pending = warnings_for(&node(LATE_MS + 1), &state, 0).concat();
+        let pending = late_warnings(&node(LATE_MS + 1), &state, 0)[0].text();
         assert!(pending.contains("latency table") && pending.contains("delays"), "{pending}");
     }
 
@@ -123,9 +125,9 @@ mod tests {
     fn node_is_late_until_rollout_is_loaded() {
         let (mut state, mut node) = (State::default(), NodeReport::default());
         Arc::make_mut(&mut state.places).next = Some(Rollout { index: 7, ..Rollout::default() });
-        assert!(warnings_for(&node, &state, LATE_MS).is_empty());
-        assert!(warnings_for(&node, &state, LATE_MS + 1).concat().contains("GeoIP data"));
+        assert!(late_warnings(&node, &state, LATE_MS).is_empty());
+        assert!(late_warnings(&node, &state, LATE_MS + 1)[0].text().contains("GeoIP data"));
         node.places.next = Some(7);
-        assert!(warnings_for(&node, &state, LATE_MS + 1).is_empty());
+        assert!(late_warnings(&node, &state, LATE_MS + 1).is_empty());
     }
 }

@@ -1,53 +1,61 @@
 //! The warnings of `status` about a split cluster, lost nodes and discarded changes.
 
 use super::overview::Overview;
+use crate::context::Context;
 use crate::context::finding::Finding;
-use gslb_api::{ConflictLine, DiscardedLine};
+use gslb_api::{ConflictLine, DiscardedLine, WarningCode};
+use gslb_state::State;
 use std::collections::BTreeSet;
 
 /// How long `status` warns about discarded changes, in ms. `gslbctl cluster takeovers` lists them for longer.
 const DISCARDED_WARNING_MS: u64 = 24 * 3_600_000;
 
+pub(crate) fn findings(context: &Context, state: &State, now_ms: u64) -> Vec<Finding> {
+    let overview = Overview::new(context, state);
+
+    let mut findings = overview.split_warnings();
+    findings.extend(overview.lost_warning(!state.dnssec.is_empty()));
+    findings.extend(overview.discarded_warning(now_ms));
+    findings
+}
+
 impl Overview {
-    pub(crate) fn split_warnings(&self) -> Vec<Finding> {
+    fn split_warnings(&self) -> Vec<Finding> {
         let warning = |ConflictLine { nodes, reason, .. }: &ConflictLine| {
-            Finding::with_command(
-                format!(
-                    "the cluster is split, and its sides may give different answers. The other side ({}) \
-                 cannot be merged with this side: {reason}. An admin must choose the side that stays:",
-                    nodes.join(", ")
-                ),
-                "cluster choose NODE --plan",
-            )
+            let problem = format!(
+                "the cluster is split, and its sides may give different answers. The other side ({}) \
+                 cannot be merged with this side: {reason}",
+                nodes.join(", ")
+            );
+            let advice = "An admin must choose the side that stays";
+            Finding::warning(WarningCode::ClusterSplit, "conflict", problem)
+                .object(nodes.join(","))
+                .command(advice, "gslbctl cluster choose NODE --plan")
         };
         self.conflicts.iter().map(warning).collect()
     }
 
     /// Returns a warning about the lost nodes, except those of a conflict, which have already returned.
-    pub(crate) fn lost_warnings(&self, has_signed_zones: bool) -> Vec<Finding> {
+    fn lost_warning(&self, has_signed_zones: bool) -> Option<Finding> {
         let has_returned = |name: &str| {
             self.conflicts.iter().flat_map(|side| &side.nodes).any(|node| node == name)
         };
         let lost: Vec<&str> =
             self.lost.iter().map(String::as_str).filter(|name| !has_returned(name)).collect();
-        let Some(first) = lost.first() else { return Vec::new() };
-        let paused = match self.rollovers_paused && has_signed_zones {
-            true => {
-                " DNSSEC key rollovers are paused until every lost node has rejoined or been removed."
-            }
-            false => "",
+        let command = format!("gslbctl node remove {}", lost.first()?);
+
+        let paused = if self.rollovers_paused && has_signed_zones {
+            ". DNSSEC key rollovers are paused until every lost node has rejoined or been removed"
+        } else {
+            ""
         };
-        vec![Finding::with_change(
-            format!(
-                "lost since a takeover: {}. A lost node rejoins by itself when it returns.{paused} If a node \
-             will not return:",
-                lost.join(", ")
-            ),
-            format!("node remove {first}"),
-        )]
+        let problem = format!("lost since a takeover: {}{paused}", lost.join(", "));
+        let advice = "A lost node rejoins by itself when it returns. If a node will not return";
+        let warning = Finding::warning(WarningCode::LostNodes, "lost", problem);
+        Some(warning.nodes(lost).change(advice, command))
     }
 
-    pub(crate) fn discarded_warnings(&self, now_ms: u64) -> Vec<Finding> {
+    fn discarded_warning(&self, now_ms: u64) -> Option<Finding> {
         let is_due = |line: &&DiscardedLine| {
             now_ms.saturating_sub(line.at_ms) < DISCARDED_WARNING_MS
                 && (!line.changes.is_empty() || line.omitted > 0)
@@ -55,16 +63,15 @@ impl Overview {
         let nodes: BTreeSet<&str> =
             self.discarded.iter().filter(is_due).map(|line| line.node.as_str()).collect();
         if nodes.is_empty() {
-            return Vec::new();
+            return None;
         }
-        vec![Finding::with_command(
-            format!(
-                "changes that were made on {} have been discarded, because the other side of the cluster \
-             stayed. Repeat the changes that you still need:",
-                Vec::from_iter(nodes).join(", ")
-            ),
-            "cluster takeovers",
-        )]
+
+        let problem = format!(
+            "changes that were made on {} have been discarded, because the other side of the cluster stayed",
+            Vec::from_iter(nodes).join(", ")
+        );
+        let warning = Finding::warning(WarningCode::DiscardedChanges, "discarded", problem);
+        Some(warning.command("Repeat the changes that you still need", "gslbctl cluster takeovers"))
     }
 }
 
@@ -81,7 +88,7 @@ mod tests {
         let mut overview =
             Overview { lost: names(&["n1", "n2"]), rollovers_paused: true, ..Overview::default() };
         let [signed, unsigned] =
-            [true, false].map(|signed| overview.lost_warnings(signed).concat());
+            [true, false].map(|signed| overview.lost_warning(signed).unwrap().text());
         assert!(signed.contains("n1, n2") && signed.contains("rollovers are paused"), "{signed}");
         assert!(unsigned.ends_with("node remove n1") && !unsigned.contains("DNSSEC"), "{unsigned}");
         assert!(overview.split_warnings().is_empty());
@@ -89,7 +96,7 @@ mod tests {
         let (code, reason) = (String::new(), "both took over".to_owned());
         overview.conflicts.push(ConflictLine { nodes: names(&["n1"]), code, reason });
         let (lost, split) =
-            (overview.lost_warnings(true).concat(), overview.split_warnings().concat());
+            (overview.lost_warning(true).unwrap().text(), overview.split_warnings()[0].text());
         assert!(lost.starts_with("lost since a takeover: n2."), "{lost}");
         assert!(split.contains("(n1)") && split.contains("both took over"), "{split}");
     }
@@ -107,8 +114,8 @@ mod tests {
             discarded: vec![line("n1", 1), line("n2", 0), line("n1", 2)],
             ..Overview::default()
         };
-        let warning = overview.discarded_warnings(4 + DISCARDED_WARNING_MS).concat();
+        let warning = overview.discarded_warning(4 + DISCARDED_WARNING_MS).unwrap().text();
         assert!(warning.contains("made on n1 have"), "{warning}");
-        assert!(overview.discarded_warnings(5 + DISCARDED_WARNING_MS).is_empty());
+        assert!(overview.discarded_warning(5 + DISCARDED_WARNING_MS).is_none());
     }
 }

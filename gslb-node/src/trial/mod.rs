@@ -32,6 +32,7 @@ pub(crate) mod witnesses;
 mod tests;
 
 use geo::PlaceTable;
+use gslb_api::NodeStatus;
 use gslb_budget::{Cost, Limits, Measured, Stop, run};
 use gslb_consensus::follow::SignatureStore;
 use gslb_serve::release_free_memory;
@@ -43,6 +44,7 @@ use crate::compiling::SharedCompiler;
 use crate::config::BudgetConfig;
 use crate::context::Context;
 use crate::context::budget::{ClusterBudget, own_budget, state_memory};
+use crate::context::finding::Finding;
 use crate::dnssec::keyring::Keyring;
 use crate::geoip::tables::{GeoipTables, RolledOut};
 use compare::Comparison;
@@ -50,6 +52,13 @@ use placeholder_keys::placeholder_keys;
 use refusal::Overrun;
 use runner::{LargeChange, LatencyOverride, Purpose, Subject};
 use transfers::Transfers;
+
+/// Returns the findings about the leader's refused changes, and about witnesses with too little memory.
+pub(crate) fn findings(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
+    let mut findings = runner::refusal_warnings(nodes);
+    findings.extend(witnesses::memory_notes(state, &state.config));
+    findings
+}
 
 /// If a trial's peak memory exceeds this many bytes, freed memory is returned to the system afterwards.
 const LARGE_BYTES: u64 = 32 << 20;

@@ -7,10 +7,11 @@
 
 use super::Trials;
 use crate::context::budget::run_low_priority;
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Context, Result};
 use crate::geoip::Geoip;
-use gslb_api::{ErrorCode, NodeStatus};
+use gslb_api::{ErrorCode, NodeStatus, WarningCode};
 use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::latency;
@@ -196,9 +197,16 @@ impl LatencyOverride {
     }
 }
 
-pub(crate) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<String> {
-    let reports = reachable_reports(nodes);
-    reports.flat_map(|report| report.refused_changes.clone()).collect()
+pub(super) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for report in reachable_reports(nodes) {
+        // A report has only the text of each refusal, so its position identifies it.
+        for (position, reason) in report.refused_changes.iter().enumerate() {
+            let warning = Finding::warning(WarningCode::OverBudget, "refused", reason);
+            warnings.push(warning.object(format!("{}:{position}", report.name)));
+        }
+    }
+    warnings
 }
 
 fn signed_zone(command: &Command) -> Option<&DnsName> {

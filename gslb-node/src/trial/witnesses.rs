@@ -1,6 +1,8 @@
 //! Warns about a witness whose memory is too small for the state. A witness builds nothing, so it has no trial and never
 //! causes a refusal.
 
+use crate::context::finding::Finding;
+use gslb_api::WarningCode;
 use gslb_model::Config;
 use gslb_state::State;
 
@@ -14,8 +16,8 @@ const COPIES: u64 = 5;
 /// Approximate stored size of a steered name or an endpoint, in bytes.
 const OBJECT_BYTES: usize = 200;
 
-/// Returns a warning for each witness whose budget is too small for `state` with the configuration `config`.
-pub(crate) fn memory_notes(state: &State, config: &Config) -> Vec<String> {
+/// Returns a note for each witness whose budget is too small for `state` with the configuration `config`.
+pub(crate) fn memory_notes(state: &State, config: &Config) -> Vec<Finding> {
     let mut notes = Vec::new();
     for id in state.witnesses.iter() {
         let Some(node) = state.nodes.get(id) else { continue };
@@ -24,13 +26,14 @@ pub(crate) fn memory_notes(state: &State, config: &Config) -> Vec<String> {
         let needed = BASE_BYTES + COPIES * stored_bytes(state, config);
         if needed > allowed {
             let name = &node.name;
-            let note = format!(
+            let problem = format!(
                 "witness {name} may run out of memory: it needs about {} MiB to store the cluster's state, and its \
-                 budget is {} MiB. While it is down, the loss of a site can cost the quorum. Give it more memory",
+                 budget is {} MiB. While it is down, the loss of a site can cost the quorum",
                 needed.div_ceil(1 << 20),
                 allowed >> 20
             );
-            notes.push(note);
+            let note = Finding::note(WarningCode::WitnessMemory, "too_small", problem);
+            notes.push(note.node(name).advice("Give it more memory"));
         }
     }
     notes
@@ -69,7 +72,10 @@ mod tests {
             Arc::make_mut(&mut state.witnesses).extend(is_witness.then_some(id));
         }
         let notes = memory_notes(&state, &state.config);
-        assert!(matches!(&notes[..], [only] if only.starts_with("witness n3 ")), "{notes:?}");
+        assert!(
+            matches!(&notes[..], [only] if only.problem.starts_with("witness n3 ")),
+            "{notes:?}"
+        );
         assert!(memory_notes(&state, &Config::default()).is_empty());
     }
 }

@@ -40,7 +40,7 @@ fn removed_node_is_replaced_by_new_node() {
     });
     let all = first(&cluster, gone);
     all.run("set-weight iad 9 --wait", &[]);
-    assert!(!all.json("status")["warnings"].to_string().contains("use another node"));
+    assert!(!all.json("status")["warnings"].to_string().contains("Use another node"));
     cluster.nodes[gone].kill();
     cluster.nodes.remove(gone);
     let left: Vec<(&str, &str)> = cluster.nodes.iter().map(|node| (&*node.name, "voter")).collect();

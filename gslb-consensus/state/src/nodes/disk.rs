@@ -78,11 +78,11 @@ impl DiskPace {
     }
 }
 
-impl fmt::Display for Space {
-    /// Formats the disk space problem, the node's reaction and the remedy.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Space {
+    /// Describes the lack of space and the node's reaction, or returns `None` if there is enough space.
+    pub fn problem(&self) -> Option<String> {
         let step = match self.level {
-            SpaceLevel::Roomy => return f.write_str("enough disk space"),
+            SpaceLevel::Roomy => return None,
             SpaceLevel::Low => {
                 "disk space is low: configurations are refused unless a voter with more space leads"
             }
@@ -94,7 +94,22 @@ impl fmt::Display for Space {
             }
         };
         let free = self.free_bytes.unwrap_or(0) / MIB;
+        Some(format!("{step} ({free} MiB free)"))
+    }
+
+    /// Returns the advice for a lack of space.
+    pub fn remedy(&self) -> String {
         let wanted = self.wanted_bytes.div_ceil(MIB);
-        write!(f, "{step} ({free} MiB free). Free up {wanted} MiB on the disk of its data folder")
+        format!("Free up {wanted} MiB on the disk of its data folder")
+    }
+}
+
+/// `gslbctl doctor` of version 0.8 recognizes a warning of `status` by this text, so both must join the parts alike.
+impl fmt::Display for Space {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.problem() {
+            Some(problem) => write!(f, "{problem}. {}", self.remedy()),
+            None => f.write_str("enough disk space"),
+        }
     }
 }

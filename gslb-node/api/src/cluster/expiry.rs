@@ -67,15 +67,20 @@ impl Expiry {
             kind => format!("the certificate of {kind} {name}"),
         }
     }
+
+    /// Says when the certificate or token expires.
+    pub fn problem(&self) -> String {
+        let subject = self.subject();
+        match self.left_s {
+            ..=0 => format!("{subject} {HAS_EXPIRED}"),
+            left_s => format!("{subject} expires in {} days", left_s / DAY_S),
+        }
+    }
 }
 
 impl fmt::Display for Expiry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (subject, renew) = (self.subject(), &self.renew);
-        match self.left_s {
-            ..=0 => write!(f, "{subject} {HAS_EXPIRED}: {renew}"),
-            left_s => write!(f, "{subject} expires in {} days: {renew}", left_s / DAY_S),
-        }
+        write!(f, "{}: {}", self.problem(), self.renew)
     }
 }
 
