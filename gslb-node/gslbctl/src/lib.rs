@@ -52,6 +52,7 @@ mod read;
 mod record;
 mod replay;
 mod rule;
+mod runbook;
 mod secondary;
 pub mod session;
 mod shell;

@@ -34,6 +34,7 @@ use crate::print::Output;
 use crate::record::RecordCommand;
 use crate::replay::Replay;
 use crate::rule::RuleCommand;
+use crate::runbook::Runbook;
 use crate::secondary::SecondaryCommand;
 use crate::shell::{Api, Completions, Man};
 use crate::show::status_check::CheckResult;
@@ -123,6 +124,7 @@ commands! {
         Pools(names::Pools),
         Doctor(Doctor),
         Health(health::Health),
+        Runbook(Runbook),
         Events(events::Events),
         Report(report::Report),
         #[command(subcommand)]

@@ -19,7 +19,7 @@ const GROUPS: &[(&str, &[(&str, &str)])] = &[
         "Status and diagnosis",
         &[
             ("status, region-loss", "Show the overall health; forecast a region's loss"),
-            ("health", "Show the state of every endpoint, and the reason"),
+            ("health, runbook", "Show the state of every endpoint; print a runbook"),
             ("explain, queries", "Explain a client's answer; search the query log"),
             ("names, pools", "List steered names or pools, with their answers"),
             ("top, console", "Open the live view in the terminal or in a browser"),
