@@ -9,6 +9,7 @@
 //! The contents and validity period of a certificate are committed before it is signed. Every node therefore signs the
 //! same contents, and every certificate appears in the audit trail.
 
+use crate::context::text::node_name;
 use crate::context::{ApiError, Body, Context, Result};
 use axum::{Extension, Json};
 use gslb_api::{CertificateReply, CertificateRequest, ErrorCode};
@@ -95,16 +96,17 @@ pub(crate) async fn new_certificate(context: &Context, request: &str) -> Result<
     let body = serde_json::to_vec(&params).map_err(|error| error.to_string())?;
     let mut errors = Vec::new();
     for id in signers {
+        let name = node_name(&context.cluster.state(), id);
         match context.cluster.peer(id).post("/v1/certificate", body.clone()).await {
             Ok((200, answer)) => match serde_json::from_slice::<CertificateReply>(&answer) {
                 Ok(reply) => return Ok(reply.certificate),
-                Err(error) => errors.push(format!("node {id}: {error}")),
+                Err(error) => errors.push(format!("node {name}: {error}")),
             },
             Ok((status, answer)) => {
                 let text = String::from_utf8_lossy(&answer).into_owned();
-                errors.push(format!("node {id} answered {status}: {text}"));
+                errors.push(format!("node {name} answered {status}: {text}"));
             }
-            Err(error) => errors.push(format!("node {id}: {error}")),
+            Err(error) => errors.push(format!("node {name}: {error}")),
         }
     }
     certify(context, own, request).await.map_err(|error| {

@@ -30,9 +30,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Operator {
             return Err(unauthorized("no credentials"));
         };
         // A plan changes nothing, so a node may request it.
-        if let Some(id) = principal.node.filter(|_| parts.uri.path() != PlanChange::PATH) {
-            let message =
-                format!("this is the certificate of node {id}; only operators can make changes");
+        if principal.node.is_some() && parts.uri.path() != PlanChange::PATH {
+            let message = "this is the certificate of a node; only operators can make changes";
             return Err(ApiError::forbidden(message));
         }
         let mut origin = Origin::new(&principal.name);

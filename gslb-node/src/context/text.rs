@@ -35,9 +35,11 @@ pub(crate) fn awaits_failback<'p>(
     }
 }
 
-/// Returns the name of a member, or its ID if it was removed.
+/// Returns the name of a member or an observer, or its ID if it was removed.
 pub(crate) fn node_name(state: &State, id: u64) -> String {
-    state.nodes.get(&id).map_or_else(|| id.to_string(), |record| record.name.clone())
+    let member = state.nodes.get(&id).map(|record| &record.name);
+    let observer = state.observers.get(&id).map(|record| &record.name);
+    member.or(observer).map_or_else(|| id.to_string(), String::clone)
 }
 
 /// Returns " (by OWNER: REASON)". Returns an empty string on an observer, which receives neither owners nor reasons.

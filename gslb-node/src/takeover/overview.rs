@@ -6,7 +6,7 @@ use crate::telemetry::Exposition;
 use gslb_api::{ConflictLine, DiscardedChangeLine, DiscardedLine};
 use gslb_consensus::raft::SideConflict;
 use gslb_state::State;
-use gslb_state::takeover::{ChangeRecord, DiscardedChanges};
+use gslb_state::takeover::{ChangeRecord, ConflictReason, DiscardedChanges};
 use std::fmt;
 
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl Overview {
         Self {
             lost: state.takeovers.lost.iter().map(|id| node_name(state, *id)).collect(),
             rollovers_paused: state.rollovers_paused(),
-            conflicts: local.conflicts.iter().map(conflict_line).collect(),
+            conflicts: local.conflicts.iter().map(|side| conflict_line(state, side)).collect(),
             discarded: discarded.map(discarded_line).collect(),
         }
     }
@@ -57,11 +57,19 @@ pub(crate) fn write_metrics(context: &Context, out: &mut Exposition<'_>) -> fmt:
     out.gauge("cluster_split", help, f64::from(!local.conflicts.is_empty()))
 }
 
-fn conflict_line(conflict: &SideConflict) -> ConflictLine {
+fn conflict_line(state: &State, conflict: &SideConflict) -> ConflictLine {
+    let reason = match &conflict.reason {
+        // The replicated text has the node's number. A side that removed the node has no record of its name.
+        ConflictReason::RemovedNode { id } => {
+            let name = conflict.nodes.get(id).cloned().unwrap_or_else(|| node_name(state, *id));
+            format!("node {name} took over, but the returning nodes have removed it")
+        }
+        other => other.to_string(),
+    };
     ConflictLine {
         nodes: conflict.nodes.values().cloned().collect(),
         code: conflict.reason.code().to_owned(),
-        reason: conflict.reason.to_string(),
+        reason,
     }
 }
 

@@ -64,7 +64,7 @@ fn nodes_join_with_single_use_tokens() {
 fn token_works_only_once(cluster: &Cluster, token: &Path) {
     let output = try_join(cluster, token, &cluster.directory().join("twice"));
     assert_eq!(output.code, 1, "{output:?}");
-    assert!(output.err.contains("node 2 has used this token already"), "{output:?}");
+    assert!(output.err.contains("node n2 has used this token already"), "{output:?}");
     assert!(!cluster.directory().join("twice/identity.toml").exists());
 }
 

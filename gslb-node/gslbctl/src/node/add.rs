@@ -100,12 +100,12 @@ impl Add {
         let id =
             if is_founder { add_founder(&dir, &new)? } else { add(&dir, context, &new).await? };
         let json = serde_json::json!({ "id": id, "name": new.name, "founder": is_founder, "out": new.out });
-        session.output.show(&json, |o| print_added(&new, id, is_founder, o))
+        session.output.show(&json, |o| print_added(&new, is_founder, o))
     }
 }
 
-/// Prints the new node's number, and the steps that start the node.
-fn print_added(new: &NewNode, id: u64, is_founder: bool, o: Output) {
+/// Prints the steps that start the new node.
+fn print_added(new: &NewNode, is_founder: bool, o: Output) {
     let name = &new.name;
     let is_observer = new.kind == NodeKind::Observer;
     let message = if is_founder {
@@ -115,7 +115,7 @@ fn print_added(new: &NewNode, id: u64, is_founder: bool, o: Output) {
     } else {
         "will join once you start it"
     };
-    o.line(&format!("node {name} (number {id}) {message}"));
+    o.line(&format!("node {name} {message}"));
 
     let out = new.out.display();
     o.line("next:");

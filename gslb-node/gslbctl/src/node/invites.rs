@@ -79,7 +79,7 @@ impl List {
                 .if_empty("no invites");
             for invite in &reply.invites {
                 let state = match invite.spent_by {
-                    Some(id) => Cell::new(Tone::Plain, format!("joined as node {id}")),
+                    Some(_) => Cell::new(Tone::Plain, "joined"),
                     None => Cell::new(Tone::Warn, "waits"),
                 };
                 table.row(&[

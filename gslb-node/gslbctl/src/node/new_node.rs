@@ -152,11 +152,11 @@ impl NewNode {
 
 /// Returns an error if a node with this name already exists. The error suggests commands that the user may have meant.
 pub(super) fn refuse_taken_name(nodes: &[NodeLine], name: &str) -> Result<()> {
-    let Some(NodeLine { id, raft, .. }) = nodes.iter().find(|node| node.name == name) else {
+    let Some(NodeLine { raft, .. }) = nodes.iter().find(|node| node.name == name) else {
         return Ok(());
     };
     Err(CtlError::File(format!(
-        "node {name} already exists: number {id}, at {raft}\n  \
+        "node {name} already exists, at {raft}\n  \
          to renew its key and certificate:  gslbctl node renew {name} --out DIR\n  \
          to replace it by a new machine:    add that with a new name, then\n                                     \
          gslbctl node replace {name} --by NAME\n  \

@@ -23,7 +23,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::error::EMERGENCY_HINT;
 use crate::context::{ApiError, Context, Operator, Result, now_ms};
-use crate::control::changes::{Changes, Turn};
+use crate::control::changes::{Changes, Turn, node_names};
 use crate::trial::runner::{LargeChange, Purpose};
 use findings::Finding;
 use gslb_api::{ConfigApplied, ConfigParams, Consistency, ErrorCode};
@@ -202,6 +202,8 @@ impl Case {
             }
         }
         let committed = changes.context.commit(proposal, self.operator.origin.clone()).await;
+        let committed =
+            committed.map_err(|error| node_names::refusal(&self.before, &self.command, error));
         match committed.as_ref().map_err(|error| (&error.body.code, error)) {
             Err((ErrorCode::SafetyRule | ErrorCode::Drill, _)) => {}
             // The leader runs the trial of a configuration.
@@ -345,7 +347,10 @@ impl Case {
                 }
                 self.after = Some(after);
             }
-            Err(refusal) => self.block(refusal.into()),
+            Err(refusal) => {
+                let error = node_names::refusal(&self.before, &self.command, refusal.into());
+                self.block(error);
+            }
         }
         self.findings.iter_mut().skip(earlier).for_each(|finding| finding.is_replicated = true);
         Ok(())

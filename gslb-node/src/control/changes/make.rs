@@ -8,6 +8,7 @@ use super::already_removed::{AlreadyRemoved, already_cleared, already_declared, 
 use super::effect::Summary;
 use super::forcing::{permanent_notes, switched_notes};
 use super::harm::{find_harm, lead_with};
+use super::node_names;
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
@@ -23,7 +24,7 @@ use crate::emergency::caveats::unreachable_members;
 use crate::emergency::submit::{api_error, delivery, has_quorum, is_quorum_failure};
 use crate::geoip::routes::repaired_rollout;
 use crate::health::active_sites::{diversion_notes, failback_notes};
-use crate::members::alarms::time_notes;
+use crate::members::alarms::time_note;
 use crate::takeover::overview::split_note;
 use axum::Json;
 use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
@@ -183,7 +184,8 @@ fn reply(
             .concat();
     notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
     let endpoints = covered_endpoints(&before, &command);
-    Applied { effect, notes, stays, endpoints, ..Applied::new(revision, proposal.summary()) }
+    let change = node_names::summary(&before, &command).unwrap_or_else(|| proposal.summary());
+    Applied { effect, notes, stays, endpoints, ..Applied::new(revision, change) }
 }
 
 /// The commands that carry out a request.
@@ -235,7 +237,8 @@ pub(crate) fn notes(
     ];
     let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
     let of_forcing = [permanent_notes(state, after), switched_notes(state, after)];
-    let of_time = time_notes(state.time_ms, state.calendar_ms(state.time_ms));
+    let time_note = time_note(state.time_ms, state.calendar_ms(state.time_ms));
+    let of_time = Vec::from_iter(time_note.map(|note| note.text()));
     let others = others.map(|notes| notes(state, command));
     of_forcing.into_iter().chain(of_overrides).chain(others).chain([of_time]).flatten().collect()
 }

@@ -16,6 +16,7 @@ mod failing_requests;
 pub(crate) mod forcing;
 pub(crate) mod harm;
 pub(crate) mod make;
+pub(crate) mod node_names;
 pub(crate) mod plan;
 mod prior_state;
 pub(crate) mod routes;

@@ -7,7 +7,7 @@ use super::effect::{Movement, affected_region, failing_after};
 use super::harm::{find_harm, lead_with};
 use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
-use super::{Changes, make};
+use super::{Changes, make, node_names};
 use crate::anycast::arrivals::clients_of_site;
 use crate::capacity::demand::ClusterDemand;
 use crate::capacity::loads::moves_clients;
@@ -109,7 +109,7 @@ async fn preview(
             plan.notes.extend(clients_of_site(&changes.features.capacity, &now, &set.site).await);
         }
         plan.notes.extend(case.refusal_notes());
-        let (now, after) = command.before_and_after(&now, after);
+        let (now, after) = node_names::before_and_after(command, &now, after);
         plan.settings = Some(Settings { now, after });
     }
     let find = find_harm(changes, &case);
@@ -123,8 +123,9 @@ async fn preview(
 fn verdict(case: &Case) -> Result<PlanReply> {
     case.refuse_if(|finding| finding.fails_plan())?;
     let Case { before, command, .. } = case;
+    let proposal = Proposal { command: command.clone(), ..case.proposal.clone() };
     Ok(PlanReply {
-        change: Proposal { command: command.clone(), ..case.proposal.clone() }.summary(),
+        change: node_names::summary(before, command).unwrap_or_else(|| proposal.summary()),
         revision: before.revision(),
         notes: [
             make::notes(before, case.after.as_ref(), command),

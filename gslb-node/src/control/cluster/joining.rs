@@ -189,7 +189,8 @@ pub(crate) async fn join(
     // the invite.
     let (cluster_key, _) = issuing_key(&context, &context.cluster.state())?;
     let spend = SpendInvite { name: name.clone(), sha256, key };
-    let (_, id) = context.commit(Command::SpendInvite(spend), joining_origin(&name, from)).await?;
+    let committed = context.commit(Command::SpendInvite(spend), joining_origin(&name, from)).await;
+    let (_, id) = committed.map_err(|error| name_spent_invite(&context, &name, error))?;
     let id = id.ok_or_else(missing_node_id)?;
     let (record, certificate) = sign_granted(&context, id, &request.request).await?;
     let identity = &context.identity;
@@ -216,6 +217,19 @@ pub(crate) async fn join(
         timers: context.settings.timers.clone(),
         witness: context.cluster.state().is_witness(id),
     }))
+}
+
+/// Rewords the refusal of a spent invite, in which the replicated state calls the node by its number.
+fn name_spent_invite(context: &Context, name: &str, error: ApiError) -> ApiError {
+    let state = context.cluster.state();
+    let is_spent = state.joining.invites.get(name).is_some_and(|invite| invite.spent.is_some());
+    if error.body.code != ErrorCode::Conflict || !is_spent {
+        return error;
+    }
+    ApiError::conflict(format!(
+        "node {name} has used this token already: each is for one node and its key. If that node is not yours, \
+         remove it"
+    ))
 }
 
 /// Looks up the invite for a token. If the local state lacks the invite, retries with a linearizable read, because this

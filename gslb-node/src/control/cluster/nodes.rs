@@ -53,13 +53,5 @@ pub(crate) async fn remove(
     operator: Operator,
     Path(node): Path<String>,
 ) -> Result<Json<Applied>> {
-    let state = changes.context.cluster.state();
-    let description = state.node_named(&node).map(|id| {
-        let observer = || state.observers.get(&id).map_or(node.as_str(), |record| &record.name);
-        let name = state.nodes.get(&id).map_or_else(observer, |record| &record.name);
-        format!("node remove {id} ({name})")
-    });
-    let request = ChangeRequest::RemoveNode(RemoveNodeRequest { node });
-    let Json(applied) = change(&changes, operator, &request).await?;
-    Ok(Json(Applied { change: description.unwrap_or(applied.change), ..applied }))
+    change(&changes, operator, &ChangeRequest::RemoveNode(RemoveNodeRequest { node })).await
 }

@@ -4,6 +4,7 @@ use super::clients::Clients;
 use super::own_report::feed_line;
 use crate::context::Context;
 use crate::context::consistency::has_lost_quorum;
+use crate::context::text::node_name;
 use crate::features::Features;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
@@ -83,7 +84,10 @@ pub(crate) async fn ready(features: Arc<Features>) -> Response {
             Some(upstream) => lines.add("[+]", "feed", &format!("ok, from {upstream}")),
             None => lines.add("[!]", "feed", "not connected; answering from the last known state"),
         },
-        Some(id) => lines.add("[+]", "leader", &format!("ok, node {id}")),
+        Some(id) => {
+            let leader = node_name(&features.context.cluster.state(), id);
+            lines.add("[+]", "leader", &format!("ok, node {leader}"))
+        }
         None if is_witness || !features.dns.is_open() => lines.add("[!]", "leader", "none known"),
         None => lines.add("[!]", "leader", "none known; answering from the last committed state"),
     }

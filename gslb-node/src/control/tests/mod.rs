@@ -109,10 +109,10 @@ async fn setting_changes_can_be_planned_and_applied() {
             json!({ "node": { "name": "n9", "raft": "192.0.2.9:1", "api": "192.0.2.9:2" } }),
             "node add n9",
         ),
-        (json!({ "node_role": { "node": "n9", "drained": true } }), "node drain 2"),
+        (json!({ "node_role": { "node": "n9", "drained": true } }), "node drain n9"),
         (json!({ "autopilot": { "on": false } }), "autopilot off"),
         (json!({ "remove_rule": { "name": "one", "reason": "CHG-2" } }), "rule remove one"),
-        (json!({ "remove_node": { "node": "n9" } }), "node remove 2"),
+        (json!({ "remove_node": { "node": "n9" } }), "node remove n9"),
     ] {
         let before = node.cluster.state().revision();
         let (status, plan) = node.request("POST", "/v1/plan", &change.to_string()).await;
