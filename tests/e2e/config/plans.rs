@@ -107,6 +107,7 @@ fn file_preview_shows_changes_and_forecast() {
     {
         assert!(output.contains(part), "{part}: {output}");
     }
+    assert!(output.lines().last().unwrap().contains("); would be accepted"), "{output}");
     // Renumbering a region keeps its clients there, but gives them other addresses.
     let renumbered = file.replace(&format!("\"{}\"", REGIONS[0].v4()), "\"198.51.100.77\"");
     let renumber = format!("apply --plan -f {}", cluster.write("renumbered.toml", &renumbered));

@@ -106,6 +106,10 @@ pub struct ConfigApplied {
     /// exist. `notes` starts with this text too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub harm: Option<String>,
+    /// Commits only: one sentence on the traffic that moves between regions. Absent if nothing changed, if the steered
+    /// names had no recent queries, or if the estimate was not ready within half a second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub movement: Option<String>,
     /// The forecast of how traffic would move. Present only if `plan` was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub plan: Option<PlanReply>,
@@ -121,6 +125,9 @@ pub struct ConfigApplied {
     /// Dry runs only: the reason why the change would be refused. A change freeze is reported only in `notes`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
+    /// Dry runs only: the reason why the caller may not make the change. `notes` has this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forbidden: Option<String>,
     /// Dry runs only: all findings for which the change would be refused now, including a change freeze.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<SafetyFinding>,

@@ -13,6 +13,7 @@ mod traffic_file;
 pub mod traffic_parts;
 pub(crate) mod undo;
 pub(crate) mod validate;
+mod verdict;
 
 pub(crate) use traffic_file::{read_config, read_text};
 

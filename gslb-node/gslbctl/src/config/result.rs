@@ -1,6 +1,7 @@
 //! Prints the result or the preview of a configuration change.
 
 use super::rollback::print_pending;
+use super::verdict;
 use crate::change::{print_answers, print_plan};
 use crate::print::{Output, Tone, format_timestamps, utc};
 use gslb_api::{ChangeKind, ConfigApplied, ObjectChange, Removal, TakenBack};
@@ -37,7 +38,12 @@ pub(super) fn describe_reverted(changes: &[TakenBack]) -> Option<String> {
 pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
     let notes = crate::change::print_harm(applied.harm.as_ref(), &applied.notes, output);
     print_changes(&applied.changes, output);
-    output.line(&summary(applied));
+    if let Some(movement) = &applied.movement {
+        output.line(movement);
+    }
+    if !applied.dry_run {
+        output.line(&verdict::of_commit(applied));
+    }
     if let Some(answers) = &applied.answers {
         print_answers(answers, output);
     }
@@ -70,6 +76,11 @@ pub(super) fn print_result(applied: &ConfigApplied, output: Output) {
         }
         output.line("");
         print_plan(&plan, applied.answers.as_ref(), output);
+        output.line("");
+    }
+    if applied.dry_run {
+        let (tone, line) = verdict::of_preview(applied);
+        output.styled_line(tone, &line);
     }
 }
 
@@ -88,22 +99,6 @@ pub(super) fn print_changes(changes: &[ObjectChange], output: Output) {
     }
 }
 
-fn summary(applied: &ConfigApplied) -> String {
-    let count = |kind| applied.changes.iter().filter(|c: &&ObjectChange| c.change == kind).count();
-    let [added, changed, removed] =
-        [ChangeKind::Added, ChangeKind::Changed, ChangeKind::Removed].map(count);
-    let counts = format!("{added} added, {changed} changed, {removed} removed");
-    let at = applied.revision;
-    match (applied.dry_run, applied.changes.is_empty()) {
-        (true, true) => format!("no changes (compared with revision {at})"),
-        (true, false) => {
-            format!("preview: {counts} (compared with revision {at}); nothing was changed")
-        }
-        (false, true) => format!("no changes: committed at revision {at}"),
-        (false, false) => format!("{counts}: committed at revision {at}"),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -111,16 +106,27 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn summary_distinguishes_preview_from_commit() {
-        let applied = r#"{"dry_run":true,"revision":"1.42","notes":[],
+    fn preview_ends_with_its_verdict_and_a_commit_states_the_movement() {
+        let applied = r#"{"dry_run":true,"revision":"1.42","notes":["a note"],
             "changes":[{"change":"changed","path":"regions[fra]","lines":[]}]}"#;
         let mut applied: ConfigApplied = serde_json::from_str(applied).unwrap();
-        let text = "preview: 0 added, 1 changed, 0 removed (compared with revision 1.42); nothing was changed";
-        assert_eq!(summary(&applied), text);
+        let (output, page) = Output::on_page(None);
+        for plan in [Some(PlanReply::default()), None] {
+            applied.plan = plan;
+            print_result(&applied, output);
+            assert!(page.take().ends_with("; would be accepted\n"));
+        }
+
         applied.dry_run = false;
-        assert_eq!(summary(&applied), "0 added, 1 changed, 0 removed: committed at revision 1.42");
-        applied.changes.clear();
-        assert_eq!(summary(&applied), "no changes: committed at revision 1.42");
+        applied.movement = Some("no traffic moves between regions".to_owned());
+        print_result(&applied, output);
+        let expected = "\
+~ regions[fra]
+no traffic moves between regions
+0 added, 1 changed, 0 removed: committed at revision 1.42
+note: a note
+";
+        assert_eq!(page.take(), expected);
     }
 
     #[test]

@@ -27,13 +27,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum number of regions that a summary lists by name.
-const LISTED_REGIONS_MAX: usize = 3;
+pub(crate) const LISTED_REGIONS_MAX: usize = 3;
 
 /// Minimum duration of an override for which the end time is shown with a date, in ms.
 const SHOW_DATE_FROM_MS: u64 = 12 * 3_600_000;
 
 /// Share of the answers below which traffic counts as zero.
-const NEGLIGIBLE_SHARE: f64 = 0.000_5;
+pub(crate) const NEGLIGIBLE_SHARE: f64 = 0.000_5;
 
 /// The summary of a committed change.
 #[derive(Default)]
@@ -487,7 +487,7 @@ fn outage_reason(state: &State, region: &RegionId, is_concerned: &dyn Fn(&Pool) 
     }
 }
 
-fn percent(part: f64) -> String {
+pub(crate) fn percent(part: f64) -> String {
     Rounding::TenthsIfSmall.format(part * 100.0)
 }
 

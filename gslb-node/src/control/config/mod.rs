@@ -13,6 +13,7 @@ mod dynamic_records;
 pub(crate) mod export;
 mod failover_notes;
 pub(crate) mod history;
+mod movement;
 mod notes;
 mod old_meaning;
 mod replace;

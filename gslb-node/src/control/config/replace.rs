@@ -3,6 +3,7 @@
 use super::diff::diff;
 use super::dynamic_records::{record_notes, remaining_note};
 use super::failover_notes::failover_notes;
+use super::movement::describe_movement;
 use super::notes::resulting_notes;
 use super::old_meaning::meaning_notes;
 use super::revision::parse_expect;
@@ -19,7 +20,7 @@ use crate::control::changes::harm::{find_harm, lead_with};
 use crate::control::changes::safety_rule::freeze_warnings;
 use crate::control::changes::staying::staying_after;
 use crate::control::changes::summaries::OMITTED;
-use crate::control::changes::{Changes, plan};
+use crate::control::changes::{Changes, node_names, plan};
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
 use crate::health::site_warnings::site_loss_notes;
@@ -196,9 +197,10 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     // The diff has no timeout, because an empty list of changes would suggest that nothing changed.
     let is_described = describe(&mut case).await.is_ok();
     case.report.notes.extend(resulting_notes(&case));
-    let (summary, harm) = tokio::join!(
+    let (summary, harm, movement) = tokio::join!(
         changes.summaries.compute(consequences(&case)),
-        changes.summaries.compute(find_harm(changes, &case))
+        changes.summaries.compute(find_harm(changes, &case)),
+        describe_movement(changes, &case)
     );
     let summary = summary.filter(|_| is_described);
     let is_harm_omitted = harm.is_none() && summary.is_some();
@@ -206,6 +208,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     let is_config = case.put().is_some();
     let mut reply =
         ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
+    reply.movement = movement;
     reply.notes.extend(is_harm_omitted.then(|| OMITTED.to_owned()));
     reply.harm = lead_with(harm.flatten(), &mut reply.notes);
     let earlier =
@@ -252,6 +255,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         dry_run: true,
         revision: before.revision(),
         refused,
+        forbidden: case.forbidden.clone(),
         findings: case.findings(),
         ..reply
     })
@@ -270,7 +274,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             lines(&risks(&state.config, next)),
             lines(&aliases_to_sources(&state.config, next)),
             site_loss_notes(&state, next),
-            memory_notes(&state, next),
+            memory_notes(&state, next).iter().map(|note| note.text()).collect(),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
             untested_notes(&state, &put),
@@ -297,8 +301,9 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
         let after = after.as_ref().unwrap_or(&before);
         reply.notes.extend(failover_notes(&before, after));
         if !matches!(command, Command::PutConfig(_)) {
-            let (old, new) = command.before_and_after(&before, after);
-            let (path, lines) = (command.summary(), vec![format!("- {old}"), format!("+ {new}")]);
+            let (old, new) = node_names::before_and_after(&command, &before, after);
+            let path = node_names::summary(&before, &command).unwrap_or_else(|| command.summary());
+            let lines = vec![format!("- {old}"), format!("+ {new}")];
             reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
             if !has_plan {
                 reply.notes.extend(switched_notes(&before, after));
