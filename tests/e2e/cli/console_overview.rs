@@ -275,8 +275,7 @@ fn dead_node_is_one_problem(scene: &Scene) {
     wait_for_texts(browser, "#node-problems h3", &["node n2 is unreachable"]);
     browser.wait_for("#node-problems", "If one more fails");
     assert!(!browser.texts("#critical li, #warnings li").concat().contains("unreachable"));
-    browser.click("#node-details summary");
-    browser.wait_for("#node-details", "gslb-node is not running there");
+    browser.wait_for("#node-problems", "gslb-node is not running there");
 }
 
 fn updates_are_small(browser: &Browser) {
