@@ -90,24 +90,24 @@ fn region_that_lost_only_ipv4_awaits_manual_failback() {
     wait_for_region(0);
 
     fra_v6.answer_with(500);
-    operator.wait_for("status", "are empty (NODATA) where they stay in the failover tier");
+    operator.wait_for("status --wide", "are empty (NODATA) where they stay in the failover tier");
     fra_v6.answer_with(200);
     wait_for_region(0);
 
     fra_v4.answer_with(500);
     wait_for_region(1);
-    operator.wait_for("status", "iad instead of fra: fra has no IPv4 endpoint that is up");
+    operator.wait_for("status --wide", "iad instead of fra: fra has no IPv4 endpoint that is up");
     let refused = operator.attempt("failback fra --reason test", &[]);
     assert!(refused.code == 1 && refused.err.contains("is still down"), "{refused:?}");
 
     fra_v4.answer_with(200);
-    operator.wait_for("status", "fra has recovered and awaits failback");
+    operator.wait_for("status --wide", "fra has recovered and awaits failback");
     let moves_nothing = |command: &str, reason: &str| {
         let out = operator.run(command, &["--reason", "test", "--wait"]).out;
         assert!(out.contains(&format!("no traffic moves: {reason}")), "{out}");
     };
     moves_nothing("drain fra --for 5m", "fra awaits failback");
-    operator.wait_for("status", "and is taken out; once that ends");
+    operator.wait_for("status --wide", "and is taken out");
     let refused = operator.attempt("failback fra --reason test", &[]);
     assert!(refused.code == 1 && refused.err.contains("end its drain"), "{refused:?}");
     moves_nothing("clear fra", "fra awaits failback");
@@ -152,16 +152,16 @@ fn pools_of_an_app_switch_together_and_show_their_active_site() {
     standby.answer_with(500);
     operator.wait_for("health --state down", "office-iad");
     public.answer_with(500);
-    operator.wait_for("status", "no other region works in every pool");
+    operator.wait_for("status --wide", "no other region works in every pool");
     gets("api.shop.example.", "192.0.2.2");
     gets("www.shop.example.", "10.0.0.1");
 
     standby.answer_with(200);
     gets("www.shop.example.", "10.0.0.2");
-    operator.wait_for("status", "fra has failed over and has not fully recovered");
+    operator.wait_for("status --wide", "fra has failed over and has not fully recovered");
     public.answer_with(200);
-    operator.wait_for("status", "fra has recovered and awaits failback");
-    operator.wait_for("status", "(active: iad)");
+    operator.wait_for("status --wide", "fra has recovered and awaits failback");
+    operator.wait_for("status --wide", "(active: iad)");
     operator.wait_for("names www", "office (by source)  iad ");
     operator.wait_for("names --json", "\"failure\"");
     for flag in ["--plan", "--wait"] {

@@ -292,7 +292,7 @@ fn manual_failback_waits_for_operator() {
         assert_eq!(query_for("manual").ask(node.dns()).data(), addresses(1));
     }
     let warnings = cluster.operator.json("status")["warnings"].to_string();
-    let expected = "has recovered; to fail back: gslbctl failback fra --pool web";
+    let expected = "has recovered. To fail back: gslbctl failback fra --pool web";
     assert!(warnings.contains(expected), "{warnings}");
     assert_metric(&cluster, "gslb_region_left{pool=\"web\",region=\"fra\"} 1.0");
     let explanation =

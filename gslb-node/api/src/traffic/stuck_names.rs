@@ -49,6 +49,19 @@ pub struct StayingNames {
     pub follows_leader: bool,
 }
 
+/// The description of all names that stay on one region, for the same reason and with the same answer.
+#[derive(Clone, Debug)]
+pub struct StayingGroup<'a> {
+    /// The first entry of the group.
+    pub first: &'a StayingNames,
+    /// The answer that the clients get, and the reason.
+    pub problem: String,
+    /// What to do. It leads up to the command, if there is one.
+    pub advice: Option<&'static str>,
+    /// The command line that switches the first few pools.
+    pub command: Option<String>,
+}
+
 impl StayingNames {
     /// Returns whether answers for these names still point to the region that is out of service.
     pub fn are_answered(&self) -> bool {
@@ -60,17 +73,13 @@ impl StayingNames {
         self.switchover.is_some() || self.follows_leader
     }
 
-    /// Returns one sentence for each combination of region and resulting answer, worst first.
+    /// Returns one line for each combination of region and resulting answer, worst first.
     pub fn describe(all: &[Self]) -> Vec<String> {
-        let sentence = |(text, command)| match command {
-            Some(command) => format!("{text} {command}"),
-            None => text,
-        };
-        Self::with_commands(all).map(sentence).collect()
+        Self::groups(all).map(StayingGroup::into_line).collect()
     }
 
-    /// Like [`Self::describe`], but returns the commands that end a sentence separately.
-    pub fn with_commands(all: &[Self]) -> impl Iterator<Item = (String, Option<String>)> {
+    /// Like [`Self::describe`], but returns the parts of each line.
+    pub fn groups(all: &[Self]) -> impl Iterator<Item = StayingGroup<'_>> {
         let mut groups: BTreeMap<_, Vec<&Self>> = BTreeMap::new();
         for entry in all {
             let key = (
@@ -82,38 +91,7 @@ impl StayingNames {
             );
             groups.entry(key).or_default().push(entry);
         }
-        groups.into_iter().map(|((_, get, region, is_fenced, (_, follows_leader)), entries)| {
-            let pools = abbreviated_list(
-                entries.iter().map(|entry| entry.describe_pool()),
-                entries.len(),
-                "pools",
-            );
-            let outcome = match get {
-                StillGet::Region => format!("clients of {pools} stay on {region}"),
-                StillGet::RegionV4 => format!("IPv4 clients of {pools} stay on {region}"),
-                StillGet::RegionV6 => format!("IPv6 clients of {pools} stay on {region}"),
-                StillGet::Nodata => {
-                    format!("clients of {pools} get no records (NODATA) while {region} is out")
-                }
-                StillGet::Servfail => {
-                    format!("clients of {pools} get SERVFAIL while {region} is out")
-                }
-            };
-            let commands = entries.iter().filter_map(|it| it.switchover.as_deref());
-            let commands =
-                Vec::from_iter(BTreeSet::from_iter(commands.take(SENTENCE_ITEMS_MAX))).join("; ");
-            let text = match is_fenced {
-                _ if follows_leader => format!(
-                    "{outcome}, which has the leader; switch the database itself to move them"
-                ),
-                _ if !commands.is_empty() => {
-                    format!("{outcome} because of single_site; to switch:")
-                }
-                true => format!("fenced {outcome}: no other region in their fence can take them"),
-                false => format!("{outcome}: no other region can take them"),
-            };
-            (text, Some(commands).filter(|it| !it.is_empty()))
-        })
+        groups.into_values().filter_map(|entries| StayingGroup::new(&entries))
     }
 
     /// Returns the sentences of [`Self::describe`] about clients that get no answer.
@@ -130,6 +108,49 @@ impl StayingNames {
         }
         let places = abbreviated_list(self.fenced.iter().cloned(), self.fenced.len(), "locations");
         format!("pool {} ({names}; {places})", self.pool)
+    }
+}
+
+impl<'a> StayingGroup<'a> {
+    fn new(entries: &[&'a StayingNames]) -> Option<Self> {
+        let first = *entries.first()?;
+        let region = &first.region;
+        let pools = entries.iter().map(|entry| entry.describe_pool());
+        let pools = abbreviated_list(pools, entries.len(), "pools");
+        let outcome = match first.get {
+            StillGet::Region => format!("clients of {pools} stay on {region}"),
+            StillGet::RegionV4 => format!("IPv4 clients of {pools} stay on {region}"),
+            StillGet::RegionV6 => format!("IPv6 clients of {pools} stay on {region}"),
+            StillGet::Nodata => {
+                format!("clients of {pools} get no records (NODATA) while {region} is out")
+            }
+            StillGet::Servfail => format!("clients of {pools} get SERVFAIL while {region} is out"),
+        };
+
+        let switchovers = entries.iter().filter_map(|entry| entry.switchover.as_deref());
+        let switchovers: BTreeSet<&str> = switchovers.take(SENTENCE_ITEMS_MAX).collect();
+        let command = (!switchovers.is_empty()).then(|| Vec::from_iter(switchovers).join("; "));
+
+        let (problem, advice) = if first.follows_leader {
+            let advice = "Switch the database itself to move them";
+            (format!("{outcome}, which has the leader"), Some(advice))
+        } else if command.is_some() {
+            (format!("{outcome} because of single_site"), Some("To switch"))
+        } else if first.fenced.is_empty() {
+            (format!("{outcome}: no other region can take them"), None)
+        } else {
+            (format!("fenced {outcome}: no other region in their fence can take them"), None)
+        };
+        Some(Self { first, problem, advice, command })
+    }
+
+    fn into_line(self) -> String {
+        let problem = self.problem;
+        match (self.advice, self.command) {
+            (Some(advice), Some(command)) => format!("{problem}. {advice}: {command}"),
+            (Some(advice), None) => format!("{problem}. {advice}"),
+            (None, _) => problem,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use crate::context::finding::Finding;
 use crate::context::text::format_span;
 use crate::telemetry::{Exposition, by};
+use gslb_api::WarningCode;
 use gslb_data_path::compare::still_lost;
 use gslb_model::limits::LOSS_REPORTED_MS;
 use gslb_state::safety::{LostAnswer, UnconfirmedLoss};
@@ -16,6 +17,25 @@ struct Alarm<'s> {
     worst: &'s LostAnswer,
     /// The number of answers that are still lost. Unlisted answers count until all listed answers are back.
     count: u64,
+}
+
+impl Alarm<'_> {
+    fn warning(&self, now_ms: u64) -> Finding {
+        let UnconfirmedLoss { revision, at_ms, actor, .. } = self.loss;
+        let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
+        let worst = &self.worst.description;
+        let more = match self.count.saturating_sub(1) {
+            0 => String::new(),
+            others => format!(", and {others} more"),
+        };
+
+        let problem = format!(
+            "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {worst}{more}"
+        );
+        Finding::warning(WarningCode::UnconfirmedLoss, "answers_lost", problem)
+            .object(revision)
+            .change("To go back", format!("gslbctl undo {revision}"))
+    }
 }
 
 /// Returns the current alarms, newest first.
@@ -41,20 +61,9 @@ pub(super) fn note() -> String {
     format!("status is CRITICAL for {duration}, or until the answers are back: gslbctl undo")
 }
 
-pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
-    let describe = |Alarm { loss, worst, count }: Alarm<'_>| {
-        let UnconfirmedLoss { revision, at_ms, actor, .. } = loss;
-        let ago = format_span(now_ms.saturating_sub(*at_ms) / 1_000);
-        Finding::with_change(
-            format!(
-                "apply {revision} by {actor} broke answers in use {ago} ago, without confirmation: {}{}. To go back:",
-                worst.description,
-                if count > 1 { format!(", and {} more", count - 1) } else { String::new() }
-            ),
-            format!("undo {revision}"),
-        )
-    };
-    alarms(state, now_ms).map(describe).collect()
+/// Returns a warning for each current alarm.
+pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
+    alarms(state, now_ms).map(|alarm| alarm.warning(now_ms)).collect()
 }
 
 pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>) -> fmt::Result {
@@ -72,6 +81,7 @@ pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::safety::{LossCause, LostAnswers};
     use std::sync::Arc;
@@ -98,8 +108,8 @@ mod tests {
         };
         let expected = "apply 0.42 by ci broke answers in use 5 minutes ago, without confirmation: AAAA is lost, \
                         and 1 more. To go back: gslbctl undo 0.42";
-        assert_eq!(warnings(&state, 301_000), [expected]);
-        assert_eq!(warnings(&state, LOSS_REPORTED_MS + 999).len(), 1);
-        assert!(warnings(&state, LOSS_REPORTED_MS + 1_000).is_empty());
+        assert_eq!(texts(&findings(&state, 301_000)), [expected]);
+        assert_eq!(findings(&state, LOSS_REPORTED_MS + 999).len(), 1);
+        assert!(findings(&state, LOSS_REPORTED_MS + 1_000).is_empty());
     }
 }

@@ -1,8 +1,9 @@
 //! Lists the safety rules, and warns about active change freezes.
 
 use crate::context::Read;
+use crate::context::finding::Finding;
 use axum::Json;
-use gslb_api::{RuleLine, RulesReply};
+use gslb_api::{RuleLine, RulesReply, WarningCode};
 use gslb_model::moment::format_timestamps;
 use gslb_state::State;
 use gslb_state::safety::Rule;
@@ -21,22 +22,26 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<RulesReply> {
 }
 
 /// Returns a warning for each active change freeze, during which changes are refused.
-pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
+pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
     let is_active = |rule: &Rule| match rule {
         Rule::Freeze(freeze) => freeze.is_active_at(state.calendar_ms(now_ms)),
         _ => false,
     };
-    let active = state.rules.iter().filter(|(_, entry)| is_active(&entry.rule));
+
     let mut warnings = Vec::new();
-    for (name, entry) in active {
-        let text = format!(
-            "change freeze: {}, rule {name} (by {}: {}). Health checks still take effect; admins can \
-             use --accept freeze",
-            entry.rule, entry.owner, entry.reason
-        );
-        warnings.push(format_timestamps(&text));
+    for (name, entry) in state.rules.iter().filter(|(_, entry)| is_active(&entry.rule)) {
+        let (rule, owner, reason) = (&entry.rule, &entry.owner, &entry.reason);
+        let problem = format!("change freeze: {rule}, rule {name} (by {owner}: {reason})");
+        let advice = "Health checks still take effect; admins can use --accept freeze";
+        let warning = Finding::warning(WarningCode::Freeze, "active", format_timestamps(&problem));
+        warnings.push(warning.object(name).advice(advice));
     }
     warnings
+}
+
+/// Returns the texts of [`findings`], for the reply to a change.
+pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
+    findings(state, now_ms).iter().map(Finding::text).collect()
 }
 
 #[cfg(test)]

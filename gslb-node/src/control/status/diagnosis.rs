@@ -1,16 +1,16 @@
 //! Gives the model test in `tests/properties` the parts of `status` that follow from a state alone.
 
 use super::clients::CurrentAnswers;
+use super::overview::incident_lines;
 use super::regions::regions;
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::RegionLoads;
+use crate::context::finding::Finding;
 use crate::control::warnings::overrides::forced_warnings;
 use crate::control::warnings::pools::failback_warnings;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
-use crate::health::detours;
-use crate::health::warnings::frozen_alarms;
-use crate::incidents::grouping::Incident;
+use crate::health::{active_sites, brake, detours};
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::outcomes::conditions::with_only;
@@ -23,7 +23,8 @@ use gslb_state::history::RecentChanges;
 impl crate::Fuzzing {
     /// Returns the incidents, and the first line followed by the warnings that suggest a change or concern paths.
     pub fn diagnose(state: &ServedState) -> (Vec<IncidentLine>, Vec<String>) {
-        let (answers, now_ms) = (&CurrentAnswers::from_state(state), state.time_ms);
+        let answers = &CurrentAnswers::from_state(state);
+        let now_ms = state.time_ms;
         let suspects = &Suspects::new(&mut RecentChanges::default(), answers, now_ms);
         let inputs = SummaryInputs {
             answers,
@@ -31,33 +32,29 @@ impl crate::Fuzzing {
             regions: &regions(answers, &[], &RegionLoads::new()),
             down: &[],
             nodes: &[],
-            warnings: &[],
-            codes: &[],
+            findings: &[],
             suspects,
             servfail: &ClusterServfail::default(),
             stale_reason: None,
             lost_quorum: None,
         };
-        let frozen = frozen_alarms(state, |pool| suspects.of_pool(pool));
-        let warnings = [
-            suspects.warnings(state),
-            frozen,
-            detours::findings(state, false),
-            detours::findings(state, true),
+
+        let findings = [
+            suspects.findings(state),
+            brake::findings(state, |pool| suspects.of_pool(pool)),
+            detours::findings(state),
             failback_warnings(state, now_ms),
+            active_sites::warnings(state, now_ms),
             forced_warnings(state, None),
         ];
-        let texts =
-            [inputs.summary()].into_iter().chain(warnings.into_iter().flatten().map(|it| it.text));
-        let stays = stuck_names(state);
+        let mut texts = vec![inputs.summary()];
+        texts.extend(findings.iter().flatten().map(Finding::text));
+
         let evidence =
             Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
         let advisor = Advisor::new(evidence, &[]);
-        let line = |it: &Incident| IncidentLine {
-            next_step: Some(it.next_step(&advisor, &stays, true)),
-            ..it.line()
-        };
-        (answers.incidents.iter().map(line).collect(), texts.collect())
+        let incidents = incident_lines(&answers.incidents, &advisor, &stuck_names(state), true);
+        (incidents, texts)
     }
 
     /// Returns the share of a name's clients that `status` counts as moved, in percent.

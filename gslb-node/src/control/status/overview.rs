@@ -3,14 +3,14 @@
 use super::clients::{Clients, CurrentAnswers, with_servfail};
 use super::endpoints::{down_endpoints, override_lines};
 use super::own_report::feed_line;
-use super::regions::{regions, runtime_weight_line};
+use super::regions::{add_probe_times, regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::by_region;
 use crate::certificates::expiries::certificate_reports;
-use crate::context::ApiError;
+use crate::context::finding::Quorum;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
-use crate::context::{Context, Params, Result, now_ms};
+use crate::context::{ApiError, Context, Params, Result, now_ms};
 use crate::control::warnings::ClusterView;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
@@ -23,18 +23,55 @@ use crate::members::quorum::critical_sites;
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::zones::primary::failed_copies::FailedCopies;
-use crate::{drills, emergency, latency};
+use crate::{drills, emergency, latency, members};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, IncidentLine, OldMeaning, OverrideScope, ReadLabel, RollbackLine,
-    SettingsParams, ShiftLine, StatusParams, StatusReply, WarningCode, WeightLine, WeightsReply,
+    ClientsNow, ClientsState, FindingSeverity, IncidentLine, NodeStatus, OldMeaning, OverrideScope,
+    ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, StatusFinding, StatusParams,
+    StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
+use gslb_model::AppId;
 use gslb_state::State;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
+
+/// The answers that a status describes, with their problems: those of the cluster, or those of one app.
+struct Scope {
+    answers: Arc<CurrentAnswers>,
+    suspects: Suspects,
+    servfail: ClusterServfail,
+    now_ms: u64,
+}
+
+impl Scope {
+    async fn new(
+        clients: &Clients,
+        mut answers: Arc<CurrentAnswers>,
+        nodes: &[NodeStatus],
+        app: Option<&AppId>,
+    ) -> Result<Self> {
+        let now_ms = now_ms(&answers.state);
+        let mut suspects = Suspects::find(&clients.recent_changes, &answers, now_ms).await;
+        let mut servfail = ClusterServfail::new(nodes);
+
+        if let Some(app) = app.cloned() {
+            let of_app = spawn_blocking(move || answers.of_app(&app));
+            answers = Arc::new(of_app.await.map_err(ApiError::internal)?);
+            suspects.retain_pools_of(&answers.state);
+            servfail.retain_names_of(&answers.state);
+        }
+        Ok(Self { answers, suspects, servfail, now_ms })
+    }
+
+    /// Examines the copies for secondary servers on the blocking pool.
+    async fn failed_copies(&self, features: &Features) -> Result<FailedCopies> {
+        let (zones, answers) = (Arc::clone(&features.zones), Arc::clone(&self.answers));
+        let find = move || FailedCopies::find(&zones, &answers.state, &answers.checks);
+        spawn_blocking(find).await.map_err(ApiError::internal)
+    }
+}
 
 /// Handles the operation `GetStatus`.
 pub(crate) async fn status(
@@ -43,74 +80,71 @@ pub(crate) async fn status(
     clients: Arc<Clients>,
     Params(params): Params<StatusParams>,
 ) -> Result<Json<StatusReply>> {
-    let app = params.app.as_ref();
-    app.into_iter().try_for_each(|app| features.context.cluster.state().check_app(app))?;
-    // Each of these requests takes a round trip to the most distant node.
-    let (at, lookups, measurements, read) = tokio::join!(
-        refresh_reports(&features.context),
-        collect_lookups(&features.context, &features.host_names),
-        covering_measurements(&features.probes),
-        features.context.read(params.consistency)
-    );
-    let (effective, (_, read)) = (features.context.cluster.served_state(), read?);
-    let raft = features.context.cluster.status();
-    let (members, observers) = known_nodes(&reports, &effective, &raft).await;
-    let nodes = [&*members, &*observers].concat();
-    let serving = serving_nodes(&nodes);
-    let mut answers = clients.current_answers(effective).await;
-    let now_ms = now_ms(&answers.state);
-    let mut suspects = Suspects::find(&clients.recent_changes, &answers, now_ms).await;
-    let mut servfail = ClusterServfail::new(&nodes);
-    if let Some(app) = app.cloned() {
-        answers = Arc::new(
-            spawn_blocking(move || answers.of_app(&app)).await.map_err(ApiError::internal)?,
-        );
-        suspects.retain_pools_of(&answers.state);
-        servfail.retain_names_of(&answers.state);
+    let (context, app) = (&features.context, params.app.as_ref());
+    if let Some(app) = app {
+        context.cluster.state().check_app(app)?;
     }
-    let (zones, current) = (Arc::clone(&features.zones), Arc::clone(&answers));
-    let failed_copies =
-        spawn_blocking(move || FailedCopies::find(&zones, &current.state, &current.checks));
-    let failed_copies = failed_copies.await.map_err(ApiError::internal)?;
-    let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
-    let balancers = by_region(&answers.state, &balancer_probes);
-    let (state, regions) = (&answers.state, regions(&answers, &nodes, &balancers));
-    let stays = stuck_names(state);
-    let emergency = emergency::lines::noteworthy(&features.context);
+
+    // Each of these requests takes a round trip to the most distant node.
+    let (revision, lookups, measurements, read) = tokio::join!(
+        refresh_reports(context),
+        collect_lookups(context, &features.host_names),
+        covering_measurements(&features.probes),
+        context.read(params.consistency)
+    );
+    let (_, read) = read?;
+    let (served, raft) = (context.cluster.served_state(), context.cluster.status());
+    let (members, observers) = known_nodes(&reports, &served, &raft).await;
+    let nodes = [&*members, &*observers].concat();
+
+    let scope = Scope::new(&clients, clients.current_answers(served).await, &nodes, app).await?;
+    let (answers, state, now_ms) = (&scope.answers, &scope.answers.state, scope.now_ms);
+    let failed_copies = scope.failed_copies(&features).await?;
+    let balancer_probes = features.capacity.balancer_probes(state).await;
+    let own_probes = features.probes.lines();
+    let mut regions = regions(answers, &nodes, &by_region(state, &balancer_probes));
+    add_probe_times(&mut regions, state, &own_probes);
+
     let evidence = Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
     let view = ClusterView {
         state,
         app,
-        servfail: &servfail,
-        revision: at,
-        voters_ms: features.context.cluster.voters_ms(),
-        expiries: &features.expiries.list(certificate_reports(&nodes)),
+        revision,
         now_ms,
+        voters_ms: context.cluster.voters_ms(),
+        expiries: &features.expiries.list(certificate_reports(&nodes)),
         regions: &regions,
         members: &members,
         observers: &observers,
         nodes: &nodes,
-        serving: &serving,
-        stays: &stays,
+        serving: &serving_nodes(&nodes),
+        stays: &stuck_names(state),
         failing: &answers.failing,
         outcomes: &answers.outcomes,
         requests: &answers.requests,
-        emergency: &emergency,
-        suspects: &suspects,
+        emergency: &emergency::lines::noteworthy(context),
+        suspects: &scope.suspects,
         failed_copies: &failed_copies,
+        servfail: &scope.servfail,
         lookups: &lookups,
         balancer_probes: &balancer_probes,
         advisor: &Advisor::new(evidence, &balancer_probes),
         remarks: &Remarks::new(&measurements),
     };
-    let reply = status_reply(&features, &view, &answers, &raft, read);
-    Ok(Json(if app.is_some() { without_other_apps(reply, state) } else { reply }))
+
+    let mut reply = status_reply(&features, &view, answers, &own_probes, &raft, read);
+    if app.is_some() {
+        reply = without_other_apps(reply, state);
+    }
+    reply.judge();
+    Ok(Json(reply))
 }
 
 /// Removes the parts of a status that do not concern the pools in `state`.
 fn without_other_apps(mut reply: StatusReply, state: &State) -> StatusReply {
     let config = &state.config;
     reply.regions.retain(|region| !region.pools.is_empty());
+
     let has_region = |id: &str| reply.regions.iter().any(|region| region.id == id);
     let has_pool =
         |pool: &Option<String>| pool.as_deref().is_none_or(|id| config.pools.contains_key(id));
@@ -126,6 +160,7 @@ fn without_other_apps(mut reply: StatusReply, state: &State) -> StatusReply {
             && (drill.app.is_none() || drill.app == reply.app)
     });
     reply.app_rollbacks.retain(|rollback| rollback.app == reply.app);
+
     StatusReply {
         region_loss: None,
         rollback: None,
@@ -142,24 +177,20 @@ fn status_reply(
     features: &Features,
     view: &ClusterView<'_>,
     answers: &CurrentAnswers,
+    own_probes: &[ProbeLine],
     raft: &RaftStatus,
     read: ReadLabel,
 ) -> StatusReply {
     let &ClusterView { state, now_ms, regions, nodes, .. } = view;
-    let (is_quorum_lost, coded_warnings) = view.warnings(features, raft);
-    let lacks_quorum = is_quorum_lost && !features.context.was_removed();
-    let findings = view.findings(&coded_warnings, &answers.incidents, lacks_quorum);
-    let mut below = BTreeMap::<_, Vec<&str>>::new();
-    for it in findings.iter().filter(|it| it.code != WarningCode::RegionOut) {
-        below.entry(it.incident.clone()).or_default().push(&it.text);
-    }
-    let with_next_step = |it: &Incident| IncidentLine {
-        next_step: Some(it.next_step(view.advisor, view.stays, !is_quorum_lost)),
-        ..it.line_above(below.get(&Some(it.id())).map_or(&[], Vec::as_slice))
-    };
-    let (codes, warnings): (Vec<_>, Vec<_>) =
-        coded_warnings.into_iter().map(|(code, it)| (code, it.text)).unzip();
-    let down = down_endpoints(answers, &features.probes.lines());
+    let is_stale = members::is_stale(&features.context, raft);
+    // The cluster that has removed this node still has its quorum.
+    let lacks_quorum = is_stale && !features.context.was_removed();
+    let quorum = if lacks_quorum { Quorum::Lost } else { Quorum::Present };
+
+    let findings = view.findings(features, raft);
+    let rendered = view.render(&findings, &answers.incidents, quorum);
+    let (codes, warnings) = warnings_with_codes(&rendered);
+    let down = down_endpoints(answers, own_probes);
     let inputs = SummaryInputs {
         servfail: view.servfail,
         answers,
@@ -167,16 +198,17 @@ fn status_reply(
         regions,
         down: &down,
         nodes: view.serving,
-        warnings: &warnings,
-        codes: &codes,
+        findings: &findings,
         suspects: view.suspects,
         stale_reason: stale_reason(features, raft),
-        lost_quorum: is_quorum_lost.then_some((raft, features.context.when_stale)),
+        lost_quorum: is_stale.then_some((raft, features.context.when_stale)),
     };
+
     StatusReply {
         summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
+        verdict: None,
         app: view.app.cloned(),
-        incidents: answers.incidents.iter().map(with_next_step).collect(),
+        incidents: incident_lines(&answers.incidents, view.advisor, view.stays, !is_stale),
         clients: clients_now(&inputs),
         region_loss: features.capacity.loss_summary(state),
         cluster: features.context.identity.cluster.clone(),
@@ -195,10 +227,7 @@ fn status_reply(
         overrides: override_lines(state),
         emergency: view.emergency.to_vec(),
         rollback: RollbackLine::from_state(state, None),
-        app_rollbacks: state
-            .pending_rollbacks()
-            .filter_map(|(owner, _)| RollbackLine::from_state(state, Some(owner?)))
-            .collect(),
+        app_rollbacks: app_rollbacks(state),
         drills: drills::reports::running(state),
         latency: (!state.latency.measured.is_empty())
             .then(|| latency::routes::summarize(&state.latency.measured)),
@@ -207,8 +236,34 @@ fn status_reply(
         old_meaning: OldMeaning::new(&state.old_settings(), &state.config),
         warnings,
         codes,
-        findings,
+        findings: rendered,
     }
+}
+
+/// Returns the codes and texts of the warnings. Notes are left out, because every released client exits with 1 for any
+/// warning.
+fn warnings_with_codes(findings: &[StatusFinding]) -> (Vec<WarningCode>, Vec<String>) {
+    let warnings = findings.iter().filter(|finding| finding.severity != FindingSeverity::Note);
+    warnings.map(|warning| (warning.code.clone(), warning.text.clone())).unzip()
+}
+
+/// Describes the incidents, each with its next step.
+pub(super) fn incident_lines(
+    incidents: &[Incident],
+    advisor: &Advisor<'_>,
+    stays: &[StayingNames],
+    has_quorum: bool,
+) -> Vec<IncidentLine> {
+    let line = |incident: &Incident| IncidentLine {
+        next_step: Some(incident.next_step(advisor, stays, has_quorum)),
+        ..incident.line()
+    };
+    incidents.iter().map(line).collect()
+}
+
+fn app_rollbacks(state: &State) -> Vec<RollbackLine> {
+    let apps = state.pending_rollbacks().filter_map(|(owner, _)| owner);
+    apps.filter_map(|app| RollbackLine::from_state(state, Some(app))).collect()
 }
 
 /// Returns the health of the answers that clients get, or `None` if there are no steered names.
@@ -235,6 +290,7 @@ pub(crate) async fn weights(
         })
     });
     let weights = lines.collect();
+
     let shifts = state.shifts.iter().flat_map(|(name, all)| {
         all.iter().rev().map(|shift| ShiftLine {
             name: name.to_string(),
@@ -260,6 +316,8 @@ fn stale_reason(features: &Features, raft: &RaftStatus) -> Option<String> {
         let message = "This node has not joined the cluster: it has no data to answer DNS queries.";
         return Some(message.to_owned());
     }
+
+    // Only an observer has a feed.
     feed_line(features).filter(|feed| feed.upstream.is_none())?;
     let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
     Some(format!(

@@ -3,15 +3,16 @@
 use super::clients::CurrentAnswers;
 use super::endpoints::override_line;
 use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
-use crate::context::finding::Finding;
 use crate::context::reports::answers_by_region;
-use crate::context::text::first_and_more;
 use crate::incidents::grouping::Incident;
 use crate::outcomes::names::to_percent;
-use gslb_api::{Answers, HealthState, NodeStatus, RegionPool, RegionStatus, RuntimeWeightLine};
+use gslb_api::{
+    Answers, HealthState, NodeStatus, ProbeLine, ProbePhase, RegionPool, RegionStatus,
+    RuntimeWeightLine,
+};
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_data_path::steer::blend::WHOLE;
-use gslb_model::{AppId, Endpoint, Pool, Region, RegionId};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Region, RegionId};
 use gslb_state::webhooks::Cause;
 use gslb_state::{
     CheckResult, Drill, EndpointState, OverrideKind, OverrideTarget, RegionInPool, RuntimeWeight,
@@ -32,76 +33,205 @@ struct RegionTotals {
     is_site_drilled: bool,
 }
 
+/// The steered answers by region.
+struct Traffic<'a> {
+    last_minute: BTreeMap<&'a str, f64>,
+    per_second: BTreeMap<&'a str, f64>,
+    /// The answers per second of all apps, even in the status of one app.
+    cluster_per_second: BTreeMap<&'a str, f64>,
+}
+
+/// The facts about the whole cluster from which the status of each region follows.
+struct Survey<'a> {
+    current: &'a CurrentAnswers,
+    balancers: &'a RegionLoads,
+    traffic: Traffic<'a>,
+    /// The answers per second of all declared regions.
+    total_per_second: f64,
+    /// The standby pools that are switched off. They do not count for the state of their regions.
+    stopped_standbys: BTreeSet<&'a str>,
+    /// The pools of the applications that have an incident of their own.
+    with_own_incident: BTreeSet<&'a str>,
+}
+
+/// Returns the status of every declared region.
 pub(crate) fn regions(
     current: &CurrentAnswers,
     nodes: &[NodeStatus],
     balancers: &RegionLoads,
 ) -> Vec<RegionStatus> {
-    let state = &current.state;
-    let [last_minute, rates, cluster_rates] = answer_counts(current, nodes);
-    let sum_for = |sums: &BTreeMap<&str, f64>, region: &RegionId| {
-        sums.get(region.as_str()).copied().unwrap_or_default()
+    let config = &current.state.config;
+    let traffic = Traffic::new(current, nodes);
+    let total_per_second = config.regions.keys().map(|id| count_of(&traffic.per_second, id)).sum();
+    let survey = Survey {
+        current,
+        balancers,
+        traffic,
+        total_per_second,
+        stopped_standbys: stopped_standbys(&current.state)
+            .into_iter()
+            .map(PoolId::as_str)
+            .collect(),
+        with_own_incident: pools_with_own_incident(&current.incidents),
     };
-    let total: f64 = state.config.regions.keys().map(|region| sum_for(&rates, region)).sum();
-    let (mut gathered, standbys) = (gather(current), stopped_standbys(state));
-    let with_own_incident = pools_with_own_incident(&current.incidents);
-    // A standby pool that is switched off does not count for the state of its regions.
-    let counts = |it: &&RegionPool| it.is_up || standbys.iter().all(|id| id.as_str() != it.pool);
-    let status = |region: &Region| {
-        let RegionTotals { pools, override_kind, is_drilled, is_site_drilled } =
+
+    let mut gathered = gather(current);
+    let mut statuses = Vec::new();
+    for region in config.regions.values() {
+        let totals =
             gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));
-        let target = OverrideTarget::Region(region.id.clone());
-        let own = state.overrides.get(&target);
-        let override_kind = own.map(|set| set.kind).or(override_kind.flatten());
-        let answers = sum_for(&rates, &region.id);
-        let load = current.loads.as_ref().map_or(sum_for(&cluster_rates, &region.id), |all| {
-            all.get(&region.id).copied().unwrap_or(0.0)
-        });
-        let counted =
-            Vec::from_iter(pools.iter().filter(|it| override_kind.is_some() || counts(it)));
-        let is_sound = pools.iter().all(|pool| pool.sound >= usize::from(pool.min_healthy));
-        let state_of = |pools: &[&RegionPool]| match (
-            health_state(pools, override_kind),
-            full_drill(state, &region.id),
-        ) {
-            (HealthState::Down, Some(_)) => HealthState::Drill,
-            (HealthState::Down, None) if is_drilled => HealthState::Drill,
-            // Report the state `Drill` even if the region is still partly up. During a drill of a whole region, the
-            // region keeps serving the pools that have no other region.
-            (HealthState::Partial, Some(drill)) if drill.covers_all_pools() => HealthState::Drill,
-            (HealthState::Partial, None) if is_site_drilled && is_sound => HealthState::Drill,
-            (state, _) => state,
+        statuses.push(survey.status(region, totals));
+    }
+    statuses
+}
+
+/// Sets the response time of each region whose load balancers report none to the median of its passing `probes`.
+pub(crate) fn add_probe_times(regions: &mut [RegionStatus], state: &State, probes: &[ProbeLine]) {
+    let mut times_us: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
+    for probe in probes.iter().filter(|probe| probe.phase == ProbePhase::Up && probe.rtt_us_p50 > 0)
+    {
+        let Ok(id) = probe.endpoint.parse::<EndpointId>() else { continue };
+        let Some((_, endpoint)) = state.config.endpoint(&id) else { continue };
+        let other_site = endpoint.site.as_ref().filter(|site| **site != endpoint.region);
+        for region in [&endpoint.region].into_iter().chain(other_site) {
+            times_us.entry(region.as_str()).or_default().push(probe.rtt_us_p50);
+        }
+    }
+
+    for region in regions.iter_mut().filter(|region| region.response_ms.is_none()) {
+        let times = times_us.get_mut(region.id.as_str());
+        region.response_ms = times.and_then(|times| median_ms(times));
+    }
+}
+
+/// Returns the median of some times in µs, rounded up to whole ms.
+fn median_ms(times_us: &mut [u32]) -> Option<u64> {
+    times_us.sort_unstable();
+    let median = times_us.get(times_us.len() / 2)?;
+    Some(u64::from(median.div_ceil(1_000)))
+}
+
+impl<'a> Traffic<'a> {
+    /// The nodes count answers only by region, so those of one app follow from its sampled queries.
+    fn new(current: &'a CurrentAnswers, nodes: &'a [NodeStatus]) -> Self {
+        let cluster_per_second = answers_by_region(nodes, Answers::per_second);
+        let Some((loads, measured_s)) = &current.app_loads else {
+            return Self {
+                last_minute: answers_by_region(nodes, |counts| counts.last_minute as f64),
+                per_second: cluster_per_second.clone(),
+                cluster_per_second,
+            };
         };
-        let (overall, of_site) = (
-            state_of(&counted),
-            state_of(&without_exceptions(&counted, &with_own_incident, override_kind)),
-        );
+
+        let within =
+            |seconds: f64| loads.iter().map(|(id, rate)| (id.as_str(), rate * seconds)).collect();
+        Self {
+            last_minute: within(*measured_s as f64),
+            per_second: within(1.0),
+            cluster_per_second,
+        }
+    }
+}
+
+fn count_of(counts: &BTreeMap<&str, f64>, region: &RegionId) -> f64 {
+    counts.get(region.as_str()).copied().unwrap_or_default()
+}
+
+impl Survey<'_> {
+    fn status(&self, region: &Region, totals: RegionTotals) -> RegionStatus {
+        let (state, id) = (&self.current.state, &region.id);
+        let target = OverrideTarget::Region(id.clone());
+        let own_override = state.overrides.get(&target);
+        let override_kind = own_override.map(|set| set.kind).or(totals.override_kind.flatten());
+        let (overall, of_site) = self.states(id, &totals, override_kind);
+
+        let per_second = count_of(&self.traffic.per_second, id);
+        let load = match self.current.loads.as_ref() {
+            Some(loads) => loads.get(id).copied().unwrap_or(0.0),
+            None => count_of(&self.traffic.cluster_per_second, id),
+        };
+        let balancers = self.balancers.get(id).copied();
+        let limit_percent = region.limits.as_ref().and_then(|limits| {
+            let (ratio, _) = highest_load_ratio(limits, balancers.as_ref()?)?;
+            Some((ratio * 100.0).round() as u32)
+        });
+
         RegionStatus {
-            id: region.id.to_string(),
+            id: id.to_string(),
             state: overall,
             site_state: (of_site != overall).then_some(of_site),
-            weight: state.region_weight(&region.id),
+            level: None,
+            weight: state.region_weight(id),
             declared: region.weight,
-            runtime: runtime_weight_line(state, &(None, region.id.clone())),
-            overridden: own.map(|set| override_line(&target, set)),
-            pools,
-            answers_last_minute: sum_for(&last_minute, &region.id) as u64,
-            answers_per_second: answers,
-            share_percent: percent(answers, total),
+            runtime: runtime_weight_line(state, &(None, id.clone())),
+            overridden: own_override.map(|set| override_line(&target, set)),
+            pools: totals.pools,
+            answers_last_minute: count_of(&self.traffic.last_minute, id) as u64,
+            answers_per_second: per_second,
+            share_percent: percent(per_second, self.total_per_second),
             capacity: region.capacity,
-            used_percent: region
-                .answers_max()
-                .map(|max_rate| round_to_tenth(100.0 * load / max_rate)),
-            kept_per_mille: state.load_shedding.get(&region.id).copied(),
-            balancers: balancers.get(&region.id).copied(),
-            limit_percent: region.limits.as_ref().and_then(|limits| {
-                let (part, _) = highest_load_ratio(limits, balancers.get(&region.id)?)?;
-                Some((part * 100.0).round() as u32)
-            }),
-            failing_requests: failing_requests(current, &region.id),
+            used_percent: region.answers_max().map(|max| round_to_tenth(100.0 * load / max)),
+            kept_per_mille: state.load_shedding.get(id).copied(),
+            balancers,
+            limit_percent,
+            failing_requests: failing_requests(self.current, id),
+            response_ms: balancers.and_then(|load| load.response_ms),
         }
-    };
-    state.config.regions.values().map(AsRef::as_ref).map(status).collect()
+    }
+
+    /// Returns the state of a region in all its pools, and its state without the few pools that differ on their own.
+    fn states(
+        &self,
+        region: &RegionId,
+        totals: &RegionTotals,
+        override_kind: Option<OverrideKind>,
+    ) -> (HealthState, HealthState) {
+        let counts = |pool: &&RegionPool| {
+            override_kind.is_some()
+                || pool.is_up
+                || !self.stopped_standbys.contains(pool.pool.as_str())
+        };
+        let counted: Vec<&RegionPool> = totals.pools.iter().filter(counts).collect();
+        let usual = without_exceptions(&counted, &self.with_own_incident, override_kind);
+
+        let drill = full_drill(&self.current.state, region);
+        let overall = totals.with_drills(health_state(&counted, override_kind), drill);
+        let of_site = totals.with_drills(health_state(&usual, override_kind), drill);
+        (overall, of_site)
+    }
+}
+
+impl RegionTotals {
+    /// Returns `Drill` if drills explain why the region is not up. `drill` is that of the region itself.
+    fn with_drills(&self, state: HealthState, drill: Option<&Drill>) -> HealthState {
+        let is_sound = |pool: &RegionPool| pool.sound >= usize::from(pool.min_healthy);
+        let is_explained = match (state, drill) {
+            (HealthState::Down, _) => drill.is_some() || self.is_drilled,
+            // During a drill of a whole region, the region keeps serving the pools that have no other region.
+            (HealthState::Partial, Some(drill)) => drill.covers_all_pools(),
+            (HealthState::Partial, None) => self.is_site_drilled && self.pools.iter().all(is_sound),
+            _ => false,
+        };
+        if is_explained { HealthState::Drill } else { state }
+    }
+
+    /// Adds the override and the drill that apply to one endpoint of the region.
+    fn add_endpoint(&mut self, state: &State, pool: &Pool, endpoint: &Endpoint) {
+        let (_, source) = state.endpoint_state(pool, endpoint);
+        if source == StateSource::Drill {
+            let site_drill = endpoint.site.as_ref().and_then(|site| full_drill(state, site));
+            self.is_drilled = true;
+            self.is_site_drilled |= site_drill.is_some_and(|drill| drill.covers_all_pools());
+        }
+
+        let kind = if source == StateSource::SiteWeight {
+            Some(OverrideKind::Drain)
+        } else {
+            state.override_for(pool, endpoint).map(|(set, _)| set.kind)
+        };
+        let is_shared = self.override_kind.is_none_or(|before| before == kind);
+        self.override_kind = Some(if is_shared { kind } else { None });
+    }
 }
 
 /// Returns the percentage of failed requests in the worst pool of a region, or `None` if no pool has too many.
@@ -109,25 +239,6 @@ fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> 
     let rates = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
     let ratios = rates.filter(|rate| rate.fails_clearly()).filter_map(|rate| rate.failed_ratio());
     ratios.reduce(f64::max).map(to_percent)
-}
-
-/// Returns the answers by region: in the last minute, per second, and per second for all apps. The nodes count answers
-/// only by region, so those of one app follow from its sampled queries.
-fn answer_counts<'a>(
-    current: &'a CurrentAnswers,
-    nodes: &'a [NodeStatus],
-) -> [BTreeMap<&'a str, f64>; 3] {
-    let rates = answers_by_region(nodes, Answers::per_second);
-    let Some((loads, covers_s)) = &current.app_loads else {
-        return [
-            answers_by_region(nodes, |counts| counts.last_minute as f64),
-            rates.clone(),
-            rates,
-        ];
-    };
-    let within =
-        |seconds: f64| loads.iter().map(|(id, rate)| (id.as_str(), rate * seconds)).collect();
-    [within(*covers_s as f64), within(1.0), rates]
 }
 
 /// Returns the pools of the applications that have an incident of their own.
@@ -150,6 +261,7 @@ fn without_exceptions<'p>(
     if others.len() * 2 > pools.len() { others } else { pools.to_vec() }
 }
 
+/// Collects the status of each region that has endpoints.
 fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
     let state = &*current.state;
     let mut regions: BTreeMap<&RegionId, RegionTotals> = BTreeMap::new();
@@ -162,18 +274,9 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
             if let Some(region) = in_pool.get_mut(&endpoint.region) {
                 count_result(current, pool, endpoint, region);
             }
-            let source = state.endpoint_state(pool, endpoint).1;
-            let by_weight = (source == StateSource::SiteWeight).then_some(OverrideKind::Drain);
-            let kind = by_weight.or_else(|| Some(state.override_for(pool, endpoint)?.0.kind));
-            let totals = regions.entry(&endpoint.region).or_default();
-            totals.is_drilled |= source == StateSource::Drill;
-            let site_drill = endpoint.site.as_ref().and_then(|site| full_drill(state, site));
-            totals.is_site_drilled |= source == StateSource::Drill
-                && site_drill.is_some_and(|drill| drill.covers_all_pools());
-            let override_kind = &mut totals.override_kind;
-            *override_kind =
-                Some(override_kind.map_or(kind, |before| before.filter(|_| before == kind)));
+            regions.entry(&endpoint.region).or_default().add_endpoint(state, pool, endpoint);
         }
+
         for (region, status) in in_pool {
             regions.entry(region).or_default().pools.push(status);
         }
@@ -222,11 +325,14 @@ fn full_drill<'s>(state: &'s State, region: &RegionId) -> Option<&'s Drill> {
 fn region_pool(state: &State, pool: &Pool, region: &RegionId, counts: RegionInPool) -> RegionPool {
     // A single site stays in use during its drain.
     let here = pool.endpoints.iter().filter(|it| it.region == *region);
-    let up = match state.single_site(pool) == Some(region) && !state.site(pool, region).has_failed()
-    {
-        true => here.filter(|it| state.state_at_single_site(pool, it) == EndpointState::Up).count(),
-        false => counts.up,
+    let is_single_site =
+        state.single_site(pool) == Some(region) && !state.site(pool, region).has_failed();
+    let up = if is_single_site {
+        here.filter(|it| state.state_at_single_site(pool, it) == EndpointState::Up).count()
+    } else {
+        counts.up
     };
+
     RegionPool {
         degraded: 0,
         pool: pool.id.to_string(),
@@ -280,48 +386,6 @@ fn round_to_tenth(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
-pub(crate) fn region_warnings(regions: &[RegionStatus], app: Option<&AppId>) -> Vec<Finding> {
-    let warnings = regions.iter().filter_map(|region| {
-        let (id, state) = (&region.id, region.own_state());
-        let text = match state {
-            HealthState::Up | HealthState::Unknown
-                if matches!(region.state, HealthState::Failing | HealthState::Partial) =>
-            {
-                let is_exception = |pool: &&RegionPool| {
-                    !pool.is_up || pool.sound < usize::from(pool.min_healthy) || pool.failing > 0
-                };
-                let pools =
-                    first_and_more(region.pools.iter().filter(is_exception).map(|pool| &pool.pool));
-                format!("region {id} is up, except in pool {pools}")
-            }
-            HealthState::Down if let Some(app) = app => {
-                format!("region {id} is down for app {app}")
-            }
-            HealthState::Down if region.site_state.is_some() => format!("region {id} is down"),
-            HealthState::Failing => {
-                format!("region {id} fails its health checks and still gets clients")
-            }
-            HealthState::Down => format!("region {id} is down in every pool"),
-            HealthState::Drained | HealthState::ForcedDown => {
-                format!("region {id} is {state} by an operator")
-            }
-            HealthState::Partial => format!("region {id} is down in some pools"),
-            _ => return None,
-        };
-        // An app that has left a region has no critical problem.
-        let is_critical = region.state == HealthState::Down && app.is_none();
-        let is_planned = matches!(state, HealthState::Drained | HealthState::ForcedDown);
-        Some(Finding {
-            text,
-
-            region: id.parse().ok().filter(|_| !is_planned),
-            is_critical,
-            ..Finding::default()
-        })
-    });
-    warnings.collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -333,6 +397,13 @@ mod tests {
         assert_eq!(percent(0.0, 16.0), Some(0.0));
         assert_eq!(percent(3.0, 3.0), Some(100.0));
         assert_eq!(percent(0.0, 0.0), None);
+    }
+
+    #[test]
+    fn response_time_is_the_median_in_whole_ms() {
+        assert_eq!(median_ms(&mut [900_000, 300, 45_200]), Some(46));
+        assert_eq!(median_ms(&mut [300]), Some(1));
+        assert_eq!(median_ms(&mut []), None);
     }
 
     /// Builds the status of a pool with two endpoints, of which one must be up. Each argument is a number of endpoints.

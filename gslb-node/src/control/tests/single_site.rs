@@ -74,7 +74,7 @@ fn site(node: &TestNode) -> String {
 async fn partial_moves_list_the_names_that_stay_and_those_that_split() {
     let node = start().await;
     let texts = [
-        "stay on fra because of single_site; to switch: gslbctl switchover copy.g.example iad",
+        "stay on fra because of single_site. To switch: gslbctl switchover copy.g.example iad",
         "clients of www.g.example are split between fra and iad; for a database, set single_site",
     ];
     change(&node, json!({ "weight": { "region": "fra", "weight": 20 } }), &texts).await;
@@ -174,7 +174,7 @@ async fn site_with_a_wrong_check_becomes_active_once_it_is_forced_up() {
     let reply = node.accepting("", "POST", "/v1/changes", &force).await.1.to_string();
     assert!(reply.contains("awaits failback"), "{reply}");
     change(&node, set_override("force_up", "fra"), &[]).await;
-    assert_eq!(severity(&node, "if the check is wrong, fail back").await, "warning");
+    assert_eq!(severity(&node, "If the check is wrong, fail back").await, "warning");
     let standby =
         json!({ "resume": { "region": "fra", "pool": "sql", "standby": true, "reason": "x" } });
     let plan = node.request_ok("POST", "/v1/plan", &standby.to_string()).await.to_string();

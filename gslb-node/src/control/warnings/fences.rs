@@ -3,6 +3,7 @@
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use crate::control::status::affected_names::format_names;
+use gslb_api::WarningCode;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::{FencedClients, fenced_clients};
 use gslb_model::{DnsName, RegionId};
@@ -10,17 +11,19 @@ use gslb_state::ServedState;
 use std::collections::{BTreeSet, HashMap};
 
 /// Returns a warning for each pool and policy with a fence in which no region is up.
-pub(crate) fn warnings(state: &ServedState) -> Vec<Finding> {
-    let fenced = fenced_clients(state);
-    let warnings = fenced.chunk_by(is_same_group).filter_map(|group| {
-        let FencedClients { pool, policy, names, .. } = group.first()?;
-        let names = format_names(&names.iter().map(|name| &name.name).collect::<Vec<_>>());
-        let (id, all_down) = (&policy.id, policy.all_down.keyword());
-        let problem = describe(group, &names);
-        let text = format!("fenced {problem}; pool {pool}, policy {id}, all_down = {all_down:?}");
-        Some(Finding::about(pool, None, text))
-    });
-    warnings.collect()
+pub(super) fn findings(state: &ServedState) -> Vec<Finding> {
+    fenced_clients(state).chunk_by(is_same_group).filter_map(group_warning).collect()
+}
+
+fn group_warning(group: &[FencedClients<'_>]) -> Option<Finding> {
+    let FencedClients { pool, policy, names, .. } = group.first()?;
+    let names: Vec<&DnsName> = names.iter().map(|name| &name.name).collect();
+    let clients = describe(group, &format_names(&names));
+    let (id, all_down) = (&policy.id, policy.all_down.keyword());
+    let problem = format!("fenced {clients}; pool {pool}, policy {id}, all_down = {all_down:?}");
+
+    let finding = Finding::warning(WarningCode::FenceDown, "no_region", problem);
+    Some(finding.pool(pool).object(names.first()?))
 }
 
 /// Describes the fences in which no region is up, for each affected name.
@@ -42,21 +45,22 @@ fn is_same_group(a: &FencedClients<'_>, b: &FencedClients<'_>) -> bool {
 pub(crate) fn describe(fenced: &[FencedClients<'_>], names: &str) -> String {
     let places = distinct(fenced.iter().map(|clients| clients.places.to_string()));
     let regions = distinct(fenced.iter().flat_map(|one| &one.regions).map(RegionId::to_string));
-    let answers = distinct(fenced.iter().map(|clients| {
-        match clients.answer {
-            AllDownAnswer::All | AllDownAnswer::LastGood => "endpoints that are not up",
-            AllDownAnswer::Fallback => "the fallback",
-            AllDownAnswer::Nodata => "no records (NODATA)",
-            AllDownAnswer::Servfail => "SERVFAIL",
-        }
-        .to_owned()
-    }));
+    let answers = distinct(fenced.iter().map(|clients| describe_answer(clients).to_owned()));
     format!(
         "clients of {names} in {} get {}: no region in their fence is up ({})",
         first_and_more(places),
         answers.join(" or "),
         regions.join(", ")
     )
+}
+
+fn describe_answer(clients: &FencedClients<'_>) -> &'static str {
+    match clients.answer {
+        AllDownAnswer::All | AllDownAnswer::LastGood => "endpoints that are not up",
+        AllDownAnswer::Fallback => "the fallback",
+        AllDownAnswer::Nodata => "no records (NODATA)",
+        AllDownAnswer::Servfail => "SERVFAIL",
+    }
 }
 
 fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
@@ -66,6 +70,7 @@ fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::declared;
     use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
@@ -90,7 +95,7 @@ mod tests {
         let mut state = declared(&file.finish());
         let failed = |id: &&str| (id.parse().unwrap(), Health::new(false, 1));
         Arc::make_mut(&mut state.health).agreed.extend(down.iter().map(failed));
-        warnings(&ServedState::without_additions(state)).into_iter().map(|it| it.text).collect()
+        texts(&findings(&ServedState::without_additions(state)))
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::control::status::affected_names::format_names;
 use crate::dns::cluster_servfail::is_fenced;
 use crate::health::active_sites;
 use crate::outcomes::names::Outcomes;
-use gslb_api::AddressFamily;
+use gslb_api::{AddressFamily, WarningCode};
 use gslb_data_path::compile::pool_view::{Kind, PoolView};
 use gslb_data_path::outlook::shortage::{
     BypassedPool, ShortTier, all_down_names, bypassed_pools, short_tiers,
@@ -18,9 +18,18 @@ use gslb_state::{Feature, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub(super) fn findings(state: &ServedState, outcomes: &Outcomes, now_ms: u64) -> Vec<Finding> {
+    let mut findings = all_down_warnings(state);
+    findings.extend(bypassed_findings(state));
+    findings.extend(family_warnings(state, outcomes));
+    findings.extend(failback_warnings(state, now_ms));
+    findings.extend(tier_warnings(state));
+    findings
+}
+
 /// Returns one warning for all names that have lost IPv4, and one for those that have lost IPv6. A warning follows for
 /// each other region that is up in a pool, but has no endpoint up in one address family.
-pub(crate) fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<String> {
+fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<Finding> {
     let mut warnings = Vec::new();
     let mut reported: BTreeMap<&PoolId, Vec<Kind>> = BTreeMap::new();
     for (family, kind, effect) in [
@@ -33,7 +42,9 @@ pub(crate) fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<String>
             continue;
         }
         let listed = format_names(&names);
-        warnings.push(format!("no {} address of {listed} works: {effect}", family.label()));
+        let problem = format!("no {} address of {listed} works: {effect}", family.label());
+        let warning = Finding::warning(WarningCode::FamilyOut, "names", problem);
+        warnings.push(warning.object(family.label()));
 
         let steered = names.iter().filter_map(|name| state.config.names.get(*name));
         for pool in steered.flat_map(|name| name.pool_ids()) {
@@ -51,13 +62,15 @@ pub(crate) fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<String>
     warnings
 }
 
+/// Returns a warning for each region of a pool that lacks an address family.
+///
 /// `reported` has the families whose loss is already reported for a name of the pool.
 fn pool_family_warnings(
     state: &State,
     pool: &Arc<Pool>,
     has_fence: bool,
     reported: &[Kind],
-) -> Vec<String> {
+) -> Vec<Finding> {
     // The addresses behind a host name count for their families if the nodes probe them individually.
     let has_addresses = |endpoint: &Endpoint| {
         state.address_health.contains_key(&endpoint.id)
@@ -68,83 +81,97 @@ fn pool_family_warnings(
     let follows_ipv4 = view.denies_failed_ipv6
         && policies
             .any(|id| state.config.policies.get(id).is_some_and(|it| it.keeps_families_together()));
+
     let mut warnings = Vec::new();
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
         let Some(Serving { healthy, up, .. }) = view.serving(kind) else { continue };
         if healthy.is_empty() && reported.contains(&kind) {
             continue;
         }
-        let instead = match healthy.is_empty() {
-            _ if state.is_single_site(&pool.id) => {
-                "of names with single_site use only the active site"
-            }
-            true => "use another pool or the fallback, where the name has one that works",
-            false if follows_ipv4 && kind == Kind::V6 => {
-                "are empty (NODATA) where they stay in the failover tier of A answers"
-            }
-            false if has_fence => "use other regions, unless a fence excludes those",
-            false => "use other regions",
+
+        let instead = if state.is_single_site(&pool.id) {
+            "of names with single_site use only the active site"
+        } else if healthy.is_empty() {
+            "use another pool or the fallback, where the name has one that works"
+        } else if follows_ipv4 && kind == Kind::V6 {
+            "are empty (NODATA) where they stay in the failover tier of A answers"
+        } else if has_fence {
+            "use other regions, unless a fence excludes those"
+        } else {
+            "use other regions"
         };
         for region in up.without(healthy).iter().filter_map(|at| view.regions.get(at)) {
-            let warning = format!(
-                "region {} of pool {} has no {family} endpoint that is up: {rtype} answers {instead}",
-                region.id, pool.id
+            let (pool, region) = (&pool.id, &region.id);
+            let problem = format!(
+                "region {region} of pool {pool} has no {family} endpoint that is up: {rtype} answers {instead}"
             );
-            warnings.push(warning);
+            let warning = Finding::warning(WarningCode::FamilyOut, "region", problem);
+            warnings.push(warning.object(format!("{pool},{region},{family}")));
         }
     }
     warnings
 }
 
-/// Describes the pools that are down while other pools serve their names. `of_standbys` selects either the idle standbys,
-/// which affect no client, or all other pools.
-pub(crate) fn bypassed_findings(state: &ServedState, of_standbys: bool) -> Vec<Finding> {
-    let pools = bypassed_pools(state).into_iter().filter(|(_, it)| it.is_standby == of_standbys);
-    let describe = |(pool, BypassedPool { names, instead, .. })| {
+/// Describes the pools that are down while other pools serve their names. An idle standby affects no client, so it gets
+/// only a note.
+fn bypassed_findings(state: &ServedState) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (pool, BypassedPool { names, instead, is_standby }) in bypassed_pools(state) {
         let names = format_names(&Vec::from_iter(names));
-        let instead = Vec::from_iter(instead.into_iter().map(PoolId::as_str)).join(" or ");
-        let text = match of_standbys {
-            true => format!(
+        let finding = if is_standby {
+            let problem = format!(
                 "standby pool {pool} of {names} is not up in all its regions; it gets no clients now"
-            ),
-            false => {
-                format!("no region of pool {pool} is up; its clients of {names} get pool {instead}")
-            }
+            );
+            Finding::note(WarningCode::PoolOut, "standby", problem)
+        } else {
+            let others: Vec<&str> = instead.into_iter().map(PoolId::as_str).collect();
+            let others = others.join(" or ");
+            let problem =
+                format!("no region of pool {pool} is up; its clients of {names} get pool {others}");
+            Finding::warning(WarningCode::PoolOut, "bypassed", problem)
         };
-        Finding::about(pool, None, text)
-    };
-    pools.map(describe).collect()
+        findings.push(finding.pool(pool));
+    }
+    findings
 }
 
-pub(crate) fn all_down_warnings(state: &ServedState) -> Vec<Finding> {
-    let warnings = all_down_names(state).into_iter().map(|down| {
-        let policy_text = down.policy.map_or_else(
-            || "no policy: all_down = \"all\"".to_owned(),
-            |policy| format!("policy {}: all_down = {:?}", policy.id, policy.all_down.keyword()),
-        );
-        let names = format_names(&down.names.iter().map(|name| &name.name).collect::<Vec<_>>());
-        let (pool, answer) = (down.pool, down.effect);
-        let kind =
-            if down.names.iter().any(|it| it.single_site) { "eligible site" } else { "region" };
-        let text = format!("no {kind} of pool {pool} is up; for {names} {answer} ({policy_text})");
-        Finding::about(pool, None, text)
-    });
-    warnings.collect()
+/// Returns a warning for each group of names whose pools have no region up.
+fn all_down_warnings(state: &ServedState) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for down in all_down_names(state) {
+        let names: Vec<&DnsName> = down.names.iter().map(|name| &name.name).collect();
+        let Some(first_name) = names.first() else { continue };
+        let setting = match down.policy {
+            Some(policy) => {
+                format!("policy {}: all_down = {:?}", policy.id, policy.all_down.keyword())
+            }
+            None => "no policy: all_down = \"all\"".to_owned(),
+        };
+        let has_single_site = down.names.iter().any(|name| name.single_site);
+        let place = if has_single_site { "eligible site" } else { "region" };
+
+        let (pool, listed, answer) = (down.pool, format_names(&names), down.effect);
+        let problem = format!("no {place} of pool {pool} is up; for {listed} {answer} ({setting})");
+        let warning = Finding::warning(WarningCode::AllDown, "no_region", problem);
+        warnings.push(warning.pool(pool).object(first_name));
+    }
+    warnings
 }
 
 /// Returns a warning for each failover tier that has some endpoints up, but too few to keep all of its traffic. Such a
 /// tier passes some or all of its traffic to the next tier.
-pub(crate) fn tier_warnings(state: &ServedState) -> Vec<Finding> {
+fn tier_warnings(state: &ServedState) -> Vec<Finding> {
     let mut warnings = Vec::new();
-    for tier in short_tiers(state) {
-        let ids = tier.regions.iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
-        let spilled_percent = f64::from(WHOLE - tier.kept) / 10.0;
-        let ShortTier { policy, pool, up, needs, .. } = tier;
-        let text = format!(
-            "failover tier {ids} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
+    for ShortTier { policy, pool, regions, up, needs, kept } in short_tiers(state) {
+        let ids: Vec<&str> = regions.iter().map(RegionId::as_str).collect();
+        let tier = ids.join(", ");
+        let spilled_percent = f64::from(WHOLE - kept) / 10.0;
+        let problem = format!(
+            "failover tier {tier} of policy {policy} has {up} endpoints up in pool {pool} and needs {needs}: \
              {spilled_percent:.1} % of its traffic goes to the next tier"
         );
-        warnings.push(Finding::about(pool, None, text));
+        let warning = Finding::warning(WarningCode::TierShort, "spills", problem);
+        warnings.push(warning.pool(pool).object(format!("{policy},{}", ids.join(","))));
     }
     warnings
 }
@@ -156,67 +183,71 @@ fn is_forced_up(state: &State, pool: &PoolId, region: &RegionId) -> bool {
     })
 }
 
+/// Returns a warning for each region that has failed over in a pool, and awaits a manual failback.
 pub(crate) fn failback_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for ((pool, region), since_ms) in state.awaiting_failback.iter() {
         let Some(declared) = state.config.pools.get(pool) else { continue };
-        let since = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
-        let active = active_sites::active_remark(state, pool);
+        let ago = format_span(now_ms.saturating_sub(*since_ms) / 1_000);
         let linked = linked_remark(state, pool);
-        let prefix =
-            format!("region {region} of pool {pool} failed over {since} ago{linked}{active}");
-        let advice = failback_advice(state, declared, region, *since_ms);
-        let text = Finding::with_change(
-            format!("{prefix} and {advice}"),
-            failback_arguments(state, region, pool),
+        let active = active_sites::active_remark(state, pool);
+        let (condition, advice) = failback_condition(state, declared, region, *since_ms);
+
+        let problem = format!(
+            "region {region} of pool {pool} failed over {ago} ago{linked}{active} and {condition}"
         );
-        warnings.push(Finding::about(pool, Some(region), text));
+        let command = format!("gslbctl {}", failback_arguments(state, region, pool));
+        let warning = Finding::warning(WarningCode::RegionLeft, "awaits_failback", problem);
+        warnings.push(warning.pool(pool).region(region).change(advice, command));
     }
-    warnings.extend(active_sites::warnings(state, now_ms));
     warnings
 }
 
-/// Describes the condition of a region that failed over at `since_ms`. The text leads up to the failback command.
-fn failback_advice(state: &State, pool: &Pool, region: &RegionId, since_ms: u64) -> &'static str {
+/// Returns the condition of a region that failed over at `since_ms`, and the advice that leads up to its failback.
+fn failback_condition(
+    state: &State,
+    pool: &Pool,
+    region: &RegionId,
+    since_ms: u64,
+) -> (&'static str, &'static str) {
     let id = &pool.id;
     if state.may_have_stale_sites(id) {
         let settled = state.settled_failovers.get(&(id.clone(), region.clone()));
         let was_split =
             settled.is_some_and(|settled| settled.overruled.is_some() && settled.at_ms >= since_ms);
         return if was_split {
-            "was served at the same time, so it is no standby; once both sites have the same data, readmit it with"
+            let advice = "Once both sites have the same data, readmit it";
+            ("was served at the same time, so it is no standby", advice)
         } else {
-            "may have stale data, so it is no standby; once it has caught up, readmit it with"
+            ("may have stale data, so it is no standby", "Once it has caught up, readmit it")
         };
     }
 
+    let linked = state.pools_linked_to(id).into_iter();
+    let mut still_out = linked.filter(|linked| is_still_out(state, linked, region));
     if state.site(pool, region).is_eligible() {
-        let is_out_elsewhere =
-            state.pools_linked_to(id).iter().any(|linked| is_still_out(state, linked, region));
-        return if is_out_elsewhere {
-            "is still out in a linked pool; after it returns, fail back with"
+        return if still_out.next().is_some() {
+            ("is still out in a linked pool", "After it returns, fail back")
         } else {
-            "has recovered; to fail back:"
+            ("has recovered", "To fail back")
         };
     }
 
     if is_forced_up(state, id, region) {
-        let linked = state.pools_linked_to(id).into_iter();
-        let mut still_out = linked.filter(|linked| is_still_out(state, linked, region));
-        return if state.generation == Feature::Switchovers.generation() {
-            "is forced up, but fails its probes; if the check is wrong, finish the upgrade, and fail back with"
+        let advice = if state.generation == Feature::Switchovers.generation() {
+            "If the check is wrong, finish the upgrade, and fail back"
         } else if still_out.all(|linked| is_forced_up(state, linked, region)) {
-            "is forced up, but fails its probes; if the check is wrong, fail back with"
+            "If the check is wrong, fail back"
         } else {
-            "is forced up, but fails its probes; if the check is wrong, force it up in the linked pools \
-             too, and fail back with"
+            "If the check is wrong, force it up in the linked pools too, and fail back"
         };
+        return ("is forced up, but fails its probes", advice);
     }
 
     if state.site(pool, region).is_only_taken_out() {
-        "is taken out; once that ends, fail back with"
+        ("is taken out", "Once that ends, fail back")
     } else {
-        "is still down; after it recovers, fail back with"
+        ("is still down", "After it recovers, fail back")
     }
 }
 
@@ -229,6 +260,7 @@ fn is_still_out(state: &State, pool: &PoolId, region: &RegionId) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::status::clients::CurrentAnswers;
     use crate::control::tests::test_node::declared;
     use crate::incidents::scene::{SITES, Scene};
@@ -249,7 +281,7 @@ mod tests {
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), vec![v4, v6]);
         let excluded = Arc::make_mut(&mut state.excluded_addresses);
         excluded.insert("a".parse().unwrap(), [(v6, Exclusion::Down)].into());
-        let warnings = family_warnings(&state, &Outcomes::default());
+        let warnings = texts(&family_warnings(&state, &Outcomes::default()));
         assert!(warnings.len() == 1 && warnings[0].contains("no IPv6 endpoint"), "{warnings:?}");
     }
 
@@ -274,7 +306,7 @@ mod tests {
 
             let served = ServedState::without_additions(scene.0.clone());
             let outcomes = CurrentAnswers::from_state(&served).outcomes;
-            let warnings = family_warnings(&scene.0, &outcomes);
+            let warnings = texts(&family_warnings(&scene.0, &outcomes));
             let start = format!("no {} address of {DUAL} works", family.label());
             assert!(warnings.len() == 1 && warnings[0].starts_with(&start), "{warnings:?}");
             let outcome = outcomes.of(&DUAL.parse().unwrap());
@@ -291,13 +323,13 @@ mod tests {
         file.endpoint("a", "fra").address("192.0.2.1");
         file.endpoint("b", "fra").address("2001:db8::1");
         let mut state = declared(&file.finish());
-        assert_eq!(family_warnings(&state, &Outcomes::default()), Vec::<String>::new());
+        assert_eq!(family_warnings(&state, &Outcomes::default()), Vec::<Finding>::new());
         let fail = |state: &mut State, id: &str| {
             let down = Health::new(false, 1);
             Arc::make_mut(&mut state.health).agreed.insert(id.parse().unwrap(), down);
         };
         fail(&mut state, "b");
-        let warnings = family_warnings(&state, &Outcomes::default());
+        let warnings = texts(&family_warnings(&state, &Outcomes::default()));
         assert!(
             warnings.len() == 1 && warnings[0].contains("no IPv6 endpoint that is up"),
             "{warnings:?}"
@@ -305,7 +337,7 @@ mod tests {
         fail(&mut state, "a");
         assert_eq!(
             family_warnings(&state, &Outcomes::default()),
-            Vec::<String>::new(),
+            Vec::<Finding>::new(),
             "the region is down"
         );
     }
@@ -342,7 +374,7 @@ pools = [{ pool = "web" }, { pool = "office", sources = ["10.0.0.0/8"] }]
             health.insert("office-fra".parse().unwrap(), Health::new(is_up, 1));
             let warnings = failback_warnings(&state, 1);
             let advice =
-                warnings.iter().filter(|it| it.text.contains("has recovered; to fail back"));
+                warnings.iter().filter(|it| it.text().contains("has recovered. To fail back"));
             assert_eq!(advice.count(), advised, "{is_up}");
         }
     }

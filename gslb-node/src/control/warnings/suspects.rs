@@ -5,11 +5,11 @@ use crate::context::text::{attribution, first_and_more, format_span};
 use crate::control::status::clients::CurrentAnswers;
 use crate::incidents::grouping::Incident;
 use crate::outcomes::conditions::taken_out_since;
+use gslb_api::WarningCode;
 use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_state::{OverrideTarget, Revision, ServedState, State};
-
 use parking_lot::Mutex;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,14 +44,8 @@ impl Suspects {
         drop_maintenance(&mut list, state, &answers.incidents);
         drop_standbys(&mut list, state);
         add_overrides(&mut list, state, now_ms);
-        let mut covered = BTreeMap::<_, BTreeSet<_>>::new();
-        for (pool, endpoint) in state.config.endpoints().take_while(|_| !list.is_empty()) {
-            for set in OverrideTarget::covering(pool, endpoint)
-                .filter_map(|(it, _)| state.overrides.get(&it))
-            {
-                covered.entry(set.changed).or_default().insert(pool.id.clone());
-            }
-        }
+
+        let covered = if list.is_empty() { BTreeMap::new() } else { covered_pools(state) };
         Self { list, covered, now_ms }
     }
 
@@ -63,16 +57,15 @@ impl Suspects {
             .is_some_and(|all| all.iter().any(|id| !ailing.contains(id)))
     }
 
-    fn arguments(&self, suspect: &Suspect) -> String {
-        format!(
-            "{}{}",
-            suspect.way_back,
-            if self.reaches_further(suspect) { " --plan" } else { "" }
-        )
+    /// Returns the command that reverts a change, or that previews this if the revert reaches further.
+    fn command(&self, suspect: &Suspect) -> String {
+        let preview = if self.reaches_further(suspect) { " --plan" } else { "" };
+        format!("gslbctl {}{preview}", suspect.way_back)
     }
 
-    fn way_back(&self, suspect: &Suspect) -> Finding {
-        let purpose = match suspect.way_back {
+    /// Returns a warning about a change, with the way back as its advice.
+    fn warning(&self, suspect: &Suspect, problem: String) -> Finding {
+        let advice = match suspect.way_back {
             _ if self.reaches_further(suspect) => {
                 "That change also covers other pools. To preview its undo"
             }
@@ -81,7 +74,9 @@ impl Suspects {
                 "Later changes touched the same objects. To undo that change and all later ones"
             }
         };
-        Finding::with_change(format!("{purpose}:"), self.arguments(suspect))
+        Finding::warning(WarningCode::SuspectChange, "answers_worse", problem)
+            .object(suspect.revision)
+            .change(advice, self.command(suspect))
     }
 
     /// Keeps only the symptoms in the pools of a state.
@@ -89,7 +84,9 @@ impl Suspects {
         let is_kept = |symptom: &Symptom| {
             symptom.pool().is_some_and(|id| state.config.pools.contains_key(id))
         };
-        self.list.iter_mut().for_each(|suspect| suspect.symptoms.retain(is_kept));
+        for suspect in &mut self.list {
+            suspect.symptoms.retain(is_kept);
+        }
         self.list.retain(|suspect| !suspect.symptoms.is_empty());
     }
 
@@ -102,46 +99,45 @@ impl Suspects {
         let is_related = |suspect: &&Suspect| {
             !suspect.symptoms.iter().all(|it| it.pool().is_some_and(is_elsewhere))
         };
-        self.list.iter().find(is_related).map_or_else(String::new, |suspect| {
-            format!(
-                " Answers got worse after change {}: gslbctl {}",
-                suspect.revision,
-                self.arguments(suspect)
-            )
-        })
+        let Some(suspect) = self.list.iter().find(is_related) else { return String::new() };
+        format!(" Answers got worse after change {}: {}", suspect.revision, self.command(suspect))
     }
 
-    /// Names the change after which a pool got worse, and the way back. Returns `None` if there is no such change.
+    /// Returns the change after which a pool got worse, or `None` if there is no such change. The problem of the
+    /// finding only names the change, and its advice is the way back.
     pub(crate) fn of_pool(&self, pool: &PoolId) -> Option<Finding> {
         let has_pool = |suspect: &&Suspect| {
             suspect.symptoms.iter().any(|symptom| symptom.pool() == Some(pool))
         };
         let suspect = self.list.iter().find(has_pool)?;
-        Some(self.way_back(suspect).after(self.describe_change(suspect) + "."))
+        Some(self.warning(suspect, self.describe_change(suspect)))
     }
 
-    /// Returns one warning per suspect. Omits frozen pools, because the warning of the mass-failure brake names their
-    /// suspect.
-    pub(crate) fn warnings(&self, state: &State) -> Vec<Finding> {
+    /// Returns one warning per suspect.
+    pub(crate) fn findings(&self, state: &State) -> Vec<Finding> {
+        self.list.iter().filter_map(|suspect| self.symptom_warning(state, suspect)).collect()
+    }
+
+    /// Describes the symptoms of a change. Omits frozen pools, because the warning of the mass-failure brake names
+    /// their suspect.
+    fn symptom_warning(&self, state: &State, suspect: &Suspect) -> Option<Finding> {
         let is_shown = |symptom: &&Symptom| {
             symptom.pool().is_none_or(|pool| state.brakes.since(pool).is_none())
         };
-        let warning = |suspect: &Suspect| {
-            let mut symptoms = suspect.symptoms.iter().filter(is_shown);
-            let (pool, first) =
-                symptoms.next().map(|it| (it.pool().cloned(), describe_symptom(it)))?;
-            let more = match symptoms.count() {
-                0 => String::new(),
-                count => format!("; more pools or zones are affected ({count})"),
-            };
-            let change = self.describe_change(suspect);
-            let mut finding = self
-                .way_back(suspect)
-                .after(format!("answers got worse after {change}: {first}{more}."));
-            finding.pool = pool;
-            Some(finding)
+        let mut symptoms = suspect.symptoms.iter().filter(is_shown);
+        let first = symptoms.next()?;
+        let more = match symptoms.count() {
+            0 => String::new(),
+            count => format!("; more pools or zones are affected ({count})"),
         };
-        self.list.iter().filter_map(warning).collect()
+
+        let (change, symptom) = (self.describe_change(suspect), describe_symptom(first));
+        let problem = format!("answers got worse after {change}: {symptom}{more}");
+        let warning = self.warning(suspect, problem);
+        match first.pool() {
+            Some(pool) => Some(warning.pool(pool)),
+            None => Some(warning),
+        }
     }
 
     fn describe_change(&self, suspect: &Suspect) -> String {
@@ -154,6 +150,19 @@ impl Suspects {
         let ago = format_span(self.now_ms.saturating_sub(suspect.at_ms) / 1_000);
         format!("change {}, made {ago} ago{by}", suspect.revision)
     }
+}
+
+/// Returns the pools that each override covers, by the revision at which it was set.
+fn covered_pools(state: &State) -> BTreeMap<Revision, BTreeSet<PoolId>> {
+    let mut covered: BTreeMap<Revision, BTreeSet<PoolId>> = BTreeMap::new();
+    for (pool, endpoint) in state.config.endpoints() {
+        for (target, _) in OverrideTarget::covering(pool, endpoint) {
+            if let Some(set) = state.overrides.get(&target) {
+                covered.entry(set.changed).or_default().insert(pool.id.clone());
+            }
+        }
+    }
+    covered
 }
 
 /// Drops the symptoms that the failure of a site explains. A change that touched most of the failed pools may have
@@ -186,10 +195,11 @@ fn drop_maintenance(list: &mut [Suspect], state: &State, incidents: &[Incident])
         let Some(pool) = symptom.pool().and_then(|id| state.config.pools.get(id)) else {
             return true;
         };
-        let unplanned = Vec::from_iter(pool.endpoints.iter().filter(|it| {
-            taken_out_since(state, pool, it).is_none()
-                || failures.contains(&(&pool.id, it.physical_region()))
+        let unplanned = Vec::from_iter(pool.endpoints.iter().filter(|endpoint| {
+            taken_out_since(state, pool, endpoint).is_none()
+                || failures.contains(&(&pool.id, endpoint.physical_region()))
         }));
+
         match symptom {
             Symptom::EndpointsFail(_, ids) => {
                 ids.retain(|id| unplanned.iter().any(|it| it.id == *id));
@@ -202,7 +212,10 @@ fn drop_maintenance(list: &mut [Suspect], state: &State, incidents: &[Incident])
             Symptom::PoolDown(_) | Symptom::ZoneEmpty(_) => true,
         }
     };
-    list.iter_mut().for_each(|suspect| suspect.symptoms.retain_mut(&mut remains));
+
+    for suspect in list {
+        suspect.symptoms.retain_mut(&mut remains);
+    }
 }
 
 /// Drops the symptoms in standby pools that are switched off, because no answer got worse.
@@ -280,8 +293,8 @@ mod tests {
             symptoms: vec![Symptom::PoolDown("web".parse().unwrap())],
         };
         let warnings = Suspects { list: vec![suspect], now_ms: 40_000, ..Suspects::default() }
-            .warnings(&State::default());
-        let problem = &warnings[0].text;
+            .findings(&State::default());
+        let problem = warnings[0].text();
         assert!(
             problem.starts_with("answers got worse after change 0.12, made 40 s ago (by ann"),
             "{problem}"
