@@ -17,7 +17,7 @@ const RATIO_MAX: f64 = 30.0;
 /// Number of runs of each command with the small configuration. Unoptimised binaries are slow enough to be measured
 /// with fewer runs, and so is the large configuration.
 const RUNS: u64 = if cfg!(debug_assertions) { 3 } else { 20 };
-const COMMANDS: [&str; 3] = ["health", "health --wide", "status"];
+const COMMANDS: [&str; 3] = ["health", "health --wide", "status --wide"];
 
 /// Returns the ratios of CPU time between the large and the small configuration, each with its limit.
 pub(crate) fn figures() -> Vec<Figure> {

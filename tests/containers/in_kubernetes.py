@@ -103,7 +103,8 @@ def restore_with_helm(members):
 def doctor(members):
     """Runs `doctor` on a workstation that can reach only the Kubernetes API, and then with access to the pods."""
     # Just after the first start, the cluster's DNS has not published every pod yet, which is a real fault.
-    until("direct links between all pods", lambda: "cannot reach" not in sh("gslbctl --context prod/ctl.toml status"))
+    status = "gslbctl --context prod/ctl.toml status --wide"
+    until("direct links between all pods", lambda: "cannot reach" not in sh(status))
     with Machine("workstation", ".") as workstation:
         workstation.connect("198.18.0.2")
         workstation.sh(f"ln -s {Path('prod').resolve()} prod")

@@ -9,7 +9,7 @@ use gslb_slowdown::scaled;
 use gslb_state::Generation;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
-use gslb_tests::operator::Operator;
+use gslb_tests::operator::{Operator, list};
 use gslb_tests::registers::{Client, Register, Registers, first, only};
 use gslb_tests::wait;
 use gslb_tests::{programs, traffic};
@@ -240,14 +240,17 @@ impl Scene<'_> {
         }
     }
 
-    /// Returns the warnings that `gslbctl status` prints for a node, or its stderr if the command fails.
+    /// Returns the warnings that `gslbctl status` reports for a node, or its stderr if the command fails.
     fn warnings(&self, node: usize) -> Result<Vec<String>, Vec<String>> {
-        let output = self.operators[node].attempt("status", &[]);
+        let output = self.operators[node].attempt("status --json", &[]);
         if output.code != 0 {
             return Err(vec![output.err]);
         }
-        let lines = output.out.lines().filter_map(|line| line.strip_prefix("! "));
-        Ok(lines.map(str::to_owned).collect())
+        let status = output.json();
+        let warnings = list(&status["findings"])
+            .iter()
+            .filter(|finding| finding["severity"] != "note" && finding["code"] != "region_out");
+        Ok(warnings.filter_map(|finding| finding["text"].as_str()).map(str::to_owned).collect())
     }
 
     /// Waits until no node reports a warning and changes are accepted.

@@ -288,7 +288,7 @@ impl Lab {
         let nodes = gslb_tests::operator::list(&status["nodes"]);
         assert!(nodes.iter().all(|it| it["member"] == "voter"), "{status}");
         if (sickness, victims) == (NoPorts, Victims::All) {
-            operator.wait_for("status", "! no node can send all of its probes");
+            operator.wait_for("status --wide", "! no node can send all of its probes");
         }
         if sickness == HangingDisk && matches!(victims, Victims::Majority | Victims::Followers) {
             let start = Instant::now();
@@ -299,7 +299,7 @@ impl Lab {
             });
             // An entry has waited since the failover. The heartbeats continue for about a minute.
             assert!(start.elapsed() < scaled(LIMIT / 2), "{:?}", start.elapsed());
-            operator.wait_for("status", "cannot write to disk");
+            operator.wait_for("status --wide", "cannot write to disk");
             let doctor = operator.attempt("doctor", &[]).out;
             assert!(doctor.contains(cause) && !doctor.contains("no disk is slow"), "{doctor}");
             let refused = operator.attempt("cluster take-over --plan", &[]);
@@ -375,7 +375,7 @@ impl Lab {
         for node in 0..3 {
             let operator = only(&self.cluster, node);
             wait::until("status to have no warnings", || {
-                let status = operator.attempt("status", &[]);
+                let status = operator.attempt("status --wide", &[]);
                 let mut warnings = status.out.lines().filter(|it| it.starts_with("! "));
                 let is_calm =
                     status.code == 0 && warnings.all(|it| it.contains("its disk is slow"));

@@ -70,4 +70,6 @@ pub use cli::run;
 pub use console::ConsoleSite;
 pub use error::{ConnectError, CtlError, Result};
 pub use session::Session;
+#[doc(hidden)]
+pub use show::status::render_status;
 pub use snapshot::{Restore, SnapshotRestore};

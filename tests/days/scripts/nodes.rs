@@ -47,7 +47,7 @@ pub(crate) fn restart(lab: &mut Lab) {
 pub(crate) fn fill_disk(lab: &mut Lab) {
     let ballast = Hosts::fill_disk(&lab.cluster.nodes[FRA].disk());
     let end = Instant::now() + Duration::from_secs(60);
-    lab.cluster.operator.wait_for("status", "the disk is full");
+    lab.cluster.operator.wait_for("status --wide", "the disk is full");
     lab.clients.watch(Duration::from_secs(30));
     lab.stop_servers("fra");
     lab.clients.watch(end.saturating_duration_since(Instant::now()));

@@ -130,7 +130,7 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     // The use of the token was committed.
     cluster.nodes[0].kill();
     cluster.nodes[0].start();
-    operator.wait_for("status", "the token ci expires in 4 days");
+    operator.wait_for("status --wide", "the token ci expires in 4 days");
     assert!(receiver.requests("/cart").is_empty());
 }
 

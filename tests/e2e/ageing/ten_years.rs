@@ -89,7 +89,7 @@ fn signed_cluster_runs_for_ten_years() {
     assert!(!site.validates(site.edge.dns(), 0), "the resolver checks the time");
     site.go_to(0);
     assert!(find(&operator.json("token list")["tokens"], "name", "short").is_null());
-    operator.wait_for("status", "behind cluster time");
+    operator.wait_for("status --wide", "behind cluster time");
     let mut late =
         Node::new("late", site.cluster.directory().join("late"), loopback::fresh(), DNS_PORT);
     late.clock = Some(site.clock.0.clone());
@@ -111,7 +111,7 @@ fn signed_cluster_runs_for_ten_years() {
     site.go_to(1_100);
 
     site.go_to(1_810);
-    operator.wait_for("status", "the certificate of user admin expires in 14 days");
+    operator.wait_for("status --wide", "the certificate of user admin expires in 14 days");
     renew_admin(&site.cluster);
     site.go_to(3_653);
     renew_admin(&site.cluster);
@@ -123,7 +123,7 @@ fn signed_cluster_runs_for_ten_years() {
     wait_for_all_nodes(&operator);
     site.commit(70);
     site.go_to(3_653);
-    let status = operator.run("status", &[]).out;
+    let status = operator.run("status --wide", &[]).out;
     assert!(!status.contains("expire"), "{status}");
 }
 
@@ -180,7 +180,7 @@ fn failover_time_excludes_a_corrected_clock_error() {
     // The history samples the state up to a second apart. Only a name that it has seen healthy can fail over.
     cluster.operator.wait_for("report --json", "www.shop.example");
     clock.set_day(0);
-    cluster.operator.wait_for("status", "behind cluster time");
+    cluster.operator.wait_for("status --wide", "behind cluster time");
     servers[0].answer_with(500);
     let seconds: f64 = wait::until("the failover", || {
         let events = cluster.operator.run("events --since 1h", &[]).out;

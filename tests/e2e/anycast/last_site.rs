@@ -35,7 +35,7 @@ fn site_announces_only_working_address_families() {
     drop_packets(&hosts, 0, &["ip6 daddr 2001:db8:53::53"]);
     wait_for_families(&cluster, 0, ["announced", "withdrawn"]);
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
-    let status = cluster.operator.run("status", &[]).out.replace('\n', " ");
+    let status = cluster.operator.run("status --wide", &[]).out.replace('\n', " ");
     assert!(status.contains("n1 fails over IPv6"), "{status}");
     stop_dropping_packets(&hosts, 0);
     wait_for_families(&cluster, 0, ["announced"; 2]);

@@ -249,7 +249,7 @@ fn clients_move_to_another_site_on_any_failure() {
     block_service(&hosts, 0, true);
     let (_, blocked) = client.wait_for_failover("n1", since);
     wait_for_routes(&cluster, &["n1 withdrawn", "n2 announced", "n3 announced"]);
-    let status = cluster.operator.run("status", &[]).out;
+    let status = cluster.operator.run("status --wide", &[]).out;
     assert!(
         status.contains("site n1 is withdrawn") && status.contains("no answer within"),
         "{status}"
@@ -556,7 +556,7 @@ fn all_routers_accept_routes_and_errors_are_reported() {
 fn status_reports_router_misconfiguration(cluster: &mut Cluster) {
     cluster.nodes[0].restart_with(|text| text.replacen("as = 65000", "as = 65001", 1));
     for wanted in ["its AS number is 65000, not 65001", "does it have the same password?"] {
-        let status = || cluster.operator.attempt("status", &[]).out.replace('\n', " ");
+        let status = || cluster.operator.attempt("status --wide", &[]).out.replace('\n', " ");
         wait::until_matches(wanted, status, |output| output.contains(wanted));
     }
 }

@@ -109,7 +109,7 @@ fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     let own =
         fs::read_to_string(cluster.nodes[2].directory.join("data/audit/00000001.jsonl")).unwrap();
     assert!(!own.contains("\"number\":100,"), "n3 must not have its own copy of record 100: {own}");
-    let status = cluster.operator.run("status", &[]).out;
+    let status = cluster.operator.run("status --wide", &[]).out;
     assert!(!status.contains("lacks part of the audit trail"), "{status}");
     let name = cluster.nodes[forger].name.clone();
     assert_eq!(

@@ -63,7 +63,7 @@ fn certificates_are_replaced_under_load() {
     // A new key without its certificate is rejected with a reason, and the node keeps working.
     let new = renew(&cluster, 1);
     install_files(&cluster, 1, &new, &["node.key"]);
-    let status = cluster.operator.wait_for("status", "rejected its new certificate files");
+    let status = cluster.operator.wait_for("status --wide", "rejected its new certificate files");
     assert!(status.contains("node.pem"), "{status}");
     assert!(cluster.nodes[1].get("/metrics").1.contains("gslb_certificate_stuck 1"));
     cluster.operator.run("set-weight iad 7 --wait", &[]);

@@ -343,7 +343,7 @@ fn issuing_key_and_cluster_key_are_rotated() {
     let new = fs::read(dir.join("cluster.key")).unwrap();
     assert!(new != old && fs::read(dir.join("cluster.key.old")).unwrap() == old);
     let wait_for_warnings = |cluster: &Cluster, wanted: &[&str]| {
-        let status = || cluster.operator.run("status", &[]).out;
+        let status = || cluster.operator.run("status --wide", &[]).out;
         wait::until_matches("status to list the nodes without the new key", status, |status| {
             ["n1", "n2"].iter().all(|name| {
                 let warning = format!("node {name} cannot decrypt the cluster's keys");

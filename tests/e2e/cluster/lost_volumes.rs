@@ -51,7 +51,7 @@ fn two_of_five_without_data() -> Cluster {
 }
 
 fn readmit_first_node(cluster: &Cluster) {
-    cluster.operator.wait_for("status", "gslbctl node readmit n1");
+    cluster.operator.wait_for("status --wide", "gslbctl node readmit n1");
     cluster.operator.retry("node readmit n1 --plan", &[]);
     cluster.operator.run("node readmit n1 --reason test", &[]);
     // The first answer must already come from the cluster's state.
@@ -122,7 +122,7 @@ fn lone_founder_serves_a_configuration_until_the_cluster_objects() {
     cluster.nodes[1..].iter_mut().for_each(Node::start);
     wait_until_closed(&cluster.nodes[0], "has lost its data directory");
     cluster.operator.retry("token add kept --role viewer", &[]);
-    let status = cluster.operator.wait_for("status", "gslbctl node readmit n1");
+    let status = cluster.operator.wait_for("status --wide", "gslbctl node readmit n1");
     assert!(!status.contains("split"), "{status}");
     let verified = cluster.operator.attempt("audit verify", &[]);
     assert!(verified.out.contains("refuse this node's data directory"), "{verified:?}");
@@ -143,7 +143,7 @@ fn two_of_five_without_data_give_up_their_empty_cluster() {
     cluster.wait_for_answer(&[0, 1], &www(), |answer| answer.answers.len() == 1);
     only(&cluster, 1).until("five voters", "node list", |list| voters(list) == 5);
     only(&cluster, 1).retry("audit verify", &[]);
-    let status = cluster.operator.run("status", &[]).out;
+    let status = cluster.operator.run("status --wide", &[]).out;
     assert!(!status.contains("split"), "{status}");
 }
 
@@ -160,7 +160,7 @@ fn two_of_five_with_a_configuration_of_their_own_stop_answering() {
     }
     cluster.operator.retry("token add kept --role viewer", &[]);
     only(&cluster, 2).wait_for("token list", "kept");
-    let status = cluster.operator.wait_for("status", "gslbctl node readmit n2");
+    let status = cluster.operator.wait_for("status --wide", "gslbctl node readmit n2");
     assert!(!status.contains("split"), "{status}");
 }
 

@@ -28,7 +28,7 @@ fn removed_node_is_replaced_by_new_node() {
     cluster.nodes[gone].kill();
     cluster.nodes[gone].start();
     let removed = only(&cluster, gone);
-    removed.wait_for("status", "was removed from the cluster");
+    removed.wait_for("status --wide", "was removed from the cluster");
     let refused = removed.attempt("set-weight iad 9", &[]);
     assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
     // The removed node does not answer DNS queries from its outdated state, and logs the reason.
@@ -100,7 +100,7 @@ fn drain_replace_and_autopilot_change_voters() {
     operator.run(&format!("node drain {name} --reason test"), &[]);
     wait::until_true("another node to become leader", || cluster.leader() != leader);
     assert!(cluster.nodes[leader].get("/readyz").0.contains("503"));
-    let status = operator.run("status", &[]).out;
+    let status = operator.run("status --wide", &[]).out;
     assert!(status.contains(&format!("node {name} is drained")), "{status}");
     operator.run(&format!("node drain {name} --clear"), &[]);
 

@@ -16,9 +16,9 @@ fn removed_name_server_is_not_all_well() {
     cluster.nodes[lost].kill();
     let warning =
         format!("name server ns2.shop.example. of zone shop.example. is node {name}, which");
-    operator.wait_for("status", &format!("{warning} is unreachable"));
+    operator.wait_for("status --wide", &format!("{warning} is unreachable"));
     operator.retry("node remove", &[&name]);
-    operator.wait_for("status", "NS records name a removed node");
+    operator.wait_for("status --wide", "NS records name a removed node");
     let check = operator.attempt("status --check", &[]);
     assert!(check.code == 1 && check.out.contains(&format!("{warning} was removed")), "{check:?}");
 

@@ -207,7 +207,7 @@ fn failover_overtakes_a_large_change_on_a_slow_link() {
         www.until(observer.dns(), is_signed_for(2));
         assert!(new.ask(observer.dns()).answers.is_empty(), "the large change is still on its way");
     }
-    cluster.operator.wait_for("status", "its health, drains and weights are current");
+    cluster.operator.wait_for("status --wide", "its health, drains and weights are current");
 
     link.limit(None);
     for observer in [&near, &far] {

@@ -130,13 +130,15 @@ impl MixedCluster {
         for queried in [upgraded, not_upgraded] {
             let mut operator = only(&self.cluster, queried);
             operator.program = self.new.ctl();
-            for command in ["status", "node list"] {
+            for command in ["status --wide", "node list"] {
                 wait::until("the version of each node", || {
                     let text = operator.attempt(command, &[]).out;
                     let name = format!("{} ", self.cluster.nodes[upgraded].name);
                     let is_new = |line: &str| line.contains(&name) && line.ends_with(VERSION);
                     // Ignore the commit.
-                    let mut lines = text.lines().filter_map(|line| line.split(" (").next());
+                    let mut lines = text
+                        .lines()
+                        .map(|line| line.rsplit_once(" (").map_or(line, |(start, _)| start));
                     // Two members and the observer run the old version.
                     let is_shown = lines.any(is_new) && text.lines().filter(is_old).count() == 3;
                     if is_shown { Ok(()) } else { Err(text) }
@@ -179,7 +181,7 @@ fn version_and_commit_are_shown_everywhere() {
     assert_eq!(version, VERSION);
     let node = Command::new(programs::gslb_node()).arg("--version").output().unwrap();
     assert_eq!(String::from_utf8_lossy(&node.stdout), format!("gslb-node {shown}\n"));
-    for command in ["status", "node list"] {
+    for command in ["status --wide", "node list"] {
         let text = cluster.operator.run(command, &[]).out;
         assert!(text.contains(&format!("  {shown}\n")), "{text}");
         let node = &cluster.operator.json(command)["nodes"][0];

@@ -93,9 +93,9 @@ fn weight_of_a_pool_is_reported_while_it_keeps_clients(operator: &Operator) {
     let (advice, warning) = ("set-weight fra --clear --pool web", "pool web has its own weight");
     assert_prints(operator, "set-weight fra 100% --pool web", &[], 0, advice);
     operator.run("set-weight fra 0 --wait", &[]);
-    operator.wait_for("status", warning);
+    operator.wait_for("status --wide", warning);
     operator.run(advice, &["--wait"]);
-    assert!(!operator.attempt("status", &[]).out.contains(warning));
+    assert!(!operator.attempt("status --wide", &[]).out.contains(warning));
     operator.run("set-weight fra --clear --wait", &[]);
 }
 

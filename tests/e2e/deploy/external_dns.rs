@@ -132,7 +132,7 @@ fn two_clusters_supply_addresses_to_one_name() {
     wait_for(&[iad_1]);
     // The deletion of the last record does not take the name down.
     iad.synchronize(&[]);
-    cluster.operator.wait_for("status", "endpoint store-iad still serves deleted addresses");
+    cluster.operator.wait_for("status --wide", "endpoint store-iad still serves deleted addresses");
     assert_eq!(served(), BTreeSet::from([iad_1.to_string()]));
 }
 

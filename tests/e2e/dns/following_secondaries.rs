@@ -90,8 +90,8 @@ fn copy_fails_open_at_the_active_site_and_status_reports_it() {
 
     fra.answer_with(503);
     wait_for_copy(&cluster, &["n0 A 198.51.100.2", "db A 198.51.100.2"]);
-    let status =
-        operator.wait_for("status", "Note: secondary old gives its clients failed endpoints");
+    let status = operator
+        .wait_for("status --wide", "Note: secondary old gives its clients failed endpoints");
     assert!(
         status.contains("\n  ! region fra of pool db failed over"),
         "it is listed under the incident: {status}"
@@ -101,7 +101,7 @@ fn copy_fails_open_at_the_active_site_and_status_reports_it() {
     query("db", "AAAA").until(cluster.nodes[0].dns(), |answer| answer.answers.is_empty());
     // `n0` fails open to its usual address, which shows that the copy has this failure.
     wait_for_copy(&cluster, &["n0 AAAA 2001:db8::1", "n0 A 198.51.100.2", "db AAAA 2001:db8::2"]);
-    operator.wait_for("status", "! secondary ns2 gives its clients failed endpoints");
+    operator.wait_for("status --wide", "! secondary ns2 gives its clients failed endpoints");
 
     [fra, iad6].iter().for_each(|it| it.answer_with(200));
     wait_for_copy(&cluster, &["n0 A 198.51.100.1", "db A 198.51.100.2"]);
@@ -110,7 +110,7 @@ fn copy_fails_open_at_the_active_site_and_status_reports_it() {
 
     cluster.nodes[1..].iter_mut().for_each(Node::kill);
     [fra, iad].iter().for_each(|it| it.answer_with(503));
-    operator.wait_for("status", "! secondary ns2 gives its clients failed endpoints");
+    operator.wait_for("status --wide", "! secondary ns2 gives its clients failed endpoints");
 }
 
 #[test]

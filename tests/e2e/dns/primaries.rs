@@ -45,7 +45,7 @@ fn highest_serial_is_transferred_from_the_nodes_own_address() {
     wait_for_serial(&cluster, APEX, 20);
 
     cluster.apply(&declaring(&[standby.address]));
-    operator.wait_for("status", "every primary is behind");
+    operator.wait_for("status --wide", "every primary is behind");
     wait_for_serial(&cluster, APEX, 20);
     cluster.apply(&declaring(&[standby.address, hung.local_addr().unwrap(), main.address]));
     operator
@@ -58,7 +58,7 @@ fn highest_serial_is_transferred_from_the_nodes_own_address() {
     wait_for_serial(&cluster, APEX, 22);
 
     cluster.apply(&declaring(&[standby.address]));
-    operator.wait_for("status", "its serial 21 is older than 22");
+    operator.wait_for("status --wide", "its serial 21 is older than 22");
     operator.run("zone retransfer shop.example", &[]);
     wait_for_serial(&cluster, APEX, 21);
 }
@@ -72,7 +72,7 @@ fn source_address_falls_back_to_the_default_and_can_be_set() {
     wait_for_serial(&cluster, APEX, 1);
     cluster.apply(&declaring(&[new.address]));
     let tried = format!("requested from 127.0.0.1 and {}", cluster.nodes[0].address());
-    cluster.operator.wait_for("status", &tried);
+    cluster.operator.wait_for("status --wide", &tried);
     cluster.nodes[0].restart_with_dns(&format!("transfer_source = \"{chosen}\""));
     wait_for_serial(&cluster, APEX, 2);
 }
@@ -90,7 +90,7 @@ fn hidden_names_are_reported_and_an_expired_zone_is_taken_over() {
     let file = traffic::with_zone(&secondary_zone_toml(APEX, &primary), &[]);
     cluster.apply(&file);
     wait_for_serial(&cluster, APEX, 1);
-    operator.wait_for("status", "hides records of a.old.shop.example.");
+    operator.wait_for("status --wide", "hides records of a.old.shop.example.");
     assert!(Query::new("a.old.shop.example.", "A").ask(node).answers[0].contains("DNAME"));
 
     let mut steering = TrafficFile::extending(file);
@@ -107,14 +107,14 @@ fn hidden_names_are_reported_and_an_expired_zone_is_taken_over() {
     primary.write_zone(APEX, &version(2, &delegating));
     wait_for_serial(&cluster, APEX, 2);
     assert!(!traffic::www().ask(node).authoritative);
-    operator.wait_for("status", "hides the steered name www.shop.example.");
+    operator.wait_for("status --wide", "hides the steered name www.shop.example.");
     operator.wait_for("names --wide", "hidden by the delegation of www.shop.example.");
     let explained = operator.json("explain www.shop.example --client DE");
     let is_hidden = explained["summary"].as_str().unwrap().contains("hidden by the delegation");
     assert!(is_hidden && explained["decision"].is_null(), "{explained}");
 
     primary.stop();
-    operator.wait_for("status", "gslbctl zone export shop.example.");
+    operator.wait_for("status --wide", "gslbctl zone export shop.example.");
     let copy = operator.run("zone export shop.example", &[]).out;
     let copy = cluster.write("shop.zone", copy.replace("\nwww.shop.example.", "\n; "));
     let mut own = TrafficFile::default();

@@ -79,14 +79,14 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
     let other = cluster.write("other.key", key_file().replace("c2VjcmV0", "b3RoZXIg"));
     cluster.operator.run("key add xfr --import", &[&other]);
     cluster.operator.run("drain fra --for 1h --reason test --wait", &[]);
-    cluster.operator.wait_for("status", "(BADSIG)");
+    cluster.operator.wait_for("status --wide", "(BADSIG)");
     cluster.operator.wait_for("secondary list", "gslbctl status shows the cause");
     let metrics = cluster.nodes[0].get("/metrics").1;
     assert!(metrics.contains("gslb_secondaries_failing{problem=\"key\"} 1"), "{metrics}");
     cluster.operator.run("key add xfr --import", &[&cluster.write("xfr.key", key_file())]);
     wait_for_region(&bind, 1);
     wait::until_true("the warning to end", || {
-        !cluster.operator.run("status", &[]).out.contains("secondary ns2")
+        !cluster.operator.run("status --wide", &[]).out.contains("secondary ns2")
     });
 }
 

@@ -128,13 +128,13 @@ fn secondary_zone_is_signed_expires_and_recovers() {
     primary.start();
     let file = traffic::with_zone(&secondary_zone_toml(apex, &primary), &[]);
     cluster.apply(&file.replace("key = \"xfr\"", "key = \"other\""));
-    operator.wait_for("status", "there is no key other.");
+    operator.wait_for("status --wide", "there is no key other.");
     let failed = traffic::www().ask(node);
     assert_eq!((&*failed.rcode, failed.extended_error), ("SERVFAIL", Some(14)));
     operator.run("key add other", &[]);
-    operator.wait_for("status", "BADKEY");
+    operator.wait_for("status --wide", "BADKEY");
     cluster.apply(&file);
-    operator.wait_for("status", "its signatures are not taken over");
+    operator.wait_for("status --wide", "its signatures are not taken over");
 
     operator.run("dnssec enable shop.example --reason CHG-1", &[]);
     wait_for_serial(&cluster, apex, 100);
@@ -155,7 +155,7 @@ fn secondary_zone_is_signed_expires_and_recovers() {
     primary.write_zone(apex, &short_timers(200));
     wait_for_serial(&cluster, apex, 200);
     primary.stop();
-    operator.wait_for("status", "shop.example. has expired");
+    operator.wait_for("status --wide", "shop.example. has expired");
     cluster.wait_for_answer(&[0], &traffic::www(), |answer| answer.rcode == "SERVFAIL");
 
     let mut other = NameServer::new(Vendor::Knot, &[apex]);
@@ -168,7 +168,7 @@ fn secondary_zone_is_signed_expires_and_recovers() {
     primary.address = other.address;
     primary.write_zone(apex, &zone(40, ""));
     primary.start();
-    operator.wait_for("status", "its serial 40 is older than 50");
+    operator.wait_for("status --wide", "its serial 40 is older than 50");
     operator.run("zone retransfer shop.example", &[]);
     wait_for_serial(&cluster, apex, 40);
     let listed = operator.json("zone list");

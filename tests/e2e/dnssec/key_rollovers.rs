@@ -200,7 +200,7 @@ fn disabling_never_yields_bogus_answers() {
     assert_eq!(fixture.key()["tag"], tag);
     operator
         .run("dnssec disable shop.example --reason test --parent", &[&fixture.node.to_string()]);
-    assert!(operator.run("status", &[]).out.contains("waits for its parent to remove"));
+    assert!(operator.run("status --wide", &[]).out.contains("waits for its parent to remove"));
     // The cluster detects that the parent has removed the DS record, and waits for caches to expire.
     fixture.cluster.apply(&parent_and_child(""));
     wait::until_matches("the zone to be unsigned", || fixture.key(), Value::is_null);

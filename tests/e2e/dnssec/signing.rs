@@ -201,7 +201,7 @@ fn chain_of_trust_validates_from_parent() {
     assert!(refused.code != 0 && refused.err.contains("still has a DS record"), "{refused:?}");
     operator.run("dnssec disable shop.example --reason test --force --wait", &[]);
     answers(&[("www.example.", "NOERROR"), ("www.shop.example.", "SERVFAIL")]);
-    operator.wait_for("status", "has a DS record for key");
+    operator.wait_for("status --wide", "has a DS record for key");
 }
 
 #[test]

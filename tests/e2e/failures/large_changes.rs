@@ -106,7 +106,7 @@ fn drain_overtakes_build_and_two_crashes_abandon_it() {
     node.start();
     www().until(node.dns(), steers_to(1));
     assert!(is_unsigned(node));
-    cluster.operator.wait_for("status", "died twice while it built the DNSSEC signatures");
+    cluster.operator.wait_for("status --wide", "died twice while it built the DNSSEC signatures");
     cluster.operator.retry("clear fra --wait", &[]);
     assert_eq!(www().ask(cluster.nodes[0].dns()).data(), [REGIONS[0].v4()]);
 
@@ -154,7 +154,7 @@ fn small_observer_skips_large_zone_and_recovers() {
             observer.start();
             limit_data(&mut observer, limit_kib);
         }
-        operator.attempt("status", &[]).out.contains("node o1 died twice")
+        operator.attempt("status --wide", &[]).out.contains("node o1 died twice")
     });
     assert!(observer.log().contains("skipping its large objects"), "{}", observer.log());
     www().until(observer.dns(), steers_to(0));
@@ -188,8 +188,8 @@ fn explain_and_undo_work_during_fallback() {
         node.start();
     }
     let operator = &cluster.operator;
-    operator.wait_for("status", "died twice while it built the configuration");
-    operator.wait_for("status", "committed configuration, which that node does not serve");
+    operator.wait_for("status --wide", "died twice while it built the configuration");
+    operator.wait_for("status --wide", "committed configuration, which that node does not serve");
 
     let explained = operator.json("explain n7.shop.example --client 192.0.2.1");
     assert!(explained["decision"].is_null(), "{explained}");

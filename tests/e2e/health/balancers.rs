@@ -101,7 +101,7 @@ fn clients_follow_balancer_server_counts() {
     wait::until_true("NGINX to report its connections", || health().contains(" connections"));
     wait::until_true("HAProxy to report its servers", || health().contains("3 of 3 servers up"));
     assert!((95..=155).contains(&to_fra()), "{} of 250", to_fra());
-    let status = || cluster.operator.run("status", &[]).out;
+    let status = || cluster.operator.run("status --wide", &[]).out;
     wait::until_true("all servers to be counted", || status().matches(" 3 of 3 ").count() == 2);
 
     // With one of its three servers up, region `fra` has a third of its weight. The other region has its full weight,
@@ -140,7 +140,7 @@ fn region_over_balancer_limits_sheds_traffic() {
         (0..19).map(|_| TcpStream::connect((fra, 80)).unwrap()).collect();
     wait::until_true("traffic to move", || region("fra")["kept_per_mille"] == 800);
     assert!(region("iad")["kept_per_mille"].is_null());
-    let output = cluster.operator.run("status", &[]).out;
+    let output = cluster.operator.run("status --wide", &[]).out;
     assert!(output.contains("CONNECTIONS") && output.contains("200 %"), "{output}");
     let audit = cluster.operator.run("audit", &[]).out;
     assert!(audit.contains("fra has 20 connections"), "{audit}");

@@ -24,10 +24,10 @@ fn disabled_ipv6_is_a_note_and_hides_no_lack_of_ports() {
     let cluster = Cluster::form(&setup);
     cluster.apply(&file.finish());
 
-    let status = cluster.operator.wait_for("status", "IPv6");
+    let status = cluster.operator.wait_for("status --wide", "IPv6");
     assert!(!status.contains("free port") && !status.contains("no node can send"), "{status}");
 
     sysctl("net.ipv4.ip_local_reserved_ports=1024-65535");
-    let status = cluster.operator.wait_for("status", "has no free port");
+    let status = cluster.operator.wait_for("status --wide", "has no free port");
     assert!(status.contains("no node can send all of its probes"), "{status}");
 }

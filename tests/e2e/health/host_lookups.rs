@@ -80,20 +80,22 @@ fn nodes_combine_the_answers_of_different_resolvers() {
     cluster.wait_for_answer(&all, &apex, |answer| answer.data() == union);
     cluster.wait_for_answer(&all, &v4, |answer| has_balancer(answer.data()));
     cluster.wait_for_answer(&all, &v6, |answer| answer.data() == ["2001:db8::7"]);
-    operator
-        .wait_for("status", "the union of the nodes' public IPv4 addresses is used for cdn-fra");
+    operator.wait_for(
+        "status --wide",
+        "the union of the nodes' public IPv4 addresses is used for cdn-fra",
+    );
 
     // Without resolvers, each family keeps its addresses.
     drop(running);
-    operator.wait_for("status", "clients of lb-fra get its last IPv6 addresses");
+    operator.wait_for("status --wide", "clients of lb-fra get its last IPv6 addresses");
     assert_eq!(v6.ask(cluster.nodes[0].dns()).data(), ["2001:db8::7"]);
 
     // NODATA on two nodes removes the IPv6 address, although the third node's last answer had it.
     let _running = [0, 1].map(|node| start(node, false));
     cluster.wait_for_answer(&all, &v6, |answer| answer.data().is_empty());
     cluster.wait_for_answer(&all, &v4, |answer| has_balancer(answer.data()));
-    operator.wait_for("status", "lb.cloud.example. no longer has AAAA records");
-    operator.wait_for("status", "node n3 cannot look up");
+    operator.wait_for("status --wide", "lb.cloud.example. no longer has AAAA records");
+    operator.wait_for("status --wide", "node n3 cannot look up");
 }
 
 #[test]
@@ -122,5 +124,5 @@ fn last_live_member_follows_a_host_name_but_keeps_its_last_address() {
     cluster.wait_for_answer(&[0], &v4, |answer| {
         answer.data().iter().any(|it| it.starts_with("198.51.100."))
     });
-    cluster.operator.wait_for("status", "the remaining nodes find no A records for lb.");
+    cluster.operator.wait_for("status --wide", "the remaining nodes find no A records for lb.");
 }

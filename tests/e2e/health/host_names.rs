@@ -99,7 +99,7 @@ fn alias_endpoint_follows_its_host_name() {
     cluster.wait_for_answer(&[0, 1, 2], &apex, |answer| answer.rcode == "SERVFAIL");
     let explanation = cluster.operator.run("explain shop.example --client 10.2.0.1", &[]).out;
     assert!(explanation.contains("no address of lb.fra.cloud.example. is known"), "{explanation}");
-    let status = cluster.operator.run("status", &[]).out;
+    let status = cluster.operator.run("status --wide", &[]).out;
     assert!(status.contains("(it does not exist): no client is sent to lb-fra, p-fra"), "{status}");
     wait::until_true("the probes to report NXDOMAIN", || {
         cluster.operator.run("health", &[]).out.contains("does not exist (NXDOMAIN)")
@@ -150,7 +150,7 @@ fn changed_host_name_is_served_only_once_it_resolves() {
     let warning = "until the name resolves, the endpoint follows lb.fra.cloud.example.";
     assert!(format!("{}{}", reply.out, reply.err).contains(warning), "{reply:?}");
     assert_serves(blue, "lb");
-    operator.wait_for("status", warning);
+    operator.wait_for("status --wide", warning);
     let signed = apex.clone().dnssec().ask(observer.dns());
     assert!(signed.answers.iter().any(|record| record.contains(" RRSIG ")), "{signed:?}");
     balancer.answer_with(503);
@@ -168,5 +168,5 @@ fn changed_host_name_is_served_only_once_it_resolves() {
     }
     assert_serves(late, "late");
     wait::until_true("the new name to be probed", || others[1].requests() > 0);
-    assert!(!operator.run("status", &[]).out.contains("the endpoint follows"));
+    assert!(!operator.run("status --wide", &[]).out.contains("the endpoint follows"));
 }

@@ -129,7 +129,7 @@ fn a_lost_site_and_a_broken_app_are_shown_announced_and_kept() {
     // A receiver that fails gets its messages later, and changes no exit code.
     receiver.answer_with(503);
     [&wiki, &sites[0]].into_iter().for_each(|server| server.answer_with(200));
-    let shown = operator.wait_for("status", "webhook ops cannot deliver");
+    let shown = operator.wait_for("status --wide", "webhook ops cannot deliver");
     assert!(!shown.contains(RESPONSE_BODY) && !shown.contains("/ops"), "{shown}");
     operator.retry("status --check", &[]);
     assert_eq!(operator.attempt("notify test ops", &[]).code, 1);

@@ -84,11 +84,11 @@ impl Scene {
         });
 
         operator.run("record remove iad.k8s.shop.example A --wait", &[]);
-        operator.wait_for("status", "endpoint app-iad still serves deleted addresses");
+        operator.wait_for("status --wide", "endpoint app-iad still serves deleted addresses");
         self.wait_for("app", &iad.ip());
         self.set("fra", &[fra.ip()]);
         self.wait_for("app", &fra.ip());
-        assert!(!operator.run("status", &[]).out.contains("deleted addresses"));
+        assert!(!operator.run("status --wide", &[]).out.contains("deleted addresses"));
     }
 
     /// Checks that all addresses of a large record are probed and served.

@@ -92,7 +92,7 @@ fn old_meanings_are_listed(operator: &Operator) {
     let expected = json!({ "partial_weight": ["balanced", "web"], "connection_limits": ["ams"] });
     assert_eq!(status["old_meaning"], expected, "{status}");
     assert!(!status["warnings"].to_string().contains("old meaning"), "{status}");
-    let text = operator.run("status", &[]).out;
+    let text = operator.run("status --wide", &[]).out;
     assert!(text.contains("partial_weight keeps its old meaning in pools balanced, web"), "{text}");
 }
 

@@ -40,7 +40,7 @@ fn sections_3_6_and_3_10_retries_and_source_check() {
         return (bytes[..length].to_vec(), from);
     };
     (0..3).for_each(|_| drop(receive()));
-    operator.wait_for("status", "secondary ns2 does not answer NOTIFY");
+    operator.wait_for("status --wide", "secondary ns2 does not answer NOTIFY");
     wait::until_true("the warning to end", || {
         // Discard the queued NOTIFY messages, because the node no longer waits for their responses.
         secondary.set_nonblocking(true).unwrap();
@@ -53,7 +53,7 @@ fn sections_3_6_and_3_10_retries_and_source_check() {
         let (mut answer, from) = receive();
         answer[2] |= 0x80;
         secondary.send_to(&answer, from).unwrap();
-        !operator.run("status", &[]).out.contains("does not answer NOTIFY")
+        !operator.run("status --wide", &[]).out.contains("does not answer NOTIFY")
     });
 
     for (args, code) in [

@@ -56,7 +56,7 @@ fn section_4_certificate_authenticates_node_and_reloads() {
 
     cluster.write("dns.pem", second);
     cluster.nodes[0].process().signal("HUP");
-    cluster.operator.wait_for("status", "rejected its new files for DNS over TLS");
+    cluster.operator.wait_for("status --wide", "rejected its new files for DNS over TLS");
     let answers = |trusted: &str| dig(trusted, "www.shop.example A").contains("198.51.100.1");
     assert!(
         answers(&first_trusted) && !answers(&second_trusted),

@@ -57,9 +57,9 @@ fn section_7_transfers_in_and_out_over_tls() {
     };
     // Section 7.5: the primary is rejected if its name or its CA is wrong.
     apply("ns2.shop.example", &ca);
-    cluster.operator.wait_for("status", "not valid for name");
+    cluster.operator.wait_for("status --wide", "not valid for name");
     apply("ns1.shop.example", &other);
-    cluster.operator.wait_for("status", "UnknownIssuer");
+    cluster.operator.wait_for("status --wide", "UnknownIssuer");
     apply("ns1.shop.example", &ca);
     wait_for_serial(&cluster, APEX, 1);
 

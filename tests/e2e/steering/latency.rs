@@ -62,7 +62,9 @@ fn clients_are_steered_by_measured_rtts() {
         .until("three networks", "latency status", |status| status["measured"]["networks"] == 3);
     let status = cluster.operator.run("latency status", &[]).out;
     assert!(status.contains("reporting now: fra, iad") && status.contains("GB"), "{status}");
-    assert!(cluster.operator.run("status", &[]).out.contains("another region than the nearest"));
+    assert!(
+        cluster.operator.run("status --wide", &[]).out.contains("another region than the nearest")
+    );
 }
 
 fn reporter_is_limited_to_reports_for_its_region(cluster: &Cluster) -> Operator {

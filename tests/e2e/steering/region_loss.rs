@@ -36,8 +36,10 @@ fn file(iad_capacity: u64) -> String {
 fn stored_history_gives_the_time_of_the_overload() {
     let mut cluster = traffic::cluster(1);
     let operator = cluster.operator.clone();
-    operator
-        .wait_for("status", "Can lose any one region: unknown (no region declares a capacity).");
+    operator.wait_for(
+        "status --wide",
+        "Can lose any one region: unknown (no region declares a capacity).",
+    );
     let now_s = operator.json("status")["now_ms"].as_u64().unwrap() / 1_000;
     let rush_s = (now_s + 8 * 3_600).next_multiple_of(600);
     cluster.nodes[0].kill();
@@ -49,7 +51,10 @@ fn stored_history_gives_the_time_of_the_overload() {
         plan["forecast"]["seen"].as_u64() > Some(150)
     });
     cluster.apply(&file(60_000));
-    operator.wait_for("status", "yes, for the next 24 hours (without fra, iad would peak at 50 %");
+    operator.wait_for(
+        "status --wide",
+        "yes, for the next 24 hours (without fra, iad would peak at 50 %",
+    );
     let check_code = operator.attempt("status --check", &[]).code;
 
     let time = &utc(rush_s * 1_000)[11..16];
@@ -57,7 +62,10 @@ fn stored_history_gives_the_time_of_the_overload() {
     cluster.apply(&file(20_000));
     assert_ne!(operator.json("status")["region_loss"]["verdict"], "yes", "the verdict is outdated");
     let cause = "without fra, iad would peak at 150 % of its capacity";
-    operator.wait_for("status", &format!("Can lose any one region: until {time} UTC ({cause})."));
+    operator.wait_for(
+        "status --wide",
+        &format!("Can lose any one region: until {time} UTC ({cause})."),
+    );
     assert_eq!(operator.json("status")["region_loss"]["until_ms"], rush_s * 1_000);
     assert_eq!(operator.attempt("status --check", &[]).code, check_code);
     let details = operator.run("region-loss fra", &[]).out;
@@ -96,10 +104,12 @@ fn nodes_with_incomplete_data_report_unknown() {
         cluster.nodes.iter().fold(context, |text, node| text.replace(&node.api(), &observer.api()));
     let path = cluster.operator.context().with_file_name("observer.toml");
     fs::write(&path, context).unwrap();
-    Operator::new(&path).wait_for("status", "unknown (only members that answer DNS queries");
+    Operator::new(&path).wait_for("status --wide", "unknown (only members that answer DNS queries");
 
     cluster.nodes[1].kill();
-    cluster.operator.wait_for("status", "Can lose any one region: unknown (without a quorum");
+    cluster
+        .operator
+        .wait_for("status --wide", "Can lose any one region: unknown (without a quorum");
     wait::until_true("the metric to give the reason", || {
         cluster.nodes[0].get("/metrics").1.contains("region_loss_unknown{reason=\"no_quorum\"} 1")
     });

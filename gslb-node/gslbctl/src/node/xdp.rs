@@ -11,7 +11,7 @@ use gslb_api::{NodesReply, XdpLine, XdpReply, XdpRequest, XdpState};
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The command contacts the node directly and needs no quorum. It applies to all interfaces that `xdp` lists in the \
-node's node.toml, and lasts until the node restarts. `gslbctl status` shows the path that each interface uses.
+node's node.toml, and lasts until the node restarts. `gslbctl status --wide` shows the path of each interface.
 
 `on` also retries interfaces that have failed. The exit code is 1 if an interface fails again.
 

@@ -77,6 +77,12 @@ impl Output {
         (Self { json: false, view, page: Some(page) }, page)
     }
 
+    /// Returns a copy of this output that behaves as with `--wide`.
+    #[cfg(test)]
+    pub(crate) fn with_wide(self) -> Self {
+        Self { view: View { wide: true, screen: None, ..self.view }, ..self }
+    }
+
     pub fn screen(self) -> Option<Screen> {
         self.view.screen
     }
@@ -129,10 +135,15 @@ impl Output {
 
     /// Prints a paragraph. On a terminal, wraps it at word boundaries.
     pub fn paragraph(self, tone: Tone, text: &str) {
-        let text = sanitize(text, &[]);
+        self.indented(tone, "", text);
+    }
+
+    /// Prints a paragraph whose lines all start with `indent`.
+    pub(crate) fn indented(self, tone: Tone, indent: &str, text: &str) {
+        let text = format!("{indent}{}", sanitize(text, &[]));
         match self.view.screen {
             Some(screen) => {
-                for line in wrap(&text, screen.columns, "  ") {
+                for line in wrap(&text, screen.columns, &format!("{indent}  ")) {
                     self.write(&format!("{}\n", paint(self.view.colour, tone, &line)));
                 }
             }

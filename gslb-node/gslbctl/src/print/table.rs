@@ -152,6 +152,17 @@ impl Table {
         self
     }
 
+    /// Shows the columns that have no content only with `--wide`, also in a pipe. Call this after adding the rows.
+    pub fn without_empty_columns(mut self) -> Self {
+        for (at, column) in self.columns.iter_mut().enumerate() {
+            let mut cells = self.rows.iter().filter_map(|row| row.get(at));
+            if cells.all(|cell| matches!(cell.text(), "" | "-")) {
+                column.shown = Visibility::Wide;
+            }
+        }
+        self
+    }
+
     fn set(&mut self, heading: &str, shown: Visibility) {
         let column = self.columns.iter_mut().find(|column| column.heading == heading);
         debug_assert!(column.is_some(), "no column {heading}");

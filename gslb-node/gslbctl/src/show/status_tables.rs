@@ -5,26 +5,24 @@ use crate::node::versions::version_cell;
 use crate::print::{Cell, Table, Tone, ago, plural, span};
 use crate::traffic::describe_override;
 use gslb_api::{
-    Answers, DownEndpoint, MemberKind, NodeLine, NodeRole, NodeStatus, RegionPool, RegionStatus,
-    RuntimeWeightLine,
+    Answers, DownEndpoint, HealthState, MemberKind, NodeLine, NodeRole, NodeStatus, RegionPool,
+    RegionStatus, RuntimeWeightLine,
 };
 use gslb_model::percent::format_per_mille;
 
 /// A node that was last seen longer ago than this, in ms, has missed a heartbeat.
 const LATE_MS: u64 = 2_500;
-/// Maximum number of warnings that are printed on a terminal. It also limits the rows of each table that is followed by
-/// more output.
-pub(super) const LIST_ROWS_MAX: usize = 8;
-/// Maximum number of a region's pools that are listed by name on a terminal.
-const NAMED_POOLS_MAX: usize = 3;
+/// Maximum number of nodes in the table on a terminal.
+const NODE_ROWS_MAX: usize = 8;
+/// Maximum number of regions in the table on a terminal.
+const REGION_ROWS_MAX: usize = 16;
+/// Maximum number of a region's pools that are listed by name without `--wide`.
+const NAMED_POOLS_MAX: usize = 2;
 
 /// Builds the table of down endpoints with their reasons, most recent failure first.
 pub(super) fn down(down: &[DownEndpoint], now_ms: u64) -> Table {
     let headings = ["DOWN", "SINCE", "WHY", "REGION", "POOL", "TARGET"];
-    let mut table = Table::new(&headings)
-        .optional(&["TARGET", "POOL", "REGION"])
-        .filters("gslbctl health --state down")
-        .at_most(LIST_ROWS_MAX);
+    let mut table = Table::new(&headings);
     let mut newest: Vec<&DownEndpoint> = down.iter().collect();
     newest.sort_by_key(|endpoint| std::cmp::Reverse(endpoint.since_ms));
     for endpoint in newest {
@@ -42,7 +40,16 @@ pub(super) fn down(down: &[DownEndpoint], now_ms: u64) -> Table {
     table
 }
 
-pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
+/// Builds the table of the nodes for which `is_listed` holds. Returns `None` if there are no such nodes.
+pub(super) fn nodes(
+    nodes: &[NodeStatus],
+    is_listed: impl Fn(&NodeStatus) -> bool,
+) -> Option<Table> {
+    let listed: Vec<&NodeStatus> = nodes.iter().filter(|status| is_listed(status)).collect();
+    if listed.is_empty() {
+        return None;
+    }
+
     let headings = [
         "NODE",
         "ROLE",
@@ -57,10 +64,11 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
     let mut table = Table::new(&headings)
         .wide(&["REVISION", "SERVES", "PLACE DATA"])
         .worst_first()
-        .at_most(LIST_ROWS_MAX);
+        .at_most(NODE_ROWS_MAX);
     let lines: Vec<NodeLine> = nodes.iter().map(|status| status.node.clone()).collect();
-    for (status, line) in nodes.iter().zip(&lines) {
-        let name = &status.node.name;
+    for status in listed {
+        let line = &status.node;
+        let name = &line.name;
         let last_seen = match (status.heard, status.heard_ms_ago) {
             (true, Some(ms)) if ms > LATE_MS => Cell::new(Tone::Warn, format!("{} ago", span(ms))),
             (true, _) => Cell::new(Tone::Good, "now"),
@@ -69,7 +77,8 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
         };
         let version = version_cell(line, &lines);
         let is_lost = status.node.member == MemberKind::Lost;
-        let Some(report) = &status.report else {
+        // The last report of a node that has stopped says nothing about its present role or rate.
+        let (Some(report), true) = (&status.report, status.heard) else {
             let role = if is_lost || line.too_old { line.member.as_str() } else { "-" };
             table.row(&[name, &role, &last_seen, &"-", &"-", &"-", &"-", &"-", &version]);
             continue;
@@ -93,7 +102,7 @@ pub(super) fn nodes(nodes: &[NodeStatus]) -> Table {
             name, &role, &last_seen, &answers, &uptime, revision, &served, &places, &version,
         ]);
     }
-    table
+    Some(table.without_empty_columns())
 }
 
 /// Returns the role of a node. A node that reported leadership but no longer leads "was leader". An unreachable node
@@ -106,86 +115,105 @@ pub(crate) fn role<'r>(status: &NodeStatus, reported: &'r NodeRole) -> &'r str {
     }
 }
 
-/// Builds the cell that shows a region's demand as a percentage of its capacity.
-fn used(region: &RegionStatus) -> Cell {
-    let Some(used) = region.used_percent else { return "-".into() };
-    let tone = if used > 100.0 { Tone::Bad } else { Tone::Plain };
-    Cell::new(tone, format!("{used:.0} %"))
+/// Builds the cell that shows a region's load as a percentage of its capacity or limit.
+fn load(percent: Option<f64>) -> Cell {
+    let Some(percent) = percent else { return "-".into() };
+    let tone = if percent > 100.0 { Tone::Bad } else { Tone::Plain };
+    Cell::new(tone, format!("{percent:.0} %"))
 }
 
-pub(super) fn regions(regions: &[RegionStatus], now_ms: u64) -> Table {
-    let headings =
-        ["REGION", "STATE", "SHARE", "ANSWERS/S", "USED", "WEIGHT", "OVERRIDE", "IN USE"];
-    let mut table = Table::new(&headings)
-        .optional(&["ANSWERS/S", "USED"])
-        .worst_first()
-        .at_most(2 * LIST_ROWS_MAX);
-    for region in regions {
-        let overridden = region
-            .overridden
-            .as_ref()
-            .map_or_else(String::new, |entry| describe_override(entry, now_ms));
-        let overridden = Cell::new(Tone::Warn, overridden);
-        let share = region.share_percent.map_or_else(|| "-".to_owned(), |p| format!("{p:.1} %"));
-        let answers = format!("{:.1}", region.answers_per_second);
-        let (used, weight) = (used(region), weight(region, now_ms));
-        let in_use = region.pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ");
-        let in_use = Cell::from(in_use).or_short(summarize_pools(&region.pools));
-        let (id, state) = (&region.id, state(region.condition()));
-        table.row(&[id, &state, &share, &answers, &used, &weight, &overridden, &in_use]);
-    }
-    table
-}
-
-/// Builds the table of the metrics that the regions' load balancers report. Returns `None` if no load balancer is
-/// polled.
-pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
+/// Builds the table with one row for each region.
+pub(super) fn regions(regions: &[RegionStatus], now_ms: u64, is_wide: bool) -> Table {
     let headings = [
         "REGION",
-        "SERVERS UP",
-        "CONNECTIONS",
-        "QUEUE",
-        "REQUESTS/S",
+        "STATE",
+        "SHARE",
         "ERRORS",
-        "ABANDONED",
         "RESPONSE",
+        "ANSWERS/S",
+        "USED",
         "LIMIT",
+        "WEIGHT",
+        "OVERRIDE",
+        "IN USE",
     ];
-    let reporting = regions.iter().filter_map(|region| Some((region, region.balancers?)));
-    let has_abandoned =
-        reporting.clone().any(|(_, load)| load.abandoned.is_some_and(|it| it.permille > 0));
-    let table = Table::new(&headings);
-    let mut table =
-        if has_abandoned { table.optional(&["QUEUE"]) } else { table.wide(&["ABANDONED"]) };
-    for (region, load) in reporting.clone() {
-        let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |n| n.to_string());
-        let share =
-            |permille: Option<u16>| permille.map_or_else(|| "-".to_owned(), format_per_mille);
-        let errors = share(load.present_errors());
-        let abandoned = share(load.abandoned.map(|it| it.permille));
-        let response = load.response_ms.map_or_else(|| "-".to_owned(), |ms| format!("{ms} ms"));
-        let servers = load.servers_up.zip(load.servers);
-        let servers = servers.map_or_else(|| "-".to_owned(), |(up, all)| format!("{up} of {all}"));
-        let [connections, queue, requests] =
-            [load.connections, load.queue, load.requests_per_second].map(number);
-        let limit = match region.limit_percent {
-            Some(part) if part > 100 => Cell::new(Tone::Bad, format!("{part} %")),
-            part => part.map_or_else(|| "-".to_owned(), |part| format!("{part} %")).into(),
+    let mut table = Table::new(&headings)
+        .optional(&["LIMIT", "USED"])
+        .wide(&["ANSWERS/S"])
+        .worst_first()
+        .at_most(REGION_ROWS_MAX);
+    if !regions.iter().any(has_runtime_weight) {
+        table = table.wide(&["WEIGHT"]);
+    }
+
+    for region in regions {
+        let overridden = region.overridden.as_ref().map(|entry| describe_override(entry, now_ms));
+        let share = region.share_percent.map(|percent| format!("{percent:.1} %"));
+        let in_use = if is_wide {
+            region.pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ")
+        } else {
+            describe_troubled_pools(region)
         };
-        let id = &region.id;
-        table.row(&[
-            id,
-            &servers,
-            &connections,
-            &queue,
-            &requests,
-            &errors,
-            &abandoned,
-            &response,
-            &limit,
+        table.cells([
+            region.id.as_str().into(),
+            state(region.condition()),
+            share.as_deref().unwrap_or("-").into(),
+            errors(region),
+            response_time(region),
+            format!("{:.1}", region.answers_per_second).into(),
+            load(region.used_percent),
+            load(region.limit_percent.map(f64::from)),
+            weight(region, now_ms).into(),
+            Cell::new(Tone::Warn, overridden.unwrap_or_default()),
+            in_use.into(),
         ]);
     }
-    (reporting.count() > 0).then_some(table)
+    table.without_empty_columns()
+}
+
+fn has_runtime_weight(region: &RegionStatus) -> bool {
+    region.runtime.is_some() || region.pools.iter().any(|pool| pool.runtime.is_some())
+}
+
+/// Builds the cell with the share of a region's requests that fail.
+fn errors(region: &RegionStatus) -> Cell {
+    let tone = if region.failing_requests.is_some() { Tone::Bad } else { Tone::Plain };
+    let of_all_pools = region.balancers.and_then(|load| load.present_errors());
+    match (of_all_pools, region.failing_requests) {
+        (Some(permille), _) => Cell::new(tone, format_per_mille(permille)),
+        (None, Some(percent)) => Cell::new(tone, format!("{percent:.1} %")),
+        (None, None) => "-".into(),
+    }
+}
+
+/// Builds the cell with the response time of a region's requests, or else of its health checks.
+fn response_time(region: &RegionStatus) -> Cell {
+    let of_requests = region.balancers.and_then(|load| load.response_ms);
+    match of_requests.or(region.response_ms) {
+        Some(ms) if region.state != HealthState::Down => format!("{ms} ms").into(),
+        _ => "-".into(),
+    }
+}
+
+/// Builds the table of the further metrics that the regions' load balancers report. Returns `None` if no load balancer
+/// is polled.
+pub(super) fn balancers(regions: &[RegionStatus]) -> Option<Table> {
+    let headings = ["REGION", "SERVERS UP", "CONNECTIONS", "QUEUE", "REQUESTS/S", "ABANDONED"];
+    let mut table = Table::new(&headings);
+    for region in regions {
+        let Some(load) = region.balancers else { continue };
+        let servers = load.servers_up.zip(load.servers);
+        let figures = [
+            servers.map(|(up, all)| format!("{up} of {all}")),
+            load.connections.map(|connections| connections.to_string()),
+            load.queue.map(|queue| queue.to_string()),
+            load.requests_per_second.map(|rate| rate.to_string()),
+            load.abandoned.map(|abandoned| format_per_mille(abandoned.permille)),
+        ];
+        let figures = figures.iter().map(|figure| figure.as_deref().unwrap_or("-"));
+        table.cells(std::iter::once(region.id.as_str()).chain(figures).map(Cell::from));
+    }
+    regions.iter().any(|region| region.balancers.is_some()).then_some(table)
 }
 
 /// Formats a region's effective weight. If a runtime weight is set, appends the weight from the traffic file. Then
@@ -228,34 +256,34 @@ fn describe_pool(pool: &RegionPool) -> String {
     text
 }
 
-/// Summarizes a region's pools for a terminal. If there are more than `NAMED_POOLS_MAX` pools, names only the first
-/// degraded pools and counts the remaining pools.
-fn summarize_pools(pools: &[RegionPool]) -> String {
-    let is_fully_up = |pool: &&RegionPool| {
-        pool.up == pool.of
-            && pool.sound == pool.of
-            && pool.degraded == 0
-            && pool.started_per_mille.is_none()
-    };
-    let fully_up = pools.iter().filter(is_fully_up).count();
-    if pools.len() <= NAMED_POOLS_MAX {
-        return pools.iter().map(describe_pool).collect::<Vec<_>>().join(", ");
+/// Describes the first pools of a region that are not fully up, and counts the other such pools. Returns an empty text
+/// if the region is down in all pools, which its state shows.
+fn describe_troubled_pools(region: &RegionStatus) -> String {
+    if region.pools.iter().all(|pool| pool.up + pool.sound + pool.failing == 0) {
+        return String::new();
     }
-    let mut degraded = pools.iter().filter(|pool| !is_fully_up(pool));
+
+    let mut troubled = region.pools.iter().filter(|pool| !is_fully_up(pool));
     let mut parts: Vec<String> =
-        degraded.by_ref().take(NAMED_POOLS_MAX).map(describe_pool).collect();
-    let more = degraded.count();
+        troubled.by_ref().take(NAMED_POOLS_MAX).map(describe_pool).collect();
+    let more = troubled.count();
     if more > 0 {
-        parts.push(format!("{} with problems", plural(more, "more pool")));
+        parts.push(plural(more, "more pool"));
     }
-    parts.push(format!("{} fully up", plural(fully_up, "pool")));
     parts.join(", ")
+}
+
+fn is_fully_up(pool: &RegionPool) -> bool {
+    pool.up == pool.of
+        && pool.sound == pool.of
+        && pool.degraded == 0
+        && pool.started_per_mille.is_none()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_api::{HealthState, NodeReport, PlaceEdition};
+    use gslb_api::{NodeReport, PlaceEdition};
 
     fn report() -> NodeReport {
         NodeReport {
@@ -281,16 +309,16 @@ mod tests {
     }
 
     #[test]
-    fn unreachable_nodes_are_listed_first() {
+    fn stopped_nodes_come_first_and_have_no_role_or_rate() {
         let all =
             [status(1, true, Some(0)), status(2, false, Some(12_000)), status(3, false, None)];
         let expected = "\
-NODE  ROLE        LAST SEEN  ANSWERS/S  UPTIME  VERSION
-n2    was leader  12s ago    0.0        1m 1s   0.4.0 (1a2b3c4)
-n3    -           never      -          -       -
-n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
+NODE  ROLE    LAST SEEN  ANSWERS/S  UPTIME  VERSION
+n2    -       12s ago    -          -       0.4.0 (1a2b3c4)
+n3    -       never      -          -       -
+n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
 ";
-        assert_eq!(nodes(&all).render(false), expected);
+        assert_eq!(nodes(&all, |_| true).unwrap().render(false), expected);
     }
 
     #[test]
@@ -315,6 +343,7 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
             "since_ms":0,"expires_ms":60000,"changed":"1.41"}"#;
         let region = RegionStatus {
             site_state: None,
+            level: None,
             failing_requests: None,
             id: "fra".into(),
             state: HealthState::Up,
@@ -344,14 +373,15 @@ n1    leader      now        0.0        1m 1s   0.4.0 (1a2b3c4)
             kept_per_mille: None,
             balancers: None,
             limit_percent: None,
+            response_ms: None,
         };
         let expected = "\
-REGION  STATE  SHARE   ANSWERS/S  USED   WEIGHT                   OVERRIDE                         IN USE
-fra     up     33.3 %  2.0        100 %  20 (file 100), 5 in web  drained by ann (1m left): CHG-1  web 0 of 2 at 19 % (2 healthy)
+REGION  STATE  SHARE   USED   WEIGHT                   OVERRIDE                         IN USE
+fra     up     33.3 %  100 %  20 (file 100), 5 in web  drained by ann (1m left): CHG-1  web 0 of 2 at 19 % (2 healthy)
 ";
         let mut temporary = region.clone();
         temporary.runtime.as_mut().unwrap().expires_ms = Some(60_000);
         assert_eq!(weight(&temporary, 0), "20 for 1m (file 100), 5 in web");
-        assert_eq!(regions(&[region], 0).render(false), expected);
+        assert_eq!(regions(&[region], 0, false).render(false), expected);
     }
 }

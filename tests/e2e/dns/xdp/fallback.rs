@@ -18,7 +18,7 @@ fn assert_answers(wire: &Wire) {
 
 fn wait_for_warning(cluster: &Cluster, reason: &str) {
     let warning = format!("n1 uses sockets instead of AF_XDP on wire0: {reason}");
-    let status = cluster.operator.wait_for("status", &warning);
+    let status = cluster.operator.wait_for("status --wide", &warning);
     assert!(status.contains("sockets (AF_XDP failed)"), "{status}");
 }
 
