@@ -107,6 +107,7 @@ fn dead_site(pools: usize, warns_by_pool: bool) -> StatusReply {
         "down": Vec::from_iter(down), "regions": regions,
     }));
     reply.nodes = vec![node(1, "fra-1", false), node(2, "iad-1", true), node(3, "sin-1", true)];
+    reply.judge();
     reply
 }
 
