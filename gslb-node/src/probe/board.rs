@@ -99,16 +99,40 @@ impl Rule {
             .filter(|_| needs_degraded)
             .or(unseen)
             .or(unreachable);
-        let downs: Vec<String> = probes
-            .iter()
-            .filter(|(_, verdict)| !verdict.up || verdict.degraded.is_some())
-            .map(|(monitor, verdict)| format!("{monitor}: {}", verdict.reason))
-            .collect();
-        let mut reason = format!("{ups} of {} up", self.total);
-        if !downs.is_empty() {
-            reason = format!("{reason}; {}", downs.join("; "));
-        }
+        let reason = self.reason(probes, up, degraded.is_some());
         Some(OwnVerdict { up, reason, evidence: evidence.unwrap_or_default(), degraded })
+    }
+
+    /// Returns the reason for a combined verdict. A failure or degradation names the checks that cause it.
+    fn reason(
+        &self,
+        probes: &BTreeMap<MonitorId, OwnVerdict>,
+        is_up: bool,
+        is_degraded: bool,
+    ) -> String {
+        let mut causes = Vec::new();
+        for (monitor, probe) in probes {
+            let problem = match (is_up, self.invert) {
+                (false, false) if !probe.up => "fails",
+                (false, true) if probe.up => "passes, but must fail",
+                (true, false) if is_degraded && !probe.up => "fails",
+                (true, false) if is_degraded && probe.degraded.is_some() => "is degraded",
+                _ => continue,
+            };
+            causes.push(format!("check {monitor} {problem}: {}", probe.reason));
+        }
+        if !causes.is_empty() {
+            return causes.join("; ");
+        }
+
+        let ups = probes.values().filter(|probe| probe.up).count();
+        let mut parts = vec![format!("{ups} of {} up", self.total)];
+        for (monitor, probe) in probes {
+            if !probe.up || probe.degraded.is_some() {
+                parts.push(format!("{monitor}: {}", probe.reason));
+            }
+        }
+        parts.join("; ")
     }
 }
 
@@ -417,7 +441,7 @@ mod tests {
         assert_eq!(set("b", false, "refused"), None);
         let up = (true, "2 of 3 up; b: refused".to_owned());
         assert_eq!(set("c", true, "connected"), Some(up));
-        let down = (false, "1 of 3 up; a: HTTP 500; b: refused".to_owned());
+        let down = (false, "check a fails: HTTP 500; check b fails: refused".to_owned());
         assert_eq!(set("a", false, "HTTP 500"), Some(down));
         board.forget(&id, &"a".parse().unwrap());
         assert!(board.all().is_empty());

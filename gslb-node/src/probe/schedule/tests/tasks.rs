@@ -114,7 +114,7 @@ async fn calculated_monitor_combines_its_probes() {
     wait_for_verdicts(&mut scheduler, &[("a", true)]).await;
     scheduler.reconcile(&state(monitored(&text.replace("any", "all"))));
     wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    assert!(board.all()["a"].reason.starts_with("1 of 2 up; b: "), "{:?}", board.all());
+    assert!(board.all()["a"].reason.starts_with("check b fails: "), "{:?}", board.all());
 }
 
 /// Responds to the first request with 500. Later requests get 429 if they follow the previous one within 300 ms,
