@@ -5,6 +5,7 @@ use crate::context::text::{first_and_more, format_list, without_dot};
 use crate::outcomes::effect::Effect;
 use aws_lc_rs::digest::{SHA256, digest};
 use gslb_api::{IncidentCause, IncidentLine};
+use gslb_model::DnsName;
 use gslb_model::digest::hex;
 use gslb_state::LeaderProblem;
 use gslb_state::webhooks::Cause;
@@ -20,10 +21,8 @@ impl Incident {
             return id.clone();
         }
         let Failure { since_ms, pool, site, .. } = &self.origin;
-        hex(digest(&SHA256, format!("{since_ms} {pool} {site}").as_bytes())
-            .as_ref()
-            .get(..6)
-            .unwrap_or_default())
+        let hash = digest(&SHA256, format!("{since_ms} {pool} {site}").as_bytes());
+        hex(hash.as_ref().get(..6).unwrap_or_default())
     }
 
     /// Returns the time of the oldest failure, if the state has one.
@@ -33,10 +32,15 @@ impl Incident {
 
     /// Returns the continents of an incident that consists only of broken paths.
     pub(super) fn continents(&self) -> Option<String> {
-        let all = sorted(self.failures.iter().flat_map(|it| &it.continents));
-        let is_local =
-            self.is_only_degraded && self.failures.iter().all(|it| !it.continents.is_empty());
-        is_local.then(|| Vec::from_iter(all.iter().map(|it| it.name())).join(" and "))
+        let is_local = self.is_only_degraded
+            && self.failures.iter().all(|failure| !failure.continents.is_empty());
+        if !is_local {
+            return None;
+        }
+
+        let all = sorted(self.failures.iter().flat_map(|failure| &failure.continents));
+        let names: Vec<_> = all.iter().map(|continent| continent.name()).collect();
+        Some(names.join(" and "))
     }
 
     pub(crate) fn title(&self) -> String {
@@ -132,40 +136,64 @@ impl Incident {
         }
     }
 
-    pub(crate) fn line(&self) -> IncidentLine {
-        self.line_above(&[])
+    /// Returns the oldest error of each kind, or `None` if no failure has one.
+    fn error(&self) -> Option<String> {
+        let is_resting = self.is_resting();
+        let mut by_kind = BTreeMap::new();
+        for failure in &self.failures {
+            if !failure.error.is_empty() && (is_resting || !failure.is_resting()) {
+                by_kind.entry(failure.error_kind()).or_insert(failure.error.as_str());
+            }
+        }
+
+        let errors: Vec<&str> = by_kind.into_values().collect();
+        (!errors.is_empty()).then(|| errors.join("; also "))
     }
 
-    /// Like [`Self::line`], but leaves out the errors that the warnings below the incident describe.
-    pub(crate) fn line_above(&self, warnings: &[&str]) -> IncidentLine {
-        let (title, effect) = (self.title(), self.effect());
-        // A name can have several failures, and counts once with its worst effect.
-        let mut effects = BTreeMap::new();
-        for (name, own) in self.effects() {
-            let worst = effects.entry(name).or_insert(Effect::Served);
-            *worst = (*own).min(*worst);
+    /// Returns the title, followed by the error in parentheses.
+    pub(crate) fn title_with_error(&self) -> String {
+        match self.error() {
+            Some(error) => format!("{} ({error})", self.title()),
+            None => self.title(),
         }
-        let names = BTreeSet::from_iter(effects.into_iter().map(|(name, own)| (own, name)));
-        let worst = names.iter().filter(|(own, _)| *own == effect);
-        let clients = match first_and_more(worst.map(|(_, name)| without_dot(name))) {
-            _ if names.is_empty() => String::new(),
-            names if let Some(from) = self.continents() => {
-                format!("; clients of {names} in {from} get {}", effect.describe())
-            }
-            names => format!("; clients of {names} get {}", effect.describe()),
-        };
-        // The oldest error of each kind is inserted last, and so replaces the others.
-        let errors = self.failures.iter().rev().filter(|it| !it.error.is_empty());
-        let errors = errors.filter(|failure| !failure.is_resting() || self.is_resting());
-        let mut errors = Vec::from_iter(
-            BTreeMap::from_iter(errors.map(|it| (it.error_kind(), &*it.error))).into_values(),
-        );
-        errors.retain(|error| !warnings.iter().any(|it| it.contains(error)));
-        let error = if errors.is_empty() {
-            String::new()
+    }
+
+    /// Returns the affected names, worst effect first. A name with several failures counts once, with its worst effect.
+    fn affected_names(&self) -> BTreeSet<(Effect, &DnsName)> {
+        let mut by_name = BTreeMap::new();
+        for (name, effect) in self.effects() {
+            let worst = by_name.entry(name).or_insert(Effect::Served);
+            *worst = (*effect).min(*worst);
+        }
+        by_name.into_iter().map(|(name, effect)| (effect, name)).collect()
+    }
+
+    /// Describes the worst effect on the clients of `names`, or returns `None` if there are no names.
+    fn describe_clients(&self, names: &BTreeSet<(Effect, &DnsName)>) -> Option<String> {
+        let &(worst, _) = names.first()?;
+        let with_worst = names.iter().filter(|(effect, _)| *effect == worst);
+        let listed = first_and_more(with_worst.map(|(_, name)| without_dot(name)));
+        let place = self.continents().map(|from| format!(" in {from}")).unwrap_or_default();
+
+        if worst.is_harm() {
+            Some(format!("clients of {listed}{place} get {}", worst.describe()))
         } else {
-            format!(" ({})", errors.join("; also "))
+            Some(format!("clients of {listed}{place} are still served"))
+        }
+    }
+
+    pub(crate) fn line(&self) -> IncidentLine {
+        let effect = self.effect();
+        let names = self.affected_names();
+        let error = self.error();
+        let clients = self.describe_clients(&names);
+        let details: Vec<&str> = error.iter().chain(&clients).map(String::as_str).collect();
+        let detail = details.join("; ");
+        let text = match &clients {
+            Some(clients) => format!("{}; {clients}", self.title_with_error()),
+            None => self.title_with_error(),
         };
+
         let (cause, subject) = match &self.cause {
             Cause::Site(site) => (IncidentCause::Site, site.to_string()),
             Cause::App(app) => (IncidentCause::App, app.to_string()),
@@ -179,9 +207,11 @@ impl Incident {
             id: self.id(),
             cause,
             subject,
-            text: format!("{title}{error}{clients}"),
-            detail: format!("{}{error}", clients.trim_start_matches("; ")).trim_start().to_owned(),
-            title,
+            title: self.title(),
+            error,
+            clients,
+            detail,
+            text,
             effect: effect.answer(),
             harm: effect.harm(),
             since_ms: self.since_ms().unwrap_or(0),
@@ -196,6 +226,7 @@ impl Incident {
 }
 
 /// Returns the distinct items in order.
-fn sorted<'i, T: Ord + Clone + 'i>(items: impl Iterator<Item = &'i T>) -> Vec<T> {
-    BTreeSet::from_iter(items).into_iter().cloned().collect()
+pub(super) fn sorted<'i, T: Ord + Clone + 'i>(items: impl Iterator<Item = &'i T>) -> Vec<T> {
+    let distinct: BTreeSet<&T> = items.collect();
+    distinct.into_iter().cloned().collect()
 }

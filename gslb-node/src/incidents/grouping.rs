@@ -5,24 +5,16 @@
 //! its application, which is an app or a pool of the main file. So does a failure that has no site, such as a
 //! failed election.
 
+use super::failures::failures_of_pools;
 use super::harm::{request_failures, unexplained_failures};
-use super::leaders::{election_failure, unclear_pools};
 use super::relapses::{Course, carry_over};
-use crate::health::degraded;
 use crate::outcomes::Evidence;
-use crate::outcomes::conditions::{
-    Condition, Conditions, failed_regions, is_failing, taken_out_since,
-};
+use crate::outcomes::conditions::Conditions;
 use crate::outcomes::effect::Effect;
 use geo::Continent;
-use gslb_api::AnswerState;
-use gslb_data_path::compile::{Group, Reason};
-use gslb_data_path::outlook::shortage::stopped_standbys;
-use gslb_model::EndpointId;
-use gslb_model::{AppId, DnsName, Endpoint, Pool, PoolId, RegionId};
+use gslb_model::{AppId, DnsName, Endpoint, PoolId, RegionId};
 use gslb_state::webhooks::Cause;
-use gslb_state::{Checks, LeaderProblem, OverrideKind, State, StateSource};
-use gslb_state::{ServedState, Severity};
+use gslb_state::{LeaderProblem, Severity, State};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -117,7 +109,7 @@ impl Failure {
     /// Returns whether the endpoints are slower than the nodes have learned, or have occasional errors.
     pub(super) fn may_be_normal(&self) -> bool {
         self.kind == FailureKind::Degraded
-            && self.degradation.is_some_and(|(it, _)| it < Severity::Errors)
+            && self.degradation.is_some_and(|(severity, _)| severity < Severity::Errors)
     }
 
     pub(super) fn has_undone_move(&self) -> bool {
@@ -146,28 +138,35 @@ impl Incident {
         self.failures.iter().any(|failure| failure.leader_problem().is_some())
     }
 
+    pub(crate) fn has_failing_requests(&self) -> bool {
+        self.failures.iter().any(|failure| failure.kind == FailureKind::Requests)
+    }
+
     /// Returns whether this incident reports harm to the clients of a name.
     pub(crate) fn harms(&self, name: &DnsName) -> bool {
         self.effects().any(|(affected, effect)| affected == name && effect.is_harm())
     }
 
     pub(crate) fn has_pool(&self, pool: &PoolId) -> bool {
-        self.failures.iter().any(|it| it.pool == *pool)
+        self.failures.iter().any(|failure| failure.pool == *pool)
     }
 
     /// Returns the part of the incident that concerns an app, if any.
     pub(crate) fn of_app(&self, app: &AppId) -> Option<Self> {
         let app = Cause::App(app.clone());
-        let failures =
-            Vec::from_iter(self.failures.iter().filter(|it| it.application == app).cloned());
-        let (cause, extent, origin) = (self.cause.clone(), self.extent, self.origin.clone());
-        (!failures.is_empty()).then_some(Self {
-            cause,
+        let of_app = self.failures.iter().filter(|failure| failure.application == app);
+        let failures: Vec<Failure> = of_app.cloned().collect();
+        if failures.is_empty() {
+            return None;
+        }
+
+        Some(Self {
+            cause: self.cause.clone(),
             failures,
-            extent,
-            origin,
-            known_id: self.known_id.clone(),
+            extent: self.extent,
             is_only_degraded: self.is_only_degraded,
+            origin: self.origin.clone(),
+            known_id: self.known_id.clone(),
         })
     }
 
@@ -201,12 +200,15 @@ pub(crate) fn incidents_by_subject(
     for incident in incidents.iter().rev() {
         for failure in &incident.failures {
             let Failure { pool, region, is_secondary, .. } = failure;
-            all.extend((!is_secondary).then_some(((Some(pool), None), incident)));
+            if !is_secondary {
+                all.insert((Some(pool), None), incident);
+            }
+
             let Some(site) = failure.failed_site() else { continue };
             for pool in [Some(pool), None] {
                 all.entry((pool, Some(region))).or_insert(incident);
+                all.insert((pool, Some(site)), incident);
             }
-            all.extend([Some(pool), None].map(|pool| ((pool, Some(site)), incident)));
         }
     }
     all
@@ -220,19 +222,8 @@ pub(crate) type IsKnown<'k> = &'k dyn Fn(&Failure) -> bool;
 pub(crate) fn is_among(open: &[Incident]) -> impl Fn(&Failure) -> bool {
     let failures = open.iter().flat_map(|incident| &incident.failures);
     let failures = failures.filter(|failure| !failure.is_resting());
-    let all = BTreeSet::from_iter(failures.map(|failure| (&failure.pool, failure.failed_site())));
+    let all: BTreeSet<_> = failures.map(|failure| (&failure.pool, failure.failed_site())).collect();
     move |failure| all.contains(&(&failure.pool, failure.failed_site()))
-}
-
-/// Returns the pools with a failed region, except for standbys that no client needs.
-fn failed_pools<'s>(state: &'s ServedState, checks: &Checks) -> BTreeSet<&'s PoolId> {
-    let failing = checks.failing().filter_map(|id| Some(&state.config.endpoint(id)?.0.id));
-    let offline = state.config.pools.keys().take_while(|_| !state.offline_regions.is_empty());
-    let mut pools = BTreeSet::from_iter(failing.chain(offline));
-    pools.retain(|id| {
-        state.config.pools.get(*id).is_some_and(|it| !failed_regions(state, checks, it).is_empty())
-    });
-    if pools.is_empty() { pools } else { &pools - &stopped_standbys(state) }
 }
 
 pub(super) fn application(state: &State, pool: &PoolId) -> Cause {
@@ -298,39 +289,6 @@ pub(crate) fn group(
     incidents
 }
 
-/// Returns the failed and degraded sites and the failed elections of all pools that some name uses.
-fn failures_of_pools(evidence: Evidence<'_>, conditions: &Conditions) -> Vec<Failure> {
-    let Evidence { state, checks, now_ms, .. } = evidence;
-    let abandoned: BTreeSet<&EndpointId> =
-        conditions.values().flat_map(|condition| &condition.abandoned).collect();
-    let mut failed = failed_pools(state, checks);
-    failed.extend(abandoned.iter().filter_map(|id| Some(&state.config.endpoint(id)?.0.id)));
-    failed.extend(unclear_pools(state, now_ms));
-    if failed.is_empty() {
-        return Vec::new();
-    }
-
-    let mut users: BTreeMap<&PoolId, Vec<_>> = BTreeMap::new();
-    for (name, condition) in conditions {
-        let nested = condition.nested.iter().filter_map(|inner| conditions.get(inner));
-        for user in [condition].into_iter().chain(nested) {
-            // An outer name can avoid the bad answers of its nested name.
-            let effect = if condition.state.is_healthy() { condition } else { user };
-            for pool in user.pools.iter().filter(|pool| failed.contains(pool)) {
-                users.entry(pool).or_default().push((name, effect));
-            }
-        }
-    }
-
-    let mut found = Vec::new();
-    for (id, names) in users {
-        let Some(pool) = state.config.pools.get(id) else { continue };
-        found.extend(failures(state, checks, pool, &abandoned, &names));
-        found.extend(election_failure(state, pool, &names, now_ms));
-    }
-    found
-}
-
 /// Assigns each failure to its site if that is one of the failed `sites`, and otherwise to its application.
 fn by_cause(
     failures: Vec<Failure>,
@@ -359,158 +317,6 @@ fn by_cause(
     grouped
 }
 
-/// A failed endpoint with its pool, which may belong to a nested name.
-type Origin<'s> = (&'s Pool, &'s Endpoint);
-
-/// Returns the time at which the problem of an endpoint began.
-fn start_ms(state: &State, (pool, endpoint): &Origin<'_>) -> Option<u64> {
-    let health = state.health.agreed.get(&endpoint.id);
-    let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
-    failed_ms
-        .or(state.brakes.since(&pool.id))
-        .or(health.and_then(|it| Some(it.degraded?.since_ms)))
-        .or_else(|| Some(state.error_share(&pool.id, &endpoint.region)?.since_ms))
-        .or_else(|| state.avoided_paths(&endpoint.id).map(|(_, it)| it.since_ms).min())
-}
-
-fn degradation_of(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<(Severity, bool)> {
-    let cause = state.degraded(pool, endpoint)?.cause;
-    Some((cause.severity(), state.undone_move(&pool.id, cause).is_some()))
-}
-
-fn cut_off_continents(state: &State, pool: &Pool, endpoint: &Endpoint) -> BTreeSet<Continent> {
-    let is_sound = state.degraded(pool, endpoint).is_none()
-        && state.error_share(&pool.id, &endpoint.region).is_none();
-    state.avoided_paths(&endpoint.id).filter(|_| is_sound).map(|(from, _)| from).collect()
-}
-
-/// Returns the failures of a pool. An alias to a steered name fails at the sites of the failed endpoints behind it.
-///
-/// A failure that began during a drain is planned, unless clients still get its region and suffer.
-fn failures(
-    state: &State,
-    checks: &Checks,
-    pool: &Pool,
-    abandoned: &BTreeSet<&EndpointId>,
-    names: &[(&DnsName, &Condition)],
-) -> Vec<Failure> {
-    let since_ms = |origin: &Origin<'_>| start_ms(state, origin);
-    let (regions, mut by_site) = (failed_regions(state, checks, pool), BTreeMap::new());
-    let is_down =
-        |it: &Endpoint| regions.contains(&&it.region) && is_failing(state, checks, pool, it);
-    let origins = pool.endpoints.iter().flat_map(|it| {
-        let nested = is_down(it).then(|| failed_behind(state, pool, it)).flatten();
-        nested.unwrap_or_else(|| vec![(pool, it)]).into_iter().map(move |origin| (it, origin))
-    });
-    for (endpoint, origin) in origins {
-        let is_down = is_down(endpoint);
-        let is_harmless = || {
-            names
-                .iter()
-                .all(|(_, it)| it.state.is_healthy() || !it.own_regions.contains(&endpoint.region))
-        };
-        // A drain moves no clients of a single site, so its failover was not planned.
-        let has_failed_over = !state.can_drain_active_site(&pool.id)
-            && state.awaits_failback(&pool.id, &endpoint.region)
-            && !state.is_forced(pool, endpoint, OverrideKind::ForceDown);
-        let kind = match taken_out_since(state, pool, endpoint)
-            .filter(|_| !has_failed_over && is_harmless())
-        {
-            Some(drained_ms) if is_down && since_ms(&origin) <= Some(drained_ms) => {
-                FailureKind::Drained
-            }
-            None if is_down => FailureKind::Down,
-            None if abandoned.contains(&endpoint.id) => FailureKind::Degraded,
-            _ => continue,
-        };
-        let (worst, _, all) =
-            by_site.entry(origin.1.physical_region()).or_insert((kind, endpoint, Vec::new()));
-        *worst = kind.max(*worst);
-        all.push(origin);
-    }
-    let failure =
-        |(site, (kind, first, endpoints)): (&RegionId, (_, &Endpoint, Vec<Origin<'_>>))| Failure {
-            kind,
-            // The failure of an uplink has no time in the state.
-            since_ms: endpoints.iter().filter_map(since_ms).max().unwrap_or(0),
-            pool: pool.id.clone(),
-            site: site.clone(),
-            region: first.region.clone(),
-            application: match (application(state, &pool.id), endpoints.first()) {
-                (Cause::Pool(_), Some((inner, _))) => application(state, &inner.id),
-                (app, _) => app,
-            },
-            error: endpoints.first().map(|(_, it)| error_of(state, it)).unwrap_or_default(),
-            degradation: degradation_of(state, pool, first),
-            continents: cut_off_continents(state, pool, first),
-            is_secondary: false,
-            course: Course::First,
-            names: names
-                .iter()
-                .map(|&(name, it)| (name.clone(), effect(state, it, pool, first)))
-                .collect(),
-        };
-    by_site.into_iter().map(failure).collect()
-}
-
-/// Returns the worst answer of a name to which the failure of an endpoint's site contributes. If clients get failing
-/// endpoints because another site is forced up, that site is the cause.
-fn effect(state: &State, name: &Condition, pool: &Pool, endpoint: &Endpoint) -> Effect {
-    let mut served = pool.endpoints.iter().filter(|it| name.own_regions.contains(&it.region));
-    let has_other_cause = name.state == AnswerState::Failing
-        && served.clone().all(|it| it.physical_region() != endpoint.physical_region())
-        && served.any(|it| state.is_forced_up(pool, it));
-    if has_other_cause { Effect::Served } else { Effect::of_answer(&name.state) }
-}
-
-/// Returns the failed endpoints behind an alias that is down with its steered name, and `None` for other endpoints. The
-/// list is empty if planned work has taken that name out.
-fn failed_behind<'s>(
-    state: &'s State,
-    pool: &'s Pool,
-    alias: &Endpoint,
-) -> Option<Vec<Origin<'s>>> {
-    state.nested_failure(pool, alias).filter(|it| *it == StateSource::SteeredName)?;
-    let name = state.config.names.get(state.steered_target(alias)?)?;
-    let causes = Group::all_of(name, state.config.resolves_aliases(name)).next()?.causes(state);
-    let failed = causes
-        .into_values()
-        .flatten()
-        .filter(|it| matches!(it.reason, Reason::Failed | Reason::Uplink));
-    Some(
-        failed
-            .filter_map(|it| state.config.endpoint(it.endpoint))
-            .map(|(pool, it)| -> (&Pool, _) { (pool, it) })
-            .collect(),
-    )
-}
-
-/// Returns the error that one node has reported for a failed endpoint.
-pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
-    let mut votes =
-        state.health.votes.get(&endpoint.id).into_iter().flat_map(|votes| votes.values());
-    let degraded = state.health.agreed.get(&endpoint.id).and_then(|it| it.degraded);
-    match votes.find(|vote| !vote.up) {
-        Some(vote) => vote.reason.clone(),
-        None if state.offline_regions.contains(endpoint.physical_region()) => {
-            "its uplink is down".to_owned()
-        }
-        None => {
-            let shed = || {
-                Some(
-                    state
-                        .error_share(&state.config.endpoint(&endpoint.id)?.0.id, &endpoint.region)?
-                        .to_string(),
-                )
-            };
-            degraded
-                .map(|it| degraded::reason(state, &endpoint.id, it.cause))
-                .or_else(shed)
-                .unwrap_or_default()
-        }
-    }
-}
-
 /// Returns the sites that are causes, each with the numbers of its failing applications and of all its applications.
 fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usize, usize)> {
     let mut declared: BTreeMap<Cause, BTreeSet<&RegionId>> = BTreeMap::new();
@@ -523,21 +329,25 @@ fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usiz
     for failure in failures {
         failing.entry(&failure.application).or_default().extend(failure.failed_site());
     }
-    let is_cause = |site: &RegionId| {
-        let here = Vec::from_iter(failing.iter().filter(|(_, sites)| sites.contains(site)));
+
+    let candidates: BTreeSet<&RegionId> =
+        failures.iter().filter_map(Failure::failed_site).collect();
+    let mut causes = BTreeMap::new();
+    for site in candidates {
+        let here: Vec<_> = failing.iter().filter(|(_, sites)| sites.contains(site)).collect();
         let all = declared.values().filter(|sites| sites.contains(site)).count().max(here.len());
         let working_elsewhere = here.iter().filter(|(application, failed)| {
             declared.get(**application).is_some_and(|sites| !sites.is_subset(failed))
         });
+
         // A site's only application is the cause if it fails at other sites too.
         let is_only_application = matches!(here.as_slice(), [(_, sites)] if sites.len() > 1);
         let is_most = here.len() * 2 > all && !is_only_application;
-        (is_most || working_elsewhere.count() >= 2).then(|| (site.clone(), (here.len(), all)))
-    };
-    BTreeSet::from_iter(failures.iter().filter_map(Failure::failed_site))
-        .into_iter()
-        .filter_map(is_cause)
-        .collect()
+        if is_most || working_elsewhere.count() >= 2 {
+            causes.insert(site.clone(), (here.len(), all));
+        }
+    }
+    causes
 }
 
 #[cfg(test)]
@@ -555,7 +365,7 @@ mod tests {
         scene.fail([7], "sin");
         let expected = [
             "app a7 fails in iad and sin (HTTP 503); clients of a7.g.example get failing endpoints",
-            "fra is down for all 40 applications (HTTP 503); clients of a0.g.example and 38 more get working endpoints",
+            "fra is down for all 40 applications (HTTP 503); clients of a0.g.example and 38 more are still served",
         ];
         assert_eq!(scene.texts(), expected);
         let (incidents, fra) = (scene.incidents(), "fra".parse().unwrap());
@@ -568,6 +378,10 @@ mod tests {
             [0, 1, 1, 1].map(|at| incidents[at].id())
         );
         let site = &incidents[1];
+        assert_eq!(site.line().error.unwrap(), "HTTP 503");
+        let clients = "clients of a0.g.example and 38 more are still served";
+        assert_eq!(site.line().detail, format!("HTTP 503; {clients}"));
+        assert_eq!(site.line().clients.unwrap(), clients);
         let of_team = site.of_app(&"a7".parse().unwrap()).unwrap().line();
         assert_eq!((of_team.id, of_team.since_ms), (site.line().id, site.line().since_ms));
     }

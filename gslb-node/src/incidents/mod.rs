@@ -6,11 +6,13 @@
 //!                    `--> history <------------------'
 //! ```
 //!
-//! On each member, `watch` runs these steps after every change of the state. `leaders` adds the pools that have no
-//! leader, or several, to the grouping, and `harm` adds failing requests and any other harm that has no failed region.
+//! On each member, `watch` runs these steps after every change of the state. `failures` finds the failed sites of
+//! each pool for the grouping. `leaders` adds the pools that have no leader, or several, and `harm` adds failing
+//! requests and any other harm that has no failed region.
 //! `relapses` keeps the incident of a region open while that region keeps failing.
 
 mod describe;
+mod failures;
 pub(crate) mod grouping;
 mod harm;
 #[cfg(test)]

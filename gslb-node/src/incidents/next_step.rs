@@ -1,13 +1,17 @@
 //! Chooses the next step of the person on call. No suggested command changes anything before it has shown its plan.
 
-use super::grouping::{Failure, Incident};
+use super::describe::sorted;
+use super::grouping::{Failure, FailureKind, Incident};
+use super::relapses::CALM_MS;
+use crate::context::text::{format_list, format_span};
 use crate::health::active_sites::switchover_from_unseen_site;
 use crate::outcomes::advice::{Advisor, ErrorPattern};
 use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
-use gslb_model::{DnsName, Pool};
+use gslb_model::{DnsName, Pool, PoolId};
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, Degradation, Feature, OverrideKind, OverrideTarget, State};
+use std::collections::BTreeSet;
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
 const SLOW_REGION: &str = "runbooks/slow-region.md";
@@ -16,7 +20,7 @@ const NO_LEADER: &str = "runbooks/no-leader.md";
 const MANUAL_FAILBACK: &str = "manual-failback.md";
 
 fn step(advice: &str, arguments: Option<String>, page: &str) -> NextStep {
-    let command = arguments.map(|it| format!("gslbctl {it}"));
+    let command = arguments.map(|arguments| format!("gslbctl {arguments}"));
     NextStep { advice: advice.to_owned(), command, runbook: format!("docs/{page}") }
 }
 
@@ -37,8 +41,8 @@ fn for_failing_requests(advisor: &Advisor<'_>, Failure { pool, region, .. }: &Fa
     }
 
     let state = advisor.evidence.state;
-    let (target, reason) =
-        (OverrideTarget::Pool(pool.clone(), region.clone()), "next step".to_owned());
+    let target = OverrideTarget::Pool(pool.clone(), region.clone());
+    let reason = "next step".to_owned();
     let drain = SetOverride { target, kind: OverrideKind::Drain, reason, for_ms: Some(3_600_000) };
     let advice = "Roll back the release or add capacity";
     if !advisor.may_drain(pool, region) || state.dry_run(Command::SetOverride(drain)).is_err() {
@@ -46,21 +50,6 @@ fn for_failing_requests(advisor: &Advisor<'_>, Failure { pool, region, .. }: &Fa
     }
     let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
     step(&format!("{advice}. To move the remaining clients too"), Some(command), SLOW_REGION)
-}
-
-/// Returns the step for a node without a quorum.
-fn without_quorum(state: &State, Failure { pool, region, names, .. }: &Failure) -> NextStep {
-    let mut endpoints = state.config.pools.get(pool).into_iter().flat_map(|it| &it.endpoints);
-    let is_held = endpoints.any(|it| it.region == *region && state.is_guarded(&it.id));
-    if is_held && names.iter().any(|(_, effect)| effect.is_harm()) {
-        let advice = "If the site has really failed, run the `force` command above";
-        return step(advice, None, "no-quorum.md#against-a-likely-majority");
-    }
-    step(
-        "Restore the quorum first",
-        Some("doctor --no-delegation".to_owned()),
-        "runbooks/lost-quorum.md",
-    )
 }
 
 impl Incident {
@@ -71,59 +60,126 @@ impl Incident {
         has_quorum: bool,
     ) -> NextStep {
         let state: &State = advisor.evidence.state;
-        let shedding = self.failures.iter().find(|it| fails_requests(state, it));
-        // The command must name a pool that has the problem which the advice is about.
-        let undone = self.failures.iter().find(|it| it.has_undone_move());
-        let election = self.failures.iter().find(|failure| failure.leader_problem().is_some());
-        let worst = self
-            .failures
-            .iter()
-            .min_by_key(|it| it.names.iter().map(|(_, effect)| *effect).min().ok_or(()));
-        let first = undone.or(shedding).or(worst).unwrap_or(&self.origin);
-        let (pool, region) = (&first.pool, &first.region);
-        let is_learned = state.has(Feature::Relearning)
-            && self.failures.iter().all(Failure::may_be_normal)
-            && state.config.pools.get(pool).is_some_and(|it| learns(state, it));
+        let main = self.main_failure(state);
+        let pool = &main.pool;
         if !has_quorum {
-            without_quorum(state, first)
-        } else if let Some(command) = self.switchover(state, stays) {
+            return self.without_quorum(state, main);
+        }
+        if let Some(command) = self.switchover(state, stays) {
             let advice = "Decide whether the standby must take over";
-            NextStep {
-                command: Some(format!("{command} --plan")),
-                ..step(advice, None, MANUAL_FAILBACK)
-            }
-        } else if let Some(failure) = election {
+            let command = Some(format!("{command} --plan"));
+            return NextStep { command, ..step(advice, None, MANUAL_FAILBACK) };
+        }
+        if let Some(failure) = self.failures.iter().find(|one| one.leader_problem().is_some()) {
             let command = format!("health --pool {}", failure.pool);
-            step("Find out which server should be the leader", Some(command), NO_LEADER)
-        } else if !self.effect().is_harm()
-            && state.config.pools.get(pool).is_some_and(|it| it.expects_one())
-        {
-            step(
-                "No action needed here: the clients follow the leader. Repair the lost servers",
-                None,
-                "recipes/elected-leader.md",
-            )
-        } else if let Some(ending) = self.end_of_change(advisor) {
-            ending
-        } else if self.effect() == Effect::FailingRequests {
-            for_failing_requests(advisor, worst.unwrap_or(first))
-        } else if undone.is_some() {
-            let command = format!("set-weight {region} 70% --pool {pool} --plan");
-            step("Add capacity, or move only some of the clients", Some(command), SLOW_REGION)
-        } else if self.effect().is_harm() {
-            let command = format!("health --pool {pool}");
-            step("Find out why the endpoints fail", Some(command), EVERYTHING_DOWN)
-        } else if self.continents().is_some() {
-            let advice = "No action needed here: the clients return once the network is repaired";
-            step(advice, None, "degradation-rules.md#broken-paths")
-        } else if self.is_only_degraded && shedding.is_some() {
-            for_failing_requests(advisor, first)
-        } else if is_learned {
-            let advice =
-                "No action needed here: the clients return after the repair. If this is normal now";
-            step(advice, Some(format!("relearn {region} --pool {pool} --plan")), SLOW_REGION)
-        } else {
-            self.wait_for_repair(state)
+            return step("Find out which server should be the leader", Some(command), NO_LEADER);
+        }
+        if self.is_resting() {
+            return self.for_flapping();
+        }
+
+        let is_harmful = self.effect().is_harm();
+        let elects_leader = state.config.pools.get(pool).is_some_and(|pool| pool.expects_one());
+        if elects_leader && !is_harmful {
+            let advice = format!("Repair {}; the clients follow the leader", self.broken_part());
+            return step(&advice, None, "recipes/elected-leader.md");
+        }
+        if let Some(ending) = self.end_of_change(advisor) {
+            return ending;
+        }
+        if self.effect() == Effect::FailingRequests {
+            return for_failing_requests(advisor, self.worst_failure());
+        }
+        if self.has_undone_move() {
+            let command = format!("set-weight {} 70% --pool {pool} --plan", main.region);
+            let advice = "Add capacity, or move only some of the clients";
+            return step(advice, Some(command), SLOW_REGION);
+        }
+        if is_harmful {
+            let advice = format!("Find out why the endpoints of pool {pool} fail");
+            return step(&advice, Some(format!("health --pool {pool}")), EVERYTHING_DOWN);
+        }
+        self.without_harm(advisor, main)
+    }
+
+    /// Returns the failure with the worst effect on a name.
+    fn worst_failure(&self) -> &Failure {
+        let worst = self.failures.iter().min_by_key(|failure| {
+            let effect = failure.names.iter().map(|(_, effect)| *effect).min();
+            (effect.is_none(), effect)
+        });
+        worst.unwrap_or(&self.origin)
+    }
+
+    /// Returns the failure whose pool and region a command names. It must have the problem which the advice is about.
+    fn main_failure(&self, state: &State) -> &Failure {
+        let undone = self.failures.iter().find(|failure| failure.has_undone_move());
+        let shedding = self.failures.iter().find(|failure| fails_requests(state, failure));
+        undone.or(shedding).unwrap_or_else(|| self.worst_failure())
+    }
+
+    fn sites(&self) -> String {
+        let sites = sorted(self.failures.iter().map(|failure| &failure.site));
+        format_list(&sites, "and", "sites")
+    }
+
+    /// Names the site, or the application with its failed sites.
+    fn broken_part(&self) -> String {
+        if self.is_of_site() { self.sites() } else { format!("{} in {}", self.cause, self.sites()) }
+    }
+
+    /// Returns the step for a node without a quorum.
+    fn without_quorum(&self, state: &State, main: &Failure) -> NextStep {
+        let region = &main.region;
+        let is_held = |failure: &Failure| {
+            let Some(pool) = state.config.pools.get(&failure.pool) else { return false };
+            let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            here.any(|endpoint| state.is_guarded(&endpoint.id))
+                && failure.harmed_names().next().is_some()
+        };
+        if !is_held(main) {
+            let command = "doctor --no-delegation".to_owned();
+            return step("Restore the quorum first", Some(command), "runbooks/lost-quorum.md");
+        }
+
+        let held = self.failures.iter().filter(|failure| is_held(failure));
+        let pools: BTreeSet<&PoolId> = held.map(|failure| &failure.pool).collect();
+        let scope = if pools.len() > 1 { String::new() } else { format!(" --pool {}", main.pool) };
+        let command =
+            format!("force {region} down{scope} --for 4h --emergency --reason \"...\" --plan");
+        let advice = format!("If {region} has really failed, move its clients");
+        step(&advice, Some(command), "no-quorum.md#against-a-likely-majority")
+    }
+
+    /// Returns the step for regions that work at the moment, but have failed repeatedly.
+    fn for_flapping(&self) -> NextStep {
+        let advice = format!(
+            "Find out why {} keeps failing. The incident ends after {} without a failure",
+            self.broken_part(),
+            format_span(CALM_MS / 1_000)
+        );
+        step(&advice, Some("events --since 1h".to_owned()), REGION_DOWN)
+    }
+
+    /// Returns the step for an incident that harms no name.
+    fn without_harm(&self, advisor: &Advisor<'_>, main: &Failure) -> NextStep {
+        let state: &State = advisor.evidence.state;
+        if let Some(continents) = self.continents() {
+            let advice = format!(
+                "Repair the network from {continents} to {}; the clients return by themselves",
+                self.sites()
+            );
+            return step(&advice, None, "degradation-rules.md#broken-paths");
+        }
+        if self.is_only_degraded && fails_requests(state, main) {
+            return for_failing_requests(advisor, main);
+        }
+
+        let is_down = self.failures.iter().any(|failure| failure.kind == FailureKind::Down);
+        let requests = self.failures.iter().find(|failure| failure.kind == FailureKind::Requests);
+        match requests {
+            Some(failure) if !is_down => for_failing_requests(advisor, failure),
+            _ => self.repair(state, main),
         }
     }
 
@@ -144,51 +200,66 @@ impl Incident {
         Some(step(&advice, Some(format!("{} --plan", change.arguments)), page))
     }
 
-    fn wait_for_repair(&self, state: &State) -> NextStep {
+    fn repair(&self, state: &State, Failure { pool, region, .. }: &Failure) -> NextStep {
+        let broken = self.broken_part();
         let needs_failback = !self.is_only_degraded
-            && self.failures.iter().any(|it| state.has_manual_failback(&it.pool));
+            && self.failures.iter().any(|failure| state.has_manual_failback(&failure.pool));
         if needs_failback {
-            let advice = "No action needed until the repair. Some names then need a `failback`";
-            return step(advice, None, MANUAL_FAILBACK);
+            let advice = format!("Repair {broken}; some names then need a `failback`");
+            return step(&advice, None, MANUAL_FAILBACK);
         }
-        let page = if self.is_only_degraded { SLOW_REGION } else { REGION_DOWN };
-        step("No action needed here: the clients return after the repair", None, page)
+
+        let advice = format!("Repair {broken}; the clients return by themselves");
+        let is_learned = state.has(Feature::Relearning)
+            && self.failures.iter().all(Failure::may_be_normal)
+            && state.config.pools.get(pool).is_some_and(|pool| learns(state, pool));
+        if is_learned {
+            let advice = format!("{advice}. If its present behaviour is normal now");
+            let command = format!("relearn {region} --pool {pool} --plan");
+            return step(&advice, Some(command), SLOW_REGION);
+        }
+        step(&advice, None, if self.is_only_degraded { SLOW_REGION } else { REGION_DOWN })
     }
 
     /// Returns the command that switches the names with `single_site` which stay at a site of this incident.
     fn switchover(&self, state: &State, stays: &[StayingNames]) -> Option<String> {
-        let unseen =
-            self.failures.iter().find_map(|it| switchover_from_unseen_site(state, &it.pool));
-        let mut own = stays
+        let mut pools = self.failures.iter().map(|failure| &failure.pool);
+        if let Some(arguments) = pools.find_map(|pool| switchover_from_unseen_site(state, pool)) {
+            return Some(format!("gslbctl {arguments}"));
+        }
+
+        stays
             .iter()
-            .filter(|it| self.has_pool(&it.pool) && state.next_site(&it.pool).is_some());
-        unseen
-            .map(|it| format!("gslbctl {it}"))
-            .or_else(|| own.find_map(|it| it.switchover.clone()))
+            .filter(|names| self.has_pool(&names.pool) && state.next_site(&names.pool).is_some())
+            .find_map(|names| names.switchover.clone())
     }
 }
 
 /// Returns whether a region keeps some of its clients as a trial, although it fails their requests.
 fn fails_requests(state: &State, Failure { pool, region, .. }: &Failure) -> bool {
-    let is_on_trial = |pool: &Pool| {
-        let mut here = pool.endpoints.iter().filter(|it| it.region == *region);
-        here.any(|it| {
-            state.degraded(pool, it).is_some_and(|it| it.cause == Degradation::RequestErrors)
-        })
-    };
-    state.error_share(pool, region).is_some()
-        || state.config.pools.get(pool).is_some_and(|it| is_on_trial(it))
+    if state.error_share(pool, region).is_some() {
+        return true;
+    }
+
+    let Some(pool) = state.config.pools.get(pool) else { return false };
+    let here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+    here.filter_map(|endpoint| state.degraded(pool, endpoint))
+        .any(|degraded| degraded.cause == Degradation::RequestErrors)
 }
 
 /// Returns whether the nodes learn the response times of a pool, instead of comparing them with a declared limit.
 fn learns(state: &State, pool: &Pool) -> bool {
-    let monitors = pool.endpoints.iter().filter_map(|it| state.config.monitor_of(pool, it));
-    monitors.flat_map(|it| state.config.leaves(it)).any(|it| it.learns_response_time())
+    pool.endpoints
+        .iter()
+        .filter_map(|endpoint| state.config.monitor_of(pool, endpoint))
+        .flat_map(|monitor| state.config.leaves(monitor))
+        .any(|leaf| leaf.learns_response_time())
 }
 
 #[cfg(test)]
 mod tests {
     use crate::capacity::balancers::ProbeResult;
+    use crate::incidents::grouping::FailureKind;
     use crate::incidents::scene::{SITES, Scene, last_errors};
     use crate::outcomes::requests::Requests;
     use gslb_state::command::SetWeight;
@@ -215,6 +286,26 @@ mod tests {
         assert_eq!(step(&scene, true), (None, "docs/runbooks/slow-region.md".to_owned()));
         scene.degrade(0, "fra", gslb_state::Degradation::RequestErrors);
         assert!(step(&scene, true).0.unwrap().starts_with("gslbctl drain fra --pool a0"));
+    }
+
+    #[test]
+    fn step_without_harm_names_the_work() {
+        let mut scene = Scene::new(3);
+        scene.fail([0], "fra");
+        let advice = |scene: &Scene, kind| {
+            let mut incident = scene.incidents().remove(0);
+            for failure in &mut incident.failures {
+                failure.kind = kind;
+            }
+            scene.advise(&Requests::default(), &[], |it| incident.next_step(it, &[], true)).advice
+        };
+        let repair = "Repair app a0 in fra; the clients return by themselves";
+        assert_eq!(advice(&scene, FailureKind::Down), repair);
+        assert!(advice(&scene, FailureKind::Requests).starts_with("Roll back the release"));
+
+        scene.fail(0..3, "fra");
+        assert!(advice(&scene, FailureKind::Down).starts_with("Repair fra; "));
+        assert!(advice(&scene, FailureKind::Resting).starts_with("Find out why fra keeps failing"));
     }
 
     /// Returns the advice and the command after 30 s of `errors`, in one line.

@@ -113,9 +113,15 @@ fn take_predecessors<T>(
     let mut take = |matches: &dyn Fn(&Cause) -> bool| {
         open.iter().map(cause).position(matches).map(|at| open.remove(at))
     };
-    let same = Vec::from_iter(current.iter().map(|it| take(&|cause| *cause == it.cause)));
-    let pairs = same.into_iter().zip(current);
-    pairs.map(|(same, it)| same.or_else(|| take(&|cause| it.covers(cause)))).collect()
+    let mut predecessors: Vec<Option<T>> =
+        current.iter().map(|incident| take(&|cause| *cause == incident.cause)).collect();
+
+    for (predecessor, incident) in predecessors.iter_mut().zip(current) {
+        if predecessor.is_none() {
+            *predecessor = take(&|cause| incident.covers(cause));
+        }
+    }
+    predecessors
 }
 
 /// Updates the `open` incidents to match the `current` ones, and returns the announcements that are due. An open
@@ -128,36 +134,33 @@ pub(crate) fn follow(
 ) -> Vec<Announcement> {
     let mut unmatched = std::mem::take(open);
     let matched = take_predecessors(&mut unmatched, |known| &known.cause, current);
-    let mut announcements =
-        Vec::from_iter(unmatched.into_iter().map(|it| resolve(it, current, now_ms)));
-    let taken_ids = Vec::from_iter(matched.iter().flatten().map(|known| known.id.clone()));
+    let mut announcements: Vec<Announcement> =
+        unmatched.into_iter().map(|known| resolve(known, current, now_ms)).collect();
+    let taken_ids: Vec<String> = matched.iter().flatten().map(|known| known.id.clone()).collect();
+
     for (known, incident) in matched.into_iter().zip(current) {
         let announced = incident.fingerprint();
         let cause = incident.cause.clone();
-        // The released format stores the announced effect only as text.
-        let begins_harm = |known: &OpenIncident| {
-            incident.effect().is_harm() && known.announced.ends_with(Effect::Served.describe())
-        };
         let (phase, id, started_ms) = match known {
-            Some(known)
-                if known.announced == announced
-                    || (now_ms < known.announced_ms + interval_ms && !begins_harm(&known)) =>
-            {
-                // Keep a site as the cause while its last application recovers, so that the end names the site.
-                let is_site = matches!(known.cause, Cause::Site(_));
-                open.push(if is_site { known } else { OpenIncident { cause, ..known } });
-                continue;
+            Some(known) => {
+                // The released format stores the announced effect only as text.
+                let begins_harm = incident.effect().is_harm()
+                    && known.announced.ends_with(Effect::Served.describe());
+                let is_due = begins_harm || now_ms >= known.announced_ms + interval_ms;
+                if known.announced == announced || !is_due {
+                    // Keep a site as the cause while its last application recovers, so that the end names the site.
+                    let is_site = matches!(known.cause, Cause::Site(_));
+                    open.push(if is_site { known } else { OpenIncident { cause, ..known } });
+                    continue;
+                }
+                (Phase::Updated, known.id, known.started_ms)
             }
-            Some(known) => (Phase::Updated, known.id, known.started_ms),
             None => {
-                // A failure without a time, or one that has left another incident, would repeat an earlier ID.
-                let is_unique = (incident.known_id.is_some() || incident.since_ms().is_some())
-                    && !taken_ids.contains(&incident.id());
-                let id =
-                    if is_unique { incident.id() } else { format!("{}-{now_ms:x}", incident.id()) };
+                let id = unique_id(incident, &taken_ids, now_ms);
                 (Phase::Opened, id, incident.since_ms().unwrap_or(now_ms))
             }
         };
+
         let line = IncidentLine { id: id.clone(), since_ms: started_ms, ..incident.line() };
         open.push(OpenIncident {
             id: id.clone(),
@@ -177,6 +180,14 @@ pub(crate) fn follow(
     // The order of `current` depends on the effects, and must not look like a change.
     open.sort_by(|a, b| a.id.cmp(&b.id));
     announcements
+}
+
+/// Returns the ID under which a new incident is announced.
+fn unique_id(incident: &Incident, taken_ids: &[String], now_ms: u64) -> String {
+    // A failure without a time, or one that has left another incident, would repeat an earlier ID.
+    let id = incident.id();
+    let has_own_id = incident.known_id.is_some() || incident.since_ms().is_some();
+    if has_own_id && !taken_ids.contains(&id) { id } else { format!("{id}-{now_ms:x}") }
 }
 
 fn resolve(known: OpenIncident, current: &[Incident], now_ms: u64) -> Announcement {

@@ -9,7 +9,6 @@ use crate::age_guard::AgeGuard;
 use crate::context::consistency::QUORUM_AGE_MS_MAX;
 use crate::context::now_ms;
 use crate::probe::Measures;
-
 use gslb_state::ServedState;
 use std::io;
 use std::sync::Arc;
@@ -34,17 +33,20 @@ impl Incidents {
     /// Examines the states that this node serves, until the node stops.
     pub(crate) async fn watch(self: Arc<Self>, measures: Arc<Measures>) {
         let cluster = &self.context.cluster;
-        let (mut states, mut writer) = (cluster.watch(), Writer::new(Arc::clone(&self.history)));
+        let mut states = cluster.watch();
+        let mut writer = Writer::new(Arc::clone(&self.history));
         let mut is_current = false;
         loop {
             // A node that has just reached a quorum may still be applying old entries, which are no news.
             let has_quorum =
                 cluster.status().quorum_age_ms.is_some_and(|ms| ms <= QUORUM_AGE_MS_MAX);
             is_current = has_quorum && (is_current || cluster.linearizable().await.is_ok());
-            states.mark_unchanged();
-            let (view, started) = (cluster.emergency_view(), Instant::now());
             let is_alone = !has_quorum
                 && (writer.day.is_some() || self.context.started.elapsed() > STARTUP_TIMEOUT);
+
+            states.mark_unchanged();
+            let started = Instant::now();
+            let view = cluster.emergency_view();
             let state = if is_alone {
                 view.served.clone()
             } else {
@@ -53,36 +55,46 @@ impl Incidents {
             };
             drop(view);
             if (is_current || is_alone) && !state.nodes.is_empty() {
-                let (revision, measures) = (state.revision(), Arc::clone(&measures));
-                writer.recorder.region_rates = Arc::clone(&self.region_rates.borrow());
-                let work = spawn_blocking(move || {
-                    // Probes are timed by this node's clock, which cluster time can be ahead of.
-                    let now_ms = now_ms(&state);
-                    let ahead_ms = now_ms.saturating_sub(gslb_clock::unix_ms());
-                    let first_failures = || {
-                        measures
-                            .first_failures()
-                            .into_iter()
-                            .map(|(id, ms)| (id, ms + ahead_ms))
-                            .collect()
-                    };
-                    writer.step(&state, now_ms, is_current, &first_failures);
-                    writer
-                });
-                writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
-                self.requests.send_replace(Arc::clone(&writer.recorder.requests));
-                if is_current {
-                    self.sightings.send_if_modified(|seen| {
-                        seen.watched_since_ms = writer.recorder.watched_since_ms;
-                        seen.note(revision, &writer.recorder.incidents)
-                    });
-                }
+                writer = self.examine(writer, state, Arc::clone(&measures), is_current).await;
             }
+
             sleep((started.elapsed() * PAUSE_FACTOR).min(POLL_INTERVAL)).await;
             if let Ok(Err(_)) = timeout(POLL_INTERVAL, states.changed()).await {
                 return;
             }
         }
+    }
+
+    /// Records one state, and publishes its requests and incidents. Returns the writer for the next state.
+    async fn examine(
+        &self,
+        mut writer: Writer,
+        state: ServedState,
+        measures: Arc<Measures>,
+        is_current: bool,
+    ) -> Writer {
+        let revision = state.revision();
+        writer.recorder.region_rates = Arc::clone(&self.region_rates.borrow());
+        let work = spawn_blocking(move || {
+            // Probes are timed by this node's clock, which cluster time can be ahead of.
+            let now_ms = now_ms(&state);
+            let ahead_ms = now_ms.saturating_sub(gslb_clock::unix_ms());
+            let first_failures = || {
+                measures.first_failures().into_iter().map(|(id, ms)| (id, ms + ahead_ms)).collect()
+            };
+            writer.step(&state, now_ms, is_current, &first_failures);
+            writer
+        });
+        let writer = work.await.unwrap_or_else(|_| Writer::new(Arc::clone(&self.history)));
+
+        self.requests.send_replace(Arc::clone(&writer.recorder.requests));
+        if is_current {
+            self.sightings.send_if_modified(|seen| {
+                seen.watched_since_ms = writer.recorder.watched_since_ms;
+                seen.note(revision, &writer.recorder.incidents)
+            });
+        }
+        writer
     }
 }
 
@@ -135,7 +147,8 @@ impl Writer {
         // The recorder works in cluster time, like the state. The records have the dates that people see.
         let now_ms = state.record_ms(now_ms);
         for (_, record) in &mut records {
-            (record.at_ms, record.alone) = (now_ms, !has_quorum);
+            record.at_ms = now_ms;
+            record.alone = !has_quorum;
             if let Fact::Incident { started_ms, .. } = &mut record.fact {
                 *started_ms = state.record_ms(*started_ms);
             }
@@ -158,7 +171,9 @@ impl Writer {
         now_ms: u64,
         has_quorum: bool,
     ) -> io::Result<()> {
-        let (history, today, earlier) = (&self.history, now_ms / DAY_MS, self.unwritten.take());
+        let history = &self.history;
+        let today = now_ms / DAY_MS;
+        let earlier = self.unwritten.take();
         let is_new_day = self.day != Some(today);
         let by_age = self.age_guard.permits(now_ms);
         if is_new_day {
@@ -168,12 +183,16 @@ impl Writer {
             history.expire(now_ms, by_age)?;
             self.day = Some(today);
         }
+
         let continued = earlier.filter(|span| has_quorum && now_ms.abs_diff(span.1) <= STALL_MS);
         let needs_baseline = has_quorum && (continued.is_none() || is_new_day);
         // A summary must not mix changes with and without a quorum, or reach across a baseline.
         let ends_summaries = needs_baseline || (earlier.is_some() && !has_quorum);
         let mut records = history.summarise(records, now_ms, ends_summaries);
-        records.extend(needs_baseline.then(|| self.recorder.baseline(now_ms)));
+        if needs_baseline {
+            records.push(self.recorder.baseline(now_ms));
+        }
+
         if continued.is_none() && earlier.is_some() {
             history.append(&[], earlier)?;
         }
@@ -183,7 +202,9 @@ impl Writer {
         if is_due {
             history.append(&records, span)?;
         }
-        span.into_iter().for_each(|span| history.extend(span));
+        if let Some(span) = span {
+            history.extend(span);
+        }
         self.unwritten = span.map(|span| if is_due { Span(span.1, span.1) } else { span });
         Ok(())
     }

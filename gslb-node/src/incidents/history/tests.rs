@@ -302,7 +302,7 @@ fn the_timeline_of_a_name_has_only_its_failures_and_changes() {
     let events = node.events(&scene, "a0.g.example");
     let expected = [
         "a0-fra is down | HTTP 503",
-        "app a0 fails in fra (HTTP 503); clients of a0.g.example get working endpoints | ",
+        "app a0 fails in fra (HTTP 503); clients of a0.g.example are still served | ",
         "clients of a0.g.example get working endpoints in iad | a0-fra failed; failover 2.0 s after the first bad probe",
         "a0-fra is up | ",
         "app a0 has recovered after 2 s | ",
