@@ -27,6 +27,7 @@ pub(crate) mod ready;
 pub(crate) mod regions;
 pub(crate) mod settings;
 pub(crate) mod summary;
+mod summary_harm;
 mod summary_moves;
 pub(crate) mod traffic_metrics;
 pub(crate) mod wait;

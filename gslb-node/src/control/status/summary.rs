@@ -1,32 +1,32 @@
-//! Builds the first line of `status`, which reports either that all is well or how clients are affected.
+//! Builds the first line of `status`, which reports either that all is well, or the worst effect on clients and its
+//! cause.
 
-use super::affected_names::{
-    Problem, busiest_first, describe_busiest, format_leading, format_names,
-};
+use super::affected_names::format_names;
 use super::clients::CurrentAnswers;
 use crate::config::WhenStale;
+use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_span;
-use crate::control::warnings::fences;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::geoip::warnings::lacks_needed_data;
 use crate::zones::warnings::held_summary;
 use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
-    ClientsState, DownEndpoint, HealthState, NodeStatus, RegionStatus, RollbackLine, WarningCode,
+    ClientsState, DownEndpoint, FindingSeverity, HealthState, NodeStatus, RegionStatus,
+    RollbackLine, WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_data_path::outlook::shortage::{all_down_names, fenced_clients};
+use gslb_model::DnsName;
 use gslb_model::percent::format_per_mille;
-use gslb_model::{DnsName, Pool, PoolId, RegionId};
-use gslb_state::{OverrideKind, StateSource};
-use std::collections::BTreeSet;
 
 /// Maximum number of regions that the summary lists by name.
 pub(super) const LISTED_REGIONS_MAX: usize = 3;
-/// Warnings that affect clients even if no region is out of service.
-const CLIENT_AFFECTING: [WarningCode; 12] = [
+/// Warnings that affect clients even if no name is harmed or moved.
+const CLIENT_AFFECTING: [WarningCode; 15] = [
+    WarningCode::AllDown,
+    WarningCode::FenceDown,
+    WarningCode::SuspectChange,
     WarningCode::RequestsFail,
     WarningCode::SecondaryAnswers,
     WarningCode::DegradedServed,
@@ -47,8 +47,8 @@ pub(crate) struct SummaryInputs<'a> {
     pub(crate) regions: &'a [RegionStatus],
     pub(crate) down: &'a [DownEndpoint],
     pub(crate) nodes: &'a [NodeStatus],
-    pub(crate) warnings: &'a [String],
-    pub(crate) codes: &'a [WarningCode],
+    /// The warnings and notes, most urgent first.
+    pub(crate) findings: &'a [Finding],
     pub(crate) suspects: &'a Suspects,
     pub(crate) servfail: &'a ClusterServfail,
     /// The reason why this node's state is too stale to show which answers clients get. `None` if the state is recent
@@ -64,8 +64,7 @@ pub(super) fn set_by(set: &gslb_state::Override) -> String {
 }
 
 impl SummaryInputs<'_> {
-    /// Returns the summary line: the impact on clients if there is any, and otherwise the number of warnings.
-    /// The deadline of a pending rollback follows.
+    /// Returns the summary line. The deadline of a pending rollback ends it.
     pub(crate) fn summary(&self) -> String {
         match RollbackLine::from_state(&self.answers.state, None) {
             Some(rollback) => format!("{} {}", self.condition(), rollback.describe()),
@@ -77,126 +76,171 @@ impl SummaryInputs<'_> {
         if let Some(reason) = &self.stale_reason {
             return reason.clone();
         }
-        if self.codes.contains(&WarningCode::ClusterSplit) {
+        if self.warning(&WarningCode::ClusterSplit).is_some() {
             let split = "The cluster is split: its sides may give different answers until an admin chooses one.";
             let impact = self.client_impact().map(|impact| format!(" On this side: {impact}"));
             return format!("{split}{}", impact.unwrap_or_default());
         }
-        let urgent =
-            [WarningCode::InvalidSignatures, WarningCode::UnconfirmedLoss, WarningCode::UplinkDown];
-        if let Some(loss) = urgent
-            .iter()
-            .find_map(|code| self.sentence(code))
-            .filter(|_| self.lost_quorum.is_none())
-        {
-            return loss;
+        if let Some((raft, when_stale)) = self.lost_quorum {
+            return self.without_quorum(raft, when_stale);
         }
-        let impact = self.client_impact();
-        let Some((raft, when_stale)) = self.lost_quorum else {
-            return impact
-                .map(|impact| {
-                    impact
-                        + &self.other_incidents()
-                        + &self.suspects.headline(&self.answers.incidents)
-                })
-                .unwrap_or_else(|| self.summary_without_outage());
-        };
+        if let Some(alarm) = self.alarm() {
+            return alarm;
+        }
+        if let Some(impact) = self.client_impact() {
+            let suspect = self.suspects.headline(&self.answers.incidents);
+            return format!("{impact}{}{suspect}", self.other_incidents());
+        }
+
+        if self.regions.is_empty() && self.answers.state.config.zones.is_empty() {
+            let empty = "Nothing is declared yet: gslbctl apply -f traffic.toml. After a loss of data, restore a backup \
+                         instead, which has the DNSSEC keys.";
+            return empty.to_owned();
+        }
+        match self.lesser_problem() {
+            Some(problem) => format!("{problem}.{}", self.weights()),
+            None => self.without_problems(),
+        }
+    }
+
+    fn without_quorum(&self, raft: &RaftStatus, when_stale: WhenStale) -> String {
         let since = raft.quorum_age_ms.map(|ms| format!(" for {}", format_span(ms / 1_000)));
         let since = since.unwrap_or_default();
         let refusal = format!("No quorum{since}: changes are refused without --emergency");
-        match impact {
+        match self.client_impact() {
             Some(impact) => format!("{refusal}. {impact}"),
             None => format!("{refusal}; {}.", when_stale.describe()),
         }
     }
 
+    /// Describes the damage that the outcomes of the names do not show, or do not explain.
+    fn alarm(&self) -> Option<String> {
+        // The advice for lost answers is the command that restores them, which is too urgent to leave out.
+        let loss = self.warning(&WarningCode::UnconfirmedLoss);
+        self.sentence(&WarningCode::InvalidSignatures)
+            .or_else(|| loss.map(|finding| capitalize(finding.text())))
+            .or_else(|| self.sentence(&WarningCode::UplinkDown))
+    }
+
     /// Names the incidents that follow the worst one, whose effect the summary describes.
     fn other_incidents(&self) -> String {
-        let incidents = &self.answers.incidents;
-        match incidents.first().filter(|worst| worst.line().harms_clients()).and(incidents.get(1)) {
-            Some(second) if incidents.len() == 2 => format!(" Also, {}.", second.title()),
-            Some(second) => {
+        let incidents = self.answers.incidents.as_slice();
+        match incidents {
+            [worst, second] if worst.effect().is_harm() => format!(" Also, {}.", second.title()),
+            [worst, second, ..] if worst.effect().is_harm() => {
                 format!(" Also, {}; {} incidents in all.", second.title(), incidents.len())
             }
-            None => String::new(),
+            _ => String::new(),
         }
     }
 
-    /// Returns the first warning with a code, as a sentence.
-    fn sentence(&self, wanted: &WarningCode) -> Option<String> {
-        let index = self.codes.iter().position(|code| code == wanted)?;
-        let mut sentence = self.warnings.get(index)?.clone();
-        sentence.get_mut(..1)?.make_ascii_uppercase();
-        Some(sentence)
+    fn warnings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().filter(|finding| !finding.is_note())
+    }
+
+    /// Returns the first warning with a code.
+    fn warning(&self, code: &WarningCode) -> Option<&Finding> {
+        self.warnings().find(|finding| finding.code == *code)
+    }
+
+    /// Returns the problem of the first warning with a code, as a sentence.
+    fn sentence(&self, code: &WarningCode) -> Option<String> {
+        let finding = self.warning(code)?;
+        Some(capitalize(format!("{}.", finding.problem)))
     }
 
     fn harmful_detour(&self) -> Option<String> {
-        self.answers.incidents.first().filter(|it| it.line().harms_clients())?;
-        self.detour()
+        let worst = self.answers.incidents.first()?;
+        if worst.effect().is_harm() { self.detour() } else { None }
     }
 
     fn detour(&self) -> Option<String> {
-        self.sentence(&WarningCode::RegionUnreachable)
-            .filter(|_| !self.answers.state.continents_with_detours().is_empty())
-    }
-
-    fn client_impact(&self) -> Option<String> {
-        let causes = [
-            Self::without_key,
-            Self::zone_servfail,
-            Self::failing_names,
-            Self::unclear_leader,
-            Self::harmful_detour,
-            Self::bypassed,
-            Self::moved,
-            Self::detour,
-        ];
-        causes.iter().find_map(|cause| cause(self)).or_else(|| held_summary(&self.answers.state))
-    }
-
-    /// Returns the summary line for the case that no outage or failover affects clients.
-    fn summary_without_outage(&self) -> String {
-        let config = &self.answers.state.config;
-        let affects_clients = self.codes.iter().any(|code| CLIENT_AFFECTING.contains(code))
-            || lacks_needed_data(&self.answers.state, self.nodes);
-        let (nodes, weights) = (self.nodes.len(), self.weights());
-        let silent = self.nodes.iter().filter(|node| !node.heard && !node.node.too_old).count();
-        let impact = match silent {
-            _ if affects_clients => "Some clients are affected".to_owned(),
-            0 if self.codes.contains(&WarningCode::NameServer) => {
-                "NS records name a removed node or a witness, which can delay queries".to_owned()
-            }
-            0 => "No known effect on clients".to_owned(),
-            _ => format!("{silent} of {nodes} nodes do not answer: resolvers ask others"),
-        };
-        let regions_in_state = |state| {
-            let regions = self.regions.iter().filter(move |region| region.state == state);
-            regions.map(|region| region.id.as_str()).collect::<Vec<_>>()
-        };
-        let (up, unknown) =
-            (regions_in_state(HealthState::Up), regions_in_state(HealthState::Unknown));
-        match self.warnings.len() {
-            _ if self.regions.is_empty() && config.zones.is_empty() => String::from(
-                "Nothing is declared yet: gslbctl apply -f traffic.toml. After a loss of data, restore a backup instead, \
-                 which has the DNSSEC keys.",
-            ),
-            0 if self.regions.is_empty() => {
-                format!("{ALL_WELL}{} served.", pluralize(config.zones.len(), "zone"))
-            }
-            0 if !unknown.is_empty() => format!(
-                "No health check result yet for {}: clients get it all the same.",
-                unknown.join(", ")
-            ),
-            0 if self.is_moved() && !weights.is_empty() => {
-                format!("Some clients are away from their usual region.{weights}")
-            }
-            0 => {
-                let agree = if nodes == 1 { "1 node" } else { &format!("{nodes} nodes agree") };
-                format!("{ALL_WELL}{} up, {agree}.{weights}", pluralize(up.len(), "region"))
-            }
-            1 => format!("{impact}; 1 warning.{weights}"),
-            more => format!("{impact}; {more} warnings.{weights}"),
+        if self.answers.state.continents_with_detours().is_empty() {
+            return None;
         }
+        self.sentence(&WarningCode::RegionUnreachable)
+    }
+
+    /// Describes the worst outage or move of clients, if there is any.
+    fn client_impact(&self) -> Option<String> {
+        self.without_key()
+            .or_else(|| self.zone_servfail())
+            .or_else(|| self.harm())
+            .or_else(|| self.unclear_leader())
+            .or_else(|| self.harmful_detour())
+            .or_else(|| self.bypassed())
+            .or_else(|| self.moved())
+            .or_else(|| self.detour())
+            .or_else(|| held_summary(&self.answers.state))
+    }
+
+    /// Describes the worst warning or incident while no name is harmed or moved. The text has no final full stop.
+    fn lesser_problem(&self) -> Option<String> {
+        let lacks_data = lacks_needed_data(&self.answers.state, self.nodes);
+        let affects_clients = |finding: &Finding| {
+            CLIENT_AFFECTING.contains(&finding.code)
+                || (lacks_data && finding.code == WarningCode::PlacesRefused)
+        };
+        let is_critical = |finding: &Finding| finding.severity == FindingSeverity::Critical;
+        let worst = self
+            .warnings()
+            .min_by_key(|finding| (!is_critical(finding), !affects_clients(finding)));
+
+        let is_urgent = worst.is_some_and(|worst| is_critical(worst) || affects_clients(worst));
+        if !is_urgent && let Some(incident) = self.answers.incidents.first() {
+            let cause = incident.title_with_error();
+            return Some(if incident.has_failing_requests() {
+                format!("Some clients are affected: {cause}")
+            } else {
+                format!("Clients are served, but {cause}")
+            });
+        }
+
+        let worst = worst?;
+        let problem = &worst.problem;
+        let silent = self.nodes.iter().filter(|node| !node.heard && !node.node.too_old).count();
+        Some(if affects_clients(worst) {
+            format!("Some clients are affected: {problem}")
+        } else if lacks_data || self.warnings().any(affects_clients) {
+            format!("Some clients are affected, and {problem}")
+        } else if silent > 0 {
+            let all = self.nodes.len();
+            format!("Clients are served by {} of {all} nodes; {problem}", all - silent)
+        } else if self.warning(&WarningCode::NameServer).is_some() {
+            format!("Some queries may be delayed; {problem}")
+        } else {
+            format!("No known effect on clients, but {problem}")
+        })
+    }
+
+    /// Returns the summary line of a cluster that has no warning and no incident.
+    fn without_problems(&self) -> String {
+        if self.regions.is_empty() {
+            let zones = pluralize(self.answers.state.config.zones.len(), "zone");
+            return format!("{ALL_WELL}{zones} served.");
+        }
+        let unknown = self.regions_in(HealthState::Unknown);
+        if !unknown.is_empty() {
+            let unknown = unknown.join(", ");
+            return format!(
+                "No health check result yet for {unknown}: clients get it all the same."
+            );
+        }
+        let weights = self.weights();
+        if self.is_moved() && !weights.is_empty() {
+            return format!("Some clients are away from their usual region.{weights}");
+        }
+
+        let regions = pluralize(self.regions_in(HealthState::Up).len(), "region");
+        match self.nodes.len() {
+            1 => format!("{ALL_WELL}{regions} up, 1 node.{weights}"),
+            nodes => format!("{ALL_WELL}{regions} up, {nodes} nodes agree.{weights}"),
+        }
+    }
+
+    fn regions_in(&self, state: HealthState) -> Vec<&str> {
+        let regions = self.regions.iter().filter(|region| region.state == state);
+        regions.map(|region| region.id.as_str()).collect()
     }
 
     fn is_moved(&self) -> bool {
@@ -246,151 +290,11 @@ impl SummaryInputs<'_> {
         self.servfail.summary().filter(|_| self.servfail.has_zones())
     }
 
-    /// Describes the names whose clients get SERVFAIL, no address or failing endpoints.
-    fn failing_names(&self) -> Option<String> {
-        let all_down = self.all_down();
-        self.servfail.summary().filter(|_| all_down.is_none()).or_else(|| {
-            let mut problems: Vec<Problem<'_>> =
-                [all_down, self.fenced(), self.frozen(), self.failing()]
-                    .into_iter()
-                    .flatten()
-                    .collect();
-            problems.extend(self.other_harm(&problems));
-            describe_busiest(&problems, &self.answers.rates)
-        })
-    }
-
-    /// Describes the harmed names that none of the `described` problems has, such as those whose requests fail.
-    fn other_harm(&self, described: &[Problem<'_>]) -> Option<Problem<'_>> {
-        let CurrentAnswers { outcomes, incidents, rates, .. } = self.answers;
-        let described: BTreeSet<&DnsName> =
-            described.iter().flat_map(|problem| problem.names.iter().copied()).collect();
-        let harmed = outcomes.harmed().map(|(name, _)| name);
-        let mut names = busiest_first(harmed.filter(|name| !described.contains(name)), rates);
-
-        let first = *names.first()?;
-        let outcome = outcomes.of(first);
-        names.retain(|name| outcomes.of(name).cause == outcome.cause);
-        let incident = incidents.iter().find(|incident| incident.harms(first));
-        let cause = incident.map(|incident| format!(": {}", incident.title())).unwrap_or_default();
-        let sentence = format!("For {}, {}{cause}.", format_leading(&names), outcome.describe()?);
-        Some(Problem { names, sentence })
-    }
-
     /// Describes a pool with several leaders. Its clients keep one of them, but the others may accept writes too.
     fn unclear_leader(&self) -> Option<String> {
         let mut incidents = self.answers.incidents.iter();
         let incident = incidents.find(|incident| incident.has_failed_election())?;
         Some(format!("Clients may get the wrong server: {}.", incident.title()))
-    }
-
-    fn all_down(&self) -> Option<Problem<'_>> {
-        let down = all_down_names(&self.answers.state);
-        let gets: BTreeSet<&str> = down.iter().map(|group| group.effect).collect();
-        let gets = gets.into_iter().collect::<Vec<_>>().join("; ");
-        let names = down.iter().flat_map(|group| group.names.iter().copied());
-        let mut seen = BTreeSet::new();
-        let names = busiest_first(
-            names.map(|it| &it.name).filter(|it| seen.insert(*it)),
-            &self.answers.rates,
-        );
-        let pools: BTreeSet<&PoolId> = down.iter().map(|it| it.pool).collect();
-        let pools = pools.into_iter().filter_map(|id| self.answers.state.config.pools.get(id));
-        let affected: BTreeSet<&str> =
-            pools.flat_map(|pool| pool.regions()).map(RegionId::as_str).collect();
-        let regions = self.regions.iter().filter(|region| affected.contains(region.id.as_str()));
-        // Name only the regions that an operator or a drill took out of service. The other affected regions need no
-        // mention, because failed health checks are the obvious cause.
-        let taken_out = regions.filter(|region| {
-            matches!(
-                region.state,
-                HealthState::Drained | HealthState::ForcedDown | HealthState::Drill
-            )
-        });
-        let taken_out: Vec<String> = taken_out
-            .take(LISTED_REGIONS_MAX)
-            .map(|region| match &region.state {
-                HealthState::Drill => format!("{} is in a drill", region.id),
-                state => format!("{} is {state}", region.id),
-            })
-            .collect();
-        let taken_out = if taken_out.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", taken_out.join(", "))
-        };
-        let sentence =
-            format!("No region is up for {}{taken_out}: {gets}.", format_leading(&names));
-        (!names.is_empty()).then_some(Problem { names, sentence })
-    }
-
-    /// Describes the clients that a fence restricts to regions that are not up.
-    fn fenced(&self) -> Option<Problem<'_>> {
-        let fenced = fenced_clients(&self.answers.state);
-        let names = fenced.iter().flat_map(|clients| clients.names.iter().copied());
-        let names: BTreeSet<&DnsName> = names.map(|name| &name.name).collect();
-        let names = busiest_first(names, &self.answers.rates);
-        let sentence = format!("Fenced {}.", fences::describe(&fenced, &format_leading(&names)));
-        (!names.is_empty()).then_some(Problem { names, sentence })
-    }
-
-    /// Returns the steered names whose pool matches `predicate`, busiest first.
-    fn names_with_pool(&self, predicate: impl Fn(&Pool) -> bool) -> Vec<&DnsName> {
-        let config = &self.answers.state.config;
-        let pools = config.pools.values().filter(|pool| predicate(pool));
-        let pools: BTreeSet<&PoolId> = pools.map(|pool| &pool.id).collect();
-        let names =
-            config.names.values().filter(|name| name.pool_ids().any(|id| pools.contains(id)));
-        busiest_first(names.map(|name| &name.name), &self.answers.rates)
-    }
-
-    /// Describes the names whose clients may get failed endpoints because the mass-failure brake has frozen the health
-    /// results.
-    fn frozen(&self) -> Option<Problem<'_>> {
-        let CurrentAnswers { state, failing, .. } = self.answers;
-        let names = self.names_with_pool(|pool| {
-            state.held_by_brake(&pool.id).iter().any(|id| failing.contains(*id))
-        });
-        (!names.is_empty()).then(|| {
-            let listed = format_leading(&names);
-            let mut frozen = self.answers.state.brakes.pools.keys();
-            let cause = match frozen.any(|pool| self.suspects.of_pool(pool).is_some()) {
-                true => "",
-                false => ": so many failed at once that the health checks may be wrong",
-            };
-            let sentence = format!("Clients of {listed} may be sent to failed endpoints{cause}.");
-            Problem { names, sentence }
-        })
-    }
-
-    /// Describes the names whose clients get failing endpoints for a reason other than the mass-failure brake.
-    fn failing(&self) -> Option<Problem<'_>> {
-        let (state, failing) = (&*self.answers.state, &self.answers.failing);
-        let names = self.names_with_pool(|pool| {
-            pool.endpoints.iter().any(|endpoint| failing.contains(&endpoint.id))
-        });
-        if names.is_empty() {
-            return None;
-        }
-        let forced = failing.iter().find_map(|id| {
-            let (pool, endpoint) = state.config.endpoint(id)?;
-            let (set, source) = state.override_for(pool, endpoint)?;
-            let target = match source {
-                _ if set.kind != OverrideKind::ForceUp => return None,
-                StateSource::OwnOverride => id.as_str(),
-                StateSource::SiteOverride | StateSource::SitePoolOverride => {
-                    endpoint.physical_region().as_str()
-                }
-                _ => endpoint.region.as_str(),
-            };
-            Some(format!("{target} was forced up {}{}", self.ago(set.since_ms), set_by(set)))
-        });
-        let reason = forced.as_deref().unwrap_or("they stay in the answers");
-        let listed = format_leading(&names);
-        let sentence = format!(
-            "Some clients of {listed} get endpoints that fail their health checks: {reason}."
-        );
-        Some(Problem { names, sentence })
     }
 
     /// Describes a pool that has failed while its regions work for other pools. If clients also change their regions, the
@@ -400,8 +304,8 @@ impl SummaryInputs<'_> {
         let is_whole_region = |region: &RegionStatus| {
             !matches!(region.state, HealthState::Up | HealthState::Partial | HealthState::Unused)
         };
-        (!self.regions.iter().any(is_whole_region) || self.moved().is_none())
-            .then(|| sentence + ".")
+        let has_regional_move = self.regions.iter().any(is_whole_region) && self.moved().is_some();
+        (!has_regional_move).then_some(sentence)
     }
 
     pub(super) fn ago(&self, ms: u64) -> String {
@@ -410,6 +314,13 @@ impl SummaryInputs<'_> {
             ago => format!("{} ago", format_span(ago / 1_000)),
         }
     }
+}
+
+fn capitalize(mut text: String) -> String {
+    if let Some(initial) = text.get_mut(..1) {
+        initial.make_ascii_uppercase();
+    }
+    text
 }
 
 fn pluralize(number: usize, noun: &str) -> String {
@@ -422,8 +333,9 @@ mod tests {
     use crate::capacity::balancers::RegionLoads;
     use crate::control::status::regions::regions;
     use crate::control::tests::test_node::{declared, set_weight, traffic_file};
+    use crate::incidents::scene::Scene;
     use gslb_state::command::SetOverride;
-    use gslb_state::{Command, Health, ServedState, State};
+    use gslb_state::{Command, Health, OverrideKind, ServedState, State};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
@@ -446,7 +358,12 @@ mod tests {
     }
 
     fn summary_of(state: &State, warnings: &[&str]) -> String {
-        let warnings: Vec<String> = warnings.iter().map(|warning| (*warning).to_owned()).collect();
+        let warning = |problem: &&str| Finding::warning(WarningCode::Node, "test", problem);
+        let findings: Vec<Finding> = warnings.iter().map(warning).collect();
+        summary_with(state, &findings)
+    }
+
+    fn summary_with(state: &State, findings: &[Finding]) -> String {
         let answers = CurrentAnswers::from_state(&ServedState::without_additions(state.clone()));
         let (regions, nodes) = (regions(&answers, &[], &RegionLoads::new()), &[]);
         let inputs = SummaryInputs {
@@ -455,8 +372,7 @@ mod tests {
             regions: &regions,
             down: &[],
             nodes,
-            warnings: &warnings,
-            codes: &[],
+            findings,
             suspects: &Suspects::default(),
             servfail: &ClusterServfail::default(),
             stale_reason: None,
@@ -471,7 +387,7 @@ mod tests {
             summary_of(&state_with_down(&[]), &[]),
             "All well: 2 regions up, 0 nodes agree."
         );
-        let one = "No known effect on clients; 1 warning.";
+        let one = "No known effect on clients, but a disk is full.";
         assert_eq!(summary_of(&state_with_down(&[]), &["a disk is full"]), one);
         assert_eq!(
             summary_of(&state_with_down(&["web-fra-1"]), &["x"]),
@@ -482,6 +398,37 @@ mod tests {
                         down.";
         assert_eq!(all, expected);
         assert!(summary_of(&State::default(), &[]).starts_with("Nothing is declared yet"));
+    }
+
+    #[test]
+    fn summary_names_the_worst_warning_and_no_note() {
+        let state = state_with_down(&[]);
+        let findings = [
+            Finding::note(WarningCode::Capacity, "test", "fra is nearly full"),
+            Finding::warning(WarningCode::Node, "test", "a disk is full"),
+            Finding::warning(WarningCode::RateLimited, "test", "a network is rate-limited"),
+        ];
+        assert!(summary_with(&state, &findings[..1]).starts_with(ALL_WELL));
+        let expected = "Some clients are affected: a network is rate-limited.";
+        assert_eq!(summary_with(&state, &findings), expected);
+    }
+
+    #[test]
+    fn incident_that_moves_no_client_is_not_all_well() {
+        let mut scene = Scene::new(1);
+        scene.fail([0], "sin");
+        assert_eq!(summary_of(&scene.0, &[]), "Clients are served, but sin is down (HTTP 503).");
+    }
+
+    #[test]
+    fn summary_has_the_share_and_the_cause_of_harm() {
+        let mut scene = Scene::new(1);
+        scene.fail([0], "fra");
+        scene.set_override("fra", OverrideKind::ForceUp);
+        let summary = summary_of(&scene.0, &[]);
+        let expected = "100 % of the clients of a0.g.example get endpoints that fail their health checks: \
+                        fra was forced up";
+        assert!(summary.starts_with(expected), "{summary}");
     }
 
     #[test]

@@ -6,7 +6,7 @@ use crate::context::text::{awaits_failback, first_and_more, format_list, format_
 use crate::outcomes::conditions::outer_names;
 use gslb_api::{HealthState, RegionStatus};
 use gslb_data_path::compile::{Cause, Reason};
-use gslb_data_path::outlook::moved;
+use gslb_data_path::outlook::{Moved, moved};
 use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::webhooks::Cause as IncidentCause;
 use gslb_state::{OverrideKind, StateSource};
@@ -15,14 +15,17 @@ use std::collections::BTreeSet;
 impl SummaryInputs<'_> {
     pub(super) fn moved(&self) -> Option<String> {
         let mut moved = moved(&self.answers.state);
+        if moved.is_empty() {
+            return None;
+        }
         let mut names: BTreeSet<&DnsName> =
             moved.iter().flat_map(|entry| &entry.names).copied().collect();
         let outer = outer_names(&self.answers.state, &self.answers.checks, &names);
         names.extend(&outer);
         let names = busiest_first(names, &self.answers.rates);
+
         // The sentence shows only the first name and the first regions, which must belong together.
         moved.sort_by_key(|entry| names.first().is_some_and(|name| !entry.names.contains(name)));
-        let names = format_names(&names);
         let away: Vec<&RegionId> = moved.iter().map(|entry| entry.region).collect();
         let mut instead: Vec<&RegionId> = Vec::new();
         for region in moved.iter().flat_map(|entry| &entry.instead) {
@@ -36,48 +39,55 @@ impl SummaryInputs<'_> {
             [] => "fewer regions".to_owned(),
             some => format_list(some, "or", "regions"),
         };
-        let mut causes = Vec::from_iter(moved.iter().flat_map(|it| &it.causes).copied());
+
+        let is_partial = moved.iter().all(|entry| self.keeps_some_clients(entry));
+        let clients = if is_partial { "Some clients" } else { "Clients" };
+        let names = format_names(&names);
+        let away = format_list(&away, "and", "regions");
+        let reasons = self.reasons(&moved);
+        Some(format!("{clients} of {names} get {gets} instead of {away}: {reasons}."))
+    }
+
+    /// Returns whether a region only sheds a part of its clients, because of its load or of failing requests.
+    fn keeps_some_clients(&self, entry: &Moved<'_>) -> bool {
+        let status = self.regions.iter().find(|status| status.id == entry.region.as_str());
+        let sheds_load =
+            status.and_then(|status| status.kept_per_mille).is_some_and(|kept| kept > 0);
+        let sheds_errors = !entry.causes.is_empty()
+            && entry.causes.iter().all(|cause| cause.reason == Reason::FailedRequests);
+        sheds_load || sheds_errors
+    }
+
+    /// Lists the first reasons for the moves.
+    fn reasons(&self, moved: &[Moved<'_>]) -> String {
+        let mut causes: Vec<Cause<'_>> =
+            moved.iter().flat_map(|entry| &entry.causes).copied().collect();
         // Failures are more urgent than planned work.
-        causes.sort_unstable_by_key(|it| (it.reason == Reason::TakenOut, *it));
+        causes.sort_unstable_by_key(|cause| (cause.reason == Reason::TakenOut, *cause));
         causes.dedup();
+
         let groups = causes.chunk_by(|a, b| (a.reason, a.region) == (b.reason, b.region));
-        let mut reasons =
-            Vec::from_iter(groups.filter_map(|it| self.describe(it)).take(LISTED_REGIONS_MAX));
+        let mut reasons: Vec<String> =
+            groups.filter_map(|group| self.describe(group)).take(LISTED_REGIONS_MAX).collect();
         reasons.dedup();
-        let keeps_some = |id: &&RegionId| {
-            let region = self.regions.iter().find(|region| region.id == id.as_str());
-            region.and_then(|region| region.kept_per_mille).is_some_and(|kept| kept > 0)
-                || moved
-                    .iter()
-                    .filter(|it| it.region == *id)
-                    .flat_map(|it| &it.causes)
-                    .map(|it| it.reason == Reason::FailedRequests)
-                    .min()
-                    == Some(true)
-        };
-        let clients = if away.iter().all(keeps_some) { "Some clients" } else { "Clients" };
-        (!moved.is_empty()).then(|| {
-            format!(
-                "{clients} of {names} get {gets} instead of {}: {}.",
-                format_list(&away, "and", "regions"),
-                reasons.join(", ")
-            )
-        })
+        reasons.join(", ")
     }
 
     /// Describes causes that have the same reason and region.
     fn describe(&self, causes: &[Cause<'_>]) -> Option<String> {
-        let (state, &Cause { reason, region, endpoint, .. }) =
-            (&*self.answers.state, causes.first()?);
+        let state = &*self.answers.state;
+        let &Cause { reason, region, endpoint, .. } = causes.first()?;
         let (pool, _) = state.config.endpoint(endpoint)?;
-        let pools = BTreeSet::from_iter(causes.iter().map(|it| it.pool));
+        let pools: BTreeSet<&PoolId> = causes.iter().map(|cause| cause.pool).collect();
         let weight = |pool| state.weights.get(&(pool, region.clone()));
         // A failback switches all linked pools, so each of them must have recovered.
         let can_fail_back = || {
-            state.linked_pools(&pool.id).pools.iter().all(|it| {
-                !state.awaits_failback(&it.id, region) || state.site(it, region).is_eligible()
+            state.linked_pools(&pool.id).pools.iter().all(|linked| {
+                !state.awaits_failback(&linked.id, region)
+                    || state.site(linked, region).is_eligible()
             })
         };
+
         Some(match reason {
             Reason::TakenOut => self.describe_override(causes)?,
             Reason::Failed => self.describe_failure(region, causes, &pools),
@@ -102,24 +112,26 @@ impl SummaryInputs<'_> {
 
     /// Describes the override of the first cause, with the other pools or endpoints of the same change.
     fn describe_override(&self, causes: &[Cause<'_>]) -> Option<String> {
-        let (state, first) = (&*self.answers.state, causes.first()?);
+        let state = &*self.answers.state;
         let override_of = |cause: &Cause<'_>| {
-            state
-                .config
-                .endpoint(cause.endpoint)
-                .and_then(|(pool, it)| state.override_for(pool, it))
+            let (pool, endpoint) = state.config.endpoint(cause.endpoint)?;
+            state.override_for(pool, endpoint)
         };
-        let ((set, source), region) = (override_of(first)?, first.region);
-        let same = causes
-            .iter()
-            .filter(|it| override_of(it).is_some_and(|(other, _)| other.changed == set.changed));
+        let first = causes.first()?;
+        let region = first.region;
+        let (set, source) = override_of(first)?;
+
+        let same = causes.iter().filter(|cause| {
+            override_of(cause).is_some_and(|(other, _)| other.changed == set.changed)
+        });
         let subject = match source {
             StateSource::RegionOverride | StateSource::SiteOverride => String::new(),
             StateSource::OwnOverride => {
-                format!(" for endpoint {}", first_and_more(same.map(|it| it.endpoint)))
+                format!(" for endpoint {}", first_and_more(same.map(|cause| cause.endpoint)))
             }
             _ => {
-                format!(" for pool {}", first_and_more(BTreeSet::from_iter(same.map(|it| it.pool))))
+                let pools: BTreeSet<&PoolId> = same.map(|cause| cause.pool).collect();
+                format!(" for pool {}", first_and_more(pools))
             }
         };
         let kind = if set.kind == OverrideKind::Drain { "drained" } else { "forced down" };
@@ -137,15 +149,16 @@ impl SummaryInputs<'_> {
         // The status of an app has only that app's pools, so it does not show whether the whole region is down.
         let is_exception = self.answers.app.is_some() || !is_whole;
         let site = IncidentCause::Site(region.clone());
-        let mut incidents =
-            self.answers.incidents.iter().filter(|it| is_exception && it.covers(&site));
-        if let Some(incident) =
-            incidents.find(|it| it.failures.iter().any(|it| pools.contains(&it.pool)))
-        {
+        let incident = self.answers.incidents.iter().find(|incident| {
+            incident.covers(&site)
+                && incident.failures.iter().any(|failure| pools.contains(&failure.pool))
+        });
+        if is_exception && let Some(incident) = incident {
             return incident.title();
         }
+
         let committed =
-            causes.iter().filter_map(|it| self.answers.state.health.agreed.get(it.endpoint));
+            causes.iter().filter_map(|cause| self.answers.state.health.agreed.get(cause.endpoint));
         // The region has been down since the most recent failure of one of its endpoints.
         let failed_at = committed.filter(|health| !health.up).map(|health| health.since_ms).max();
         let extent = if is_whole { "" } else { " in some pools" };
