@@ -17,10 +17,11 @@ const SPACING: Duration = Duration::from_millis(100);
 /// Sends each hint once, without waiting for a slow member.
 pub(crate) async fn send(probes: Arc<Probes>) {
     loop {
-        let body =
-            Bytes::from(serde_json::to_vec(&probes.hints.found.take().await).unwrap_or_default());
+        let hints = probes.hints.found.take().await;
+        let body = Bytes::from(serde_json::to_vec(&hints).unwrap_or_default());
         for node in responsive_peers(&probes.context) {
-            let (peer, body) = (probes.context.cluster.peer(node), body.clone());
+            let peer = probes.context.cluster.peer(node);
+            let body = body.clone();
             tokio::spawn(async move { peer.post_within(PEER_PATH, body, PEER_TIMEOUT).await });
         }
         sleep(SPACING).await;

@@ -15,30 +15,33 @@ use tokio::time::timeout;
 
 pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Result {
     let measured = probes.measures.all();
-    let labels = |(endpoint, monitor): &(EndpointId, MonitorId)| -> Labels {
-        vec![("endpoint", endpoint.to_string()), ("monitor", monitor.to_string())]
-    };
+
     let times = measured.iter().flat_map(|(target, stats)| {
         let kinds =
             [("ewma", stats.rtt_us_ewma), ("p50", stats.rtt_us_p50), ("p99", stats.rtt_us_p99)];
         kinds.map(|(kind, us)| {
-            let mut labels = labels(target);
+            let mut labels = probe_labels(target);
             labels.push(("of", kind.to_owned()));
             (labels, f64::from(us) / 1e6)
         })
     });
     let help = "Response time of the latest successful probes, average and percentiles";
     out.gauges("probe_response_seconds", help, times)?;
+
     let error_ratio = |stats: &Measured| f64::from(stats.errors_permille) / 1_000.0;
-    let errors = measured.iter().map(|(target, stats)| (labels(target), error_ratio(stats)));
+    let errors = measured.iter().map(|(target, stats)| (probe_labels(target), error_ratio(stats)));
     out.gauges("probe_error_ratio", "Failures among the last 64 probes", errors)?;
-    let flaps = measured.iter().map(|(target, stats)| (labels(target), f64::from(stats.flaps)));
+
+    let flaps =
+        measured.iter().map(|(target, stats)| (probe_labels(target), f64::from(stats.flaps)));
     let help = "How often this node's verdict went down again before it was stable";
     out.gauges("probe_flaps", help, flaps)?;
+
     let warned = measured.iter().filter(|(_, stats)| stats.warning.is_some());
-    let warned = warned.map(|(target, _)| (labels(target), 1.0));
+    let warned = warned.map(|(target, _)| (probe_labels(target), 1.0));
     let help = "1 if a probe passed with a warning, such as a certificate that expires soon";
     out.gauges("probe_warning", help, warned)?;
+
     let ProbeTiming { delay_ms, detection_ms } = probes.measures.timing().current();
     out.gauge(
         "probe_delay_seconds",
@@ -48,6 +51,7 @@ pub(crate) fn write_probes(probes: &Probes, out: &mut Exposition<'_>) -> fmt::Re
     let help =
         "Time that this node needs to detect a silent endpoint, including the delay of its probes";
     out.gauge("probe_detection_seconds", help, detection_ms as f64 / 1e3)?;
+
     write_brakes(&probes.context.cluster.state(), out)
 }
 
@@ -60,6 +64,7 @@ pub(crate) fn write_brakes(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
 
 pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     super::move_metrics::write(state, out)?;
+
     let checks = Checks::from_state(state);
     let checked = state.config.pools.values().filter(|pool| pool.monitor.is_some());
     let regions = checked.flat_map(|pool| {
@@ -75,17 +80,16 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
     let help = "1 while enough endpoints of a pool pass their health checks in a region, by the committed health and \
          regardless of overrides";
     out.gauges("region_up", help, regions)?;
-    let endpoints = state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it));
-    let labels = |pool: &Pool, endpoint: &Endpoint| {
-        let (id, region) = (endpoint.id.to_string(), endpoint.region.to_string());
-        vec![("endpoint", id), ("pool", pool.id.to_string()), ("region", region)]
-    };
-    let endpoints =
-        endpoints.map(|(pool, it)| (labels(pool, it), f64::from(state.health.is_up(&it.id))));
+
+    let endpoints = state.config.endpoints().filter(|(pool, endpoint)| pool.is_monitored(endpoint));
+    let endpoints = endpoints.map(|(pool, endpoint)| {
+        (endpoint_labels(pool, endpoint), f64::from(state.health.is_up(&endpoint.id)))
+    });
     out.gauges("endpoint_up", "Committed health of an endpoint: 1 up, 0 down", endpoints)?;
+
     let degraded = state.config.endpoints().filter_map(|(pool, endpoint)| {
         let cause = DegradedCause::from(state.degraded(pool, endpoint)?.cause);
-        let mut labels = labels(pool, endpoint);
+        let mut labels = endpoint_labels(pool, endpoint);
         labels.push(("cause", cause.to_string()));
         Some((labels, 1.0))
     });
@@ -96,6 +100,18 @@ pub(crate) fn write_health(state: &State, out: &mut Exposition<'_>) -> fmt::Resu
     )
 }
 
+fn probe_labels((endpoint, monitor): &(EndpointId, MonitorId)) -> Labels {
+    vec![("endpoint", endpoint.to_string()), ("monitor", monitor.to_string())]
+}
+
+fn endpoint_labels(pool: &Pool, endpoint: &Endpoint) -> Labels {
+    vec![
+        ("endpoint", endpoint.id.to_string()),
+        ("pool", pool.id.to_string()),
+        ("region", endpoint.region.to_string()),
+    ]
+}
+
 /// Removes the probe metrics of endpoints that this node no longer probes. Runs until the node stops.
 pub(crate) async fn prune_probe_metrics(
     metrics: Metrics,
@@ -104,22 +120,24 @@ pub(crate) async fn prune_probe_metrics(
 ) {
     loop {
         let state = Arc::clone(&states.borrow_and_update());
-        let (config, probing_nodes) = (Arc::clone(&state.config), ProbingNodes::from_state(&state));
+        let config = Arc::clone(&state.config);
+        let probing_nodes = ProbingNodes::from_state(&state);
         let is_assigned =
             |id: &EndpointId, monitor: &Monitor| probing_nodes.probes(node, id, monitor);
         let probed = probed_endpoints(&state, &is_assigned);
         metrics.retain_probes(&probed);
-        let same = |state: &State| {
+
+        let is_unchanged = |state: &State| {
             Arc::ptr_eq(&state.config, &config) && ProbingNodes::from_state(state) == probing_nodes
         };
         // A probe that was in flight can recreate the metrics of its endpoint, so prune again after the probe timeout.
         let grace_period = Duration::from_millis(2 * TIMEOUT_MS_MAX);
         let has_changed =
-            timeout(grace_period, states.wait_for(|state| !same(state))).await.is_ok();
+            timeout(grace_period, states.wait_for(|state| !is_unchanged(state))).await.is_ok();
         if !has_changed {
             metrics.retain_probes(&probed);
         }
-        if states.wait_for(|state| !same(state)).await.is_err() {
+        if states.wait_for(|state| !is_unchanged(state)).await.is_err() {
             return;
         }
     }

@@ -11,18 +11,14 @@ use std::fmt;
 pub(crate) fn shed_shares(
     state: &State,
 ) -> impl Iterator<Item = (&PoolId, &RegionId, &'static str, u16)> {
-    let loaded = state.load_shedding.keys().flat_map(move |region| {
-        state
-            .config
-            .pools
-            .values()
-            .filter(move |it| it.reaches(region))
-            .map(move |it| (&it.id, region))
-    });
-    let all = BTreeSet::from_iter(
-        state.error_shares.keys().map(|(pool, region)| (pool, region)).chain(loaded),
-    );
-    all.into_iter().flat_map(move |(pool, region)| {
+    let mut shedding: BTreeSet<(&PoolId, &RegionId)> =
+        state.error_shares.keys().map(|(pool, region)| (pool, region)).collect();
+    for region in state.load_shedding.keys() {
+        let pools = state.config.pools.values().filter(|pool| pool.reaches(region));
+        shedding.extend(pools.map(|pool| (&pool.id, region)));
+    }
+
+    shedding.into_iter().flat_map(move |(pool, region)| {
         state.reductions(pool, region).filter_map(move |(cause, kept)| match cause {
             Cause::Errors(_) => Some((pool, region, "errors", kept)),
             Cause::Capacity => Some((pool, region, "load", kept)),
@@ -32,7 +28,9 @@ pub(crate) fn shed_shares(
 }
 
 fn labels(pool: &PoolId, region: &RegionId, more: Option<(&'static str, String)>) -> Labels {
-    [("pool", pool.to_string()), ("region", region.to_string())].into_iter().chain(more).collect()
+    let mut labels = vec![("pool", pool.to_string()), ("region", region.to_string())];
+    labels.extend(more);
+    labels
 }
 
 pub(super) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
@@ -41,22 +39,21 @@ pub(super) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     });
     let help = "Fraction of its traffic that a region keeps in a pool while it sheds traffic; other regions have no series";
     out.gauges("pool_kept_ratio", help, shares)?;
-    let paths = state.config.endpoints().flat_map(|(pool, endpoint)| {
-        state.avoided_paths(&endpoint.id).map(move |(from, _)| (&pool.id, &endpoint.region, from))
+
+    let mut avoided = BTreeSet::new();
+    for (pool, endpoint) in state.config.endpoints() {
+        for (continent, _) in state.avoided_paths(&endpoint.id) {
+            avoided.insert((&pool.id, &endpoint.region, continent));
+        }
+    }
+    let paths = avoided.into_iter().map(|(pool, region, continent)| {
+        (labels(pool, region, Some(("continent", continent.name().to_owned()))), 1.0)
     });
-    let paths = BTreeSet::from_iter(paths).into_iter().map(|(pool, region, from)| {
-        (labels(pool, region, Some(("continent", from.name().to_owned()))), 1.0)
-    });
-    out.gauges(
-        "path_broken",
-        "1 while the clients of a continent avoid a region that they cannot reach",
-        paths,
-    )?;
-    let undone = state.undone_moves.iter().filter(|(_, it)| !it.is_over);
-    let undone = undone.map(|(pool, it)| (labels(pool, &it.from, None), 1.0));
-    out.gauges(
-        "move_undone",
-        "1 while a slow region keeps its clients, because moving them spread the problem",
-        undone,
-    )
+    let help = "1 while the clients of a continent avoid a region that they cannot reach";
+    out.gauges("path_broken", help, paths)?;
+
+    let lasting = state.undone_moves.iter().filter(|(_, undone)| !undone.is_over);
+    let undone = lasting.map(|(pool, undone)| (labels(pool, &undone.from, None), 1.0));
+    let help = "1 while a slow region keeps its clients, because moving them spread the problem";
+    out.gauges("move_undone", help, undone)
 }

@@ -6,7 +6,7 @@ use gslb_model::EndpointId;
 use gslb_state::command::AcceptBrake;
 use gslb_state::health::CheckOutcome;
 use gslb_state::served::{Connectivity, Contact, Facts, OwnResults, Survivor};
-use gslb_state::{Command, State, Subject, UndoMoves};
+use gslb_state::{Command, Hosts, State, Subject, UndoMoves, Vote};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,8 +38,10 @@ pub struct OwnProbes {
     unreported: Unreported,
     /// The endpoints with an uncommitted vote that would change their health, each with the time at which it is overdue.
     uncommitted: BTreeMap<EndpointId, Instant>,
-    /// The term of the leader, and the time since which this node knows it.
-    leader: (Option<u64>, Instant),
+    /// The term of the leader, or `None` without a leader.
+    leader_term: Option<u64>,
+    /// The time at which `leader_term` last changed.
+    leader_since: Instant,
     corrections: JoinSet<()>,
     move_watch: MoveWatch,
     /// The moves that the next update undoes or forgets.
@@ -54,21 +56,20 @@ impl OwnProbes {
         lost: watch::Receiver<bool>,
         network: Network,
     ) -> Self {
-        let (node, lookups, leader) =
-            (cluster.status().node_id, OwnLookups::new(hosts), (None, Instant::now()));
-        let (unreported, (uncommitted, corrections)) =
-            (Unreported::new(node, &board), Default::default());
+        let node = cluster.status().node_id;
+        let unreported = Unreported::new(node, &board);
         Self {
             node,
             cluster,
             board,
-            lookups,
+            lookups: OwnLookups::new(hosts),
             network,
             lost,
             unreported,
-            uncommitted,
-            leader,
-            corrections,
+            uncommitted: BTreeMap::new(),
+            leader_term: None,
+            leader_since: Instant::now(),
+            corrections: JoinSet::new(),
             move_watch: MoveWatch::default(),
             moves: None,
         }
@@ -76,31 +77,38 @@ impl OwnProbes {
 
     /// Keeps the node's local changes up to date, until the node stops. Sends their latest state to `previews`.
     pub async fn run(mut self, when_stale: WhenStale, previews: watch::Sender<Survivor>) {
-        let (cluster, only_removes) = (self.cluster.clone(), when_stale == WhenStale::Subtract);
+        let cluster = self.cluster.clone();
         if matches!(when_stale, WhenStale::Serve | WhenStale::Servfail) {
-            return cluster.set_local_changes(Arc::default(), true);
+            cluster.set_local_changes(Arc::default(), true);
+            return;
         }
+        let only_removes = when_stale == WhenStale::Subtract;
         let mut survivor = Survivor::new(cluster.initial_local_changes().await);
         cluster.set_local_changes(Arc::clone(&survivor.changes), true);
-        let (mut verdicts, mut states, mut held) =
-            (self.board.watch(), cluster.watch(), cluster.watch_emergencies());
+
+        let mut verdicts = self.board.watch();
+        let mut states = cluster.watch();
+        let mut emergencies = cluster.watch_emergencies();
         loop {
             verdicts.mark_unchanged();
             states.mark_unchanged();
             // Keep only the traffic state, or a waiting node would keep a replaced configuration in memory.
             let seen = State::default().with_traffic(cluster.emergency_view().state.traffic());
-            let (began, poll_at) = (Instant::now(), self.update(&mut survivor, only_removes).await);
+            let began = Instant::now();
+            let poll_at = self.update(&mut survivor, only_removes).await;
             previews.send_replace(survivor.clone());
-            let next =
-                self.uncommitted.values().copied().filter(|at| *at > began).chain(poll_at).min();
-            let overlay =
-                held.wait_for(|it| !it.view(&cluster.state()).state.has_same_traffic(&seen));
+
+            // Wait until an input changes, a vote becomes overdue, or the next poll is due.
+            let due_times = self.uncommitted.values().copied().filter(|due| *due > began);
+            let wake_at = due_times.chain(poll_at).min();
+            let emergency_change = emergencies
+                .wait_for(|held| !held.view(&cluster.state()).state.has_same_traffic(&seen));
             let is_open = tokio::select! {
                 changed = verdicts.changed() => changed.is_ok(),
                 changed = states.changed() => changed.is_ok(),
                 changed = self.lost.changed() => changed.is_ok(),
-                is_open = async { overlay.await.is_ok() }, if poll_at.is_some() => is_open,
-                () = sleep_until(next.unwrap_or(began)), if next.is_some() => true,
+                is_open = async { emergency_change.await.is_ok() }, if poll_at.is_some() => is_open,
+                () = sleep_until(wake_at.unwrap_or(began)), if wake_at.is_some() => true,
             };
             if !is_open {
                 return;
@@ -111,57 +119,76 @@ impl OwnProbes {
     /// Updates the local changes. Returns the time of the next update, or `None` if the committed health applies.
     async fn update(&mut self, survivor: &mut Survivor, only_removes: bool) -> Option<Instant> {
         let is_lost = self.contact_if_alone(survivor, only_removes)?.is_lost;
+
         let served = self.cluster.served_state();
-        let mut results =
-            if self.board.is_outdated(&served) { [].into() } else { self.board.results(&served) };
-        let connectivity = match only_removes {
-            true => Connectivity::Working,
-            false => self.network.check(&served, &results).await,
+        let mut results = if self.board.is_outdated(&served) {
+            OwnResults::new()
+        } else {
+            self.board.results(&served)
+        };
+        let connectivity = if only_removes {
+            Connectivity::Working
+        } else {
+            self.network.check(&served, &results).await
         };
         self.drop_outvoted(&mut results, survivor).await;
+
         // The votes may have been committed during these checks.
-        let (contact, began) = (self.contact_if_alone(survivor, only_removes)?, Instant::now());
-        let (view, now_ms, hears_leader) =
-            (self.cluster.emergency_view(), self.cluster.time_ms(), contact.hears_leader);
-        let hosts = if is_lost { self.lookups.changed(self.node, &view.served) } else { [].into() };
-        let (node, moves) = (self.node, self.moves.take().unwrap_or_default());
-        let facts =
-            Facts { node, now_ms, results, hosts, connectivity, contact, moves, only_removes };
-        let step = survivor
-            .advance(&view.state, facts)
-            .map(|at_ms| Duration::from_millis(at_ms.saturating_sub(now_ms)));
+        let contact = self.contact_if_alone(survivor, only_removes)?;
+        let began = Instant::now();
+        let view = self.cluster.emergency_view();
+        let now_ms = self.cluster.time_ms();
+        let hears_leader = contact.hears_leader;
+        let hosts =
+            if is_lost { self.lookups.changed(self.node, &view.served) } else { Hosts::default() };
+        let facts = Facts {
+            node: self.node,
+            now_ms,
+            results,
+            hosts,
+            connectivity,
+            contact,
+            moves: self.moves.take().unwrap_or_default(),
+            only_removes,
+        };
+        let next_step_ms = survivor.advance(&view.state, facts);
         self.cluster.set_local_changes(Arc::clone(&survivor.changes), hears_leader);
+
         if hears_leader {
             self.propose_corrections(survivor, &view.state);
         } else if !only_removes {
             self.moves = self.move_watch.decide(&self.cluster.served_state(), now_ms);
         }
         sleep(began.elapsed().min(PAUSE_MAX)).await;
+
         let is_settled = (is_lost || hears_leader) && self.moves.is_none();
-        let interval = if is_settled { POLL_INTERVAL } else { ELECTION_POLL_INTERVAL };
-        Some(began + step.map_or(interval, |it| it.min(interval)))
+        let mut wait = if is_settled { POLL_INTERVAL } else { ELECTION_POLL_INTERVAL };
+        if let Some(at_ms) = next_step_ms {
+            wait = wait.min(Duration::from_millis(at_ms.saturating_sub(now_ms)));
+        }
+        Some(began + wait)
     }
 
     /// Drops the failures that the cluster had outvoted, as long as a node that outvoted them still serves the endpoint.
     async fn drop_outvoted(&self, results: &mut OwnResults, survivor: &Survivor) {
         let state = self.cluster.state();
-        let vote = |subject: &Subject, node| state.vote_on(subject, node).filter(|it| !it.is_old);
-        let failed = results.iter().filter(|(_, it)| it.failure().is_some()).map(|(it, _)| it);
-        let mut outvoted = Vec::from_iter(failed.cloned());
-        outvoted.retain(|it| {
-            vote(it, self.node).is_some_and(|own| !own.up)
-                && !state.is_committed_down(it)
-                && !state.held.contains_key(&it.endpoint)
-        });
+        let mut outvoted = Vec::new();
+        for (subject, result) in results.iter() {
+            if result.failure().is_some() && is_outvoted(&state, subject, self.node) {
+                outvoted.push(subject.clone());
+            }
+        }
         if outvoted.is_empty() {
             return;
         }
-        let others = self.cluster.local_changes_of_others().await;
-        let others = Vec::from_iter(others.iter().map(|(id, it)| (*id, it.verdicts(&state))));
+
+        let changes = self.cluster.local_changes_of_others().await;
+        let others: Vec<_> =
+            changes.iter().map(|(node, changes)| (*node, changes.verdicts(&state))).collect();
         for subject in outvoted {
             let serving =
                 others.iter().filter(|(_, verdicts)| verdicts.get(&subject) != Some(&false));
-            let mut votes = serving.filter_map(|(id, _)| vote(&subject, *id));
+            let mut votes = serving.filter_map(|(node, _)| current_vote(&state, &subject, *node));
             let Some(other) = votes.find(|vote| vote.up && !vote.abstains()) else { continue };
 
             // The node's own removal ends with the other node's result, which alone can say whether the endpoint leads.
@@ -179,58 +206,76 @@ impl OwnProbes {
 
     /// Returns the node's contact with the cluster. Ends the local changes and returns `None` if the node needs none.
     fn contact_if_alone(&mut self, survivor: &mut Survivor, only_removes: bool) -> Option<Contact> {
-        let (status, is_lost, hears_leader) =
-            (self.cluster.status(), *self.lost.borrow_and_update(), self.cluster.hears_leader());
-        let term = status.leader.filter(|_| !is_lost).map(|_| status.term);
-        if self.leader.0 != term {
-            self.leader = (term, Instant::now());
+        let status = self.cluster.status();
+        let is_lost = *self.lost.borrow_and_update();
+        let hears_leader = self.cluster.hears_leader();
+        let term = if status.leader.is_some() && !is_lost { Some(status.term) } else { None };
+        if self.leader_term != term {
+            self.leader_term = term;
+            self.leader_since = Instant::now();
         }
+
         let had_changes = !survivor.changes.is_empty();
+        let overdue =
+            if only_removes { BTreeSet::new() } else { self.overdue(had_changes || !hears_leader) };
+        let voters = status.members.iter().filter(|member| member.voter);
         let contact = Contact {
             is_lost,
-            overdue: if only_removes {
-                BTreeSet::new()
-            } else {
-                self.overdue(had_changes || !hears_leader)
-            },
-            settled_term: term.filter(|_| self.leader.1.elapsed() >= REPORT_TIME),
+            overdue,
+            settled_term: if self.leader_since.elapsed() >= REPORT_TIME { term } else { None },
             hears_leader,
-            voters: status.members.iter().filter(|it| it.voter).map(|it| it.id).collect(),
+            voters: voters.map(|member| member.id).collect(),
             unresolved: if had_changes { self.lookups.unresolved() } else { BTreeSet::new() },
         };
+
         let is_done = survivor.hand_over(
             &self.cluster.emergency_view().state,
             &contact,
             self.cluster.time_ms(),
         );
-        if is_done {
-            (self.move_watch, self.moves) = Default::default();
+        if !is_done {
+            return Some(contact);
         }
-        if is_done && had_changes {
+        self.move_watch = MoveWatch::default();
+        self.moves = None;
+        if had_changes {
             self.cluster.set_local_changes(Arc::default(), true);
         }
-        (!is_done).then_some(contact)
+        None
     }
 
     /// Returns the endpoints whose failure was not committed in time, and with `includes_all` also other changes.
     fn overdue(&mut self, includes_all: bool) -> BTreeSet<EndpointId> {
-        let (state, now) = (self.cluster.state(), Instant::now());
+        let state = self.cluster.state();
+        let now = Instant::now();
         // A report travels to the leader, is replicated to the other nodes, and returns to this node.
-        let due = now + self.cluster.timers().longest_round_trip() * 4 + Duration::from_millis(50);
-        let (known, mut overdue) = (std::mem::take(&mut self.uncommitted), BTreeSet::new());
+        let new_due =
+            now + self.cluster.timers().longest_round_trip() * 4 + Duration::from_millis(50);
+
+        let known = std::mem::take(&mut self.uncommitted);
+        let mut overdue = BTreeSet::new();
         for (subject, own) in self.unreported.read(&state, known.keys().cloned().collect()) {
-            let (id, vote) = (&subject.endpoint, state.vote_on(&subject, self.node));
+            let id = &subject.endpoint;
             // No vote can be committed on an address that only this node has found.
-            let is_shared =
-                subject.address.is_none_or(|it| state.health_of_address(id, it).is_some());
-            if is_shared
-                && (own.up == state.is_committed_down(&subject) || own.degraded.is_some())
-                && vote.is_none_or(|it| (it.up, it.degraded) != (own.up, own.degraded))
-            {
-                let due = known.get(id).copied().unwrap_or(due);
-                overdue.extend((due <= now && (includes_all || !own.up)).then(|| id.clone()));
-                self.uncommitted.insert(subject.endpoint, due);
+            let is_shared = subject
+                .address
+                .is_none_or(|address| state.health_of_address(id, address).is_some());
+            if !is_shared {
+                continue;
             }
+            let contradicts_health = own.up == state.is_committed_down(&subject);
+            let is_committed = state
+                .vote_on(&subject, self.node)
+                .is_some_and(|vote| vote.up == own.up && vote.degraded == own.degraded);
+            if is_committed || (!contradicts_health && own.degraded.is_none()) {
+                continue;
+            }
+
+            let due = known.get(id).copied().unwrap_or(new_due);
+            if due <= now && (includes_all || !own.up) {
+                overdue.insert(id.clone());
+            }
+            self.uncommitted.insert(subject.endpoint, due);
         }
         overdue
     }
@@ -260,9 +305,23 @@ impl OwnProbes {
     }
 }
 
+/// Returns the committed vote of a node, unless the node has been silent since.
+fn current_vote<'s>(state: &'s State, subject: &Subject, node: u64) -> Option<&'s Vote> {
+    state.vote_on(subject, node).filter(|vote| !vote.is_old)
+}
+
+/// Returns whether the cluster knows a node's down vote, and has decided against it.
+fn is_outvoted(state: &State, subject: &Subject, node: u64) -> bool {
+    current_vote(state, subject, node).is_some_and(|vote| !vote.up)
+        && !state.is_committed_down(subject)
+        && !state.held.contains_key(&subject.endpoint)
+}
+
 /// On an observer, serves the local changes of the upstream node.
 pub(crate) async fn relay_upstream_changes(cluster: Cluster) {
-    let (Some(mut upstream), mut states) = (cluster.fed_probes(), cluster.watch()) else { return };
+    let Some(mut upstream) = cluster.fed_probes() else { return };
+    let mut states = cluster.watch();
+
     // The stored changes apply until then.
     cluster.wait_until_fed().await;
     upstream.mark_changed();
@@ -277,10 +336,15 @@ pub(crate) async fn relay_upstream_changes(cluster: Cluster) {
 
 /// Publishes each served state, so that the probes follow the node's own lookups and the end of a pause.
 pub(crate) async fn publish_served(cluster: Cluster, output: watch::Sender<Arc<State>>) {
-    let (mut states, mut held) = (cluster.watch(), cluster.watch_emergencies());
+    let mut states = cluster.watch();
+    let mut emergencies = cluster.watch_emergencies();
     loop {
         output.send_replace(cluster.served_state().into());
-        if tokio::select! { it = states.changed() => it, it = held.changed() => it }.is_err() {
+        let changed = tokio::select! {
+            changed = states.changed() => changed,
+            changed = emergencies.changed() => changed,
+        };
+        if changed.is_err() {
             return;
         }
     }

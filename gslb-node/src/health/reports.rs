@@ -18,11 +18,14 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 pub fn sink(cluster: &Cluster, metrics: &Metrics) -> Sink {
     let node = cluster.status().node_id;
     let client = Origin::new(format!("node {node}")).client;
-    let (cluster, metrics) = (cluster.clone(), metrics.clone());
+    let cluster = cluster.clone();
+    let metrics = metrics.clone();
+
     Arc::new(move |seq: u64, command: Command| {
-        let (cluster, metrics) = (cluster.clone(), metrics.clone());
-        let (actor, caller) = (format!("node {node}"), Caller::default());
-        let origin = Origin { client, seq, actor, caller };
+        let cluster = cluster.clone();
+        let metrics = metrics.clone();
+        let origin =
+            Origin { client, seq, actor: format!("node {node}"), caller: Caller::default() };
         Box::pin(async move {
             let reason = match cluster.propose_within(command, origin, REQUEST_TIMEOUT).await {
                 Ok(Reply::Done { revision, .. }) => return Ok(revision),

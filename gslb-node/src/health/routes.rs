@@ -8,7 +8,7 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use futures::future::join_all;
 use gslb_api::{FrozenPool, ProbeLine, PulseReply, ReadParams, TurnLine, TurnsReply};
-use gslb_model::{EndpointId, PoolId};
+use gslb_model::EndpointId;
 use gslb_state::access::Action;
 use gslb_state::{HealthTransition, State};
 use std::sync::Arc;
@@ -51,6 +51,7 @@ pub(crate) async fn heartbeat(
     let (pool, declared) = state.config.endpoint(&id).ok_or_else(unknown)?;
     let region = declared.physical_region();
     operator.principal.permit(&state, Action::PushHealth(Some((&pool.id, region))))?;
+
     let own = probes.pushed.beat(&id).then_some(probes.context.node_id());
     let peers = responsive_peers(&probes.context);
     let forwarded = join_all(peers.map(|node| forward_heartbeat(&probes.context, node, &id))).await;
@@ -69,7 +70,8 @@ pub(super) fn responsive_peers(context: &Context) -> impl Iterator<Item = u64> {
 
 /// Forwards an endpoint's heartbeat to another node. Returns the ID of that node if it recorded the heartbeat.
 async fn forward_heartbeat(context: &Context, node: u64, endpoint: &EndpointId) -> Option<u64> {
-    let (peer, path) = (context.cluster.peer(node), format!("/v1/pulses/{endpoint}"));
+    let peer = context.cluster.peer(node);
+    let path = format!("/v1/pulses/{endpoint}");
     let response = timeout(PEER_TIMEOUT, peer.post(&path, "")).await;
     matches!(response, Ok(Ok((200, _)))).then_some(node)
 }
@@ -89,15 +91,19 @@ pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
 pub(crate) async fn covering_measurements(probes: &Probes) -> Vec<ProbeLine> {
     let state = probes.context.cluster.state();
     let is_divided = state.config.monitors.values().any(|monitor| monitor.limits_probers());
-    let own = (!is_divided && state.disputed.is_empty()).then(|| probes.lines());
-    match own.filter(|all| {
-        all.iter()
-            .flat_map(|it| it.addresses.values().chain([it]))
-            .all(|it| it.inconclusive_ms.is_none())
-    }) {
-        Some(own) => own,
-        None => all_measurements(probes).await,
+    if !is_divided && state.disputed.is_empty() {
+        let own = probes.lines();
+        if own.iter().all(is_conclusive) {
+            return own;
+        }
     }
+    all_measurements(probes).await
+}
+
+/// Returns whether a probe has a result for its endpoint, and for each of its addresses.
+fn is_conclusive(probe: &ProbeLine) -> bool {
+    probe.inconclusive_ms.is_none()
+        && probe.addresses.values().all(|address| address.inconclusive_ms.is_none())
 }
 
 async fn fetch_measurements(context: &Context, node: u64) -> Vec<ProbeLine> {
@@ -109,13 +115,13 @@ async fn fetch_measurements(context: &Context, node: u64) -> Vec<ProbeLine> {
 }
 
 pub(crate) fn frozen(state: &State) -> Vec<FrozenPool> {
-    let frozen = state.brakes.pools.keys().filter_map(|id| Some((id, state.brakes.since(id)?)));
-    let line = |(id, since_ms): (&PoolId, u64)| FrozenPool {
-        pool: id.to_string(),
-        since_ms,
-        held: state.held_by_brake(id).iter().map(ToString::to_string).collect(),
-    };
-    frozen.map(line).collect()
+    let mut frozen = Vec::new();
+    for pool in state.brakes.pools.keys() {
+        let Some(since_ms) = state.brakes.since(pool) else { continue };
+        let held = state.held_by_brake(pool).iter().map(ToString::to_string).collect();
+        frozen.push(FrozenPool { pool: pool.to_string(), since_ms, held });
+    }
+    frozen
 }
 
 pub(crate) async fn peer_heartbeat(

@@ -12,12 +12,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) async fn watch(context: &Context) {
     let mut watch = MoveWatch::default();
     loop {
-        let (state, now_ms) = (context.cluster.state(), context.cluster.time_ms());
+        let state = context.cluster.state();
+        let now_ms = context.cluster.time_ms();
+        // The blocking task owns the watch, and returns it with its decision.
         let decided = spawn_blocking(move || (watch.decide(&state, now_ms), watch)).await;
-        let moves;
-        (moves, watch) = decided.unwrap_or_default();
+        let (moves, returned_watch) = decided.unwrap_or_default();
+        watch = returned_watch;
+
         if let Some(moves) = moves {
-            let (count, first) = (moves.pools.len(), moves.pools.first_key_value());
+            let count = moves.pools.len();
+            let first = moves.pools.first_key_value();
             tracing::warn!(count, ?first, "the pools that tolerate slow endpoints change");
             context.propose_automatic(Command::UndoMoves(moves)).await;
         }

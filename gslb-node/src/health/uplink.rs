@@ -21,34 +21,43 @@ pub async fn watch_uplink(
 ) {
     let node = cluster.status().node_id;
     // A node that restarts during an outage has never reached its references, but the outage continues.
-    let mut is_up =
-        cluster.state().uplinks.get(&node).copied().filter(|up| !up && references.is_some());
-    let mut contrary = 0;
+    let was_down = cluster.state().uplinks.get(&node) == Some(&false);
+    let mut is_up = if was_down && references.is_some() { Some(false) } else { None };
+    let mut contrary_results = 0;
+
     loop {
         let pause = sleep(INTERVAL);
         if let Some(check) = &references {
             let result = check().await.or(is_up);
-            contrary = if result == is_up { 0 } else { contrary + 1 };
-            if contrary >= THRESHOLD || is_up.is_none() {
-                (is_up, contrary) = (result, 0);
+            contrary_results = if result == is_up { 0 } else { contrary_results + 1 };
+            if contrary_results >= THRESHOLD || is_up.is_none() {
+                is_up = result;
+                contrary_results = 0;
             }
-            output.send_replace(Some(
-                is_up.map_or(Uplink::Unknown, |up| if up { Uplink::Up } else { Uplink::Down }),
-            ));
+            let uplink = match is_up {
+                Some(true) => Uplink::Up,
+                Some(false) => Uplink::Down,
+                None => Uplink::Unknown,
+            };
+            output.send_replace(Some(uplink));
         }
+
         if is_up == Some(false) {
             cluster.note_uplink_down();
         }
-        let state = cluster.state();
-        if state.has(Feature::Uplinks)
-            && state.nodes.contains_key(&node)
-            && state.uplinks.get(&node).copied() != is_up
-        {
-            let report = Command::ReportUplink(ReportUplink { node, is_up });
-            // The next round repeats a report that fails.
-            let _ =
-                cluster.propose_within(report, Origin::new(format!("node {node}")), INTERVAL).await;
-        }
+        report(&cluster, node, is_up).await;
         pause.await;
+    }
+}
+
+/// Proposes a node's verdict if the replicated state has another one. The next round repeats a report that fails.
+async fn report(cluster: &Cluster, node: u64, is_up: Option<bool>) {
+    let state = cluster.state();
+    if state.has(Feature::Uplinks)
+        && state.nodes.contains_key(&node)
+        && state.uplinks.get(&node).copied() != is_up
+    {
+        let report = Command::ReportUplink(ReportUplink { node, is_up });
+        let _ = cluster.propose_within(report, Origin::new(format!("node {node}")), INTERVAL).await;
     }
 }
