@@ -3,13 +3,14 @@
 use crate::context::finding::Finding;
 use crate::context::text::{awaits_failback, format_list, without_dot};
 use gslb_api::shell::quoted;
-use gslb_api::{ActiveLine, SwitchWord};
+use gslb_api::{ActiveLine, FindingSeverity, SwitchWord, WarningCode};
 use gslb_data_path::outlook::{Diversion, diverted};
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::text::abbreviated_list;
-use gslb_model::{PoolId, SteeredName};
+use gslb_model::{PoolId, RegionId, SteeredName};
 use gslb_state::{ActiveSite, Command, Outage, Resume, ServedState, State, SwitchCause};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::sync::Arc;
 
 /// Maximum number of pools for which a reply notes that their single site has no replacement.
@@ -30,7 +31,7 @@ pub(crate) fn active_line(state: &State, name: &SteeredName) -> Option<ActiveLin
     });
     Some(ActiveLine {
         regions: regions.iter().map(ToString::to_string).collect(),
-        since_ms: site.map(|it| it.since_ms),
+        since_ms: site.map(|site| site.since_ms),
         cause,
         single_site: name.single_site,
     })
@@ -42,9 +43,7 @@ pub(crate) fn active_remark(state: &State, pool: &PoolId) -> String {
         .active_sites
         .get(pool)
         .filter(|site| !site.regions.iter().any(|id| state.awaits_failback(pool, id)));
-    site.map_or_else(String::new, |site| {
-        format!(" (active: {})", abbreviated_list(&site.regions, usize::MAX))
-    })
+    site.map_or_else(String::new, |site| format!(" (active: {})", list_all(&site.regions)))
 }
 
 /// Warns about active sites that have failed, but were not replaced.
@@ -66,17 +65,34 @@ fn failed_site_warning(
     let region = site.regions.iter().find(|region| {
         state.site(pool, region).has_failed() && !state.awaits_failback(id, region)
     })?;
-    if let Some(arguments) = switchover_from_unseen_site(state, id) {
-        let text = format!(
-            "the active site {region} of pool {id} has been silent since the nodes started. It may still serve \
-             clients behind a broken link, so its names stay. If {region} has really failed:"
-        );
-        let finding = Finding::with_change(text, arguments);
-        return Some(Finding::about(id, Some(region), finding).critical_if(true));
-    }
+    let finding = match switchover_from_unseen_site(state, id) {
+        Some(arguments) => unseen_site_warning(id, region, &arguments),
+        None => unreplaced_site_warning(state, id, region, site, now_ms)?,
+    };
+    Some(finding.pool(id).region(region))
+}
 
-    let consequence = match site.outage {
-        None | Some(Outage::Total) if state.is_single_site(id) => String::from(
+fn unseen_site_warning(pool: &PoolId, region: &RegionId, switchover: &str) -> Finding {
+    let problem = format!(
+        "the active site {region} of pool {pool} has been silent since the nodes started. It may still serve \
+         clients behind a broken link, so its names stay"
+    );
+    Finding::warning(WarningCode::RegionLeft, "unseen_site", problem)
+        .critical_if(true)
+        .change(format!("If {region} has really failed"), format!("gslbctl {switchover}"))
+}
+
+/// Explains why a pool has not left its failed site. Returns `None` if all sites of an ordinary pool have failed.
+fn unreplaced_site_warning(
+    state: &State,
+    pool: &PoolId,
+    region: &RegionId,
+    site: &ActiveSite,
+    now_ms: u64,
+) -> Option<Finding> {
+    let is_single_site = state.is_single_site(pool);
+    let obstacle = match site.outage {
+        None | Some(Outage::Total) if is_single_site => String::from(
             "its names have single_site, and every other site fails its probes, is drained or is not yet readmitted",
         ),
         Some(Outage::Total) => return None,
@@ -84,46 +100,57 @@ fn failed_site_warning(
         Some(Outage::Contested { .. }) => {
             "the switch waits for the nodes that reach the standby".to_owned()
         }
-        Some(Outage::Recovering { until_ms }) => format!(
-            "all regions had failed, so it has {} s to recover; to switch now, force an endpoint of the standby up",
-            until_ms.saturating_sub(now_ms).div_ceil(1_000)
-        ),
+        Some(Outage::Recovering { until_ms }) => {
+            let seconds = until_ms.saturating_sub(now_ms).div_ceil(1_000);
+            format!("all regions had failed, so it has {seconds} s to recover")
+        }
         None => String::from(
             "no other region works in every pool of its names, so clients may use different sites",
         ),
     };
-    let text = format!("the active site {region} has failed in pool {id}: {consequence}");
-    Some(Finding::about(id, Some(region), text).critical_if(state.is_single_site(id)))
+
+    let problem = format!("the active site {region} has failed in pool {pool}: {obstacle}");
+    let warning = Finding::warning(WarningCode::RegionLeft, "failed_site", problem)
+        .critical_if(is_single_site);
+    if matches!(site.outage, Some(Outage::Recovering { .. })) {
+        return Some(warning.advice("To switch now, force an endpoint of the standby up"));
+    }
+    Some(warning)
 }
 
 /// Returns the arguments of the command that switches a pool away from a site which no node has reached yet.
 pub(crate) fn switchover_from_unseen_site(state: &State, pool: &PoolId) -> Option<String> {
-    let next = state.is_active_site_unseen(pool).then(|| state.next_site(pool))??;
-    let name = state
-        .config
-        .names
-        .values()
-        .find(|it| it.single_site && it.pool_ids().any(|id| id == pool))?;
+    if !state.is_active_site_unseen(pool) {
+        return None;
+    }
+    let next = state.next_site(pool)?;
+    let mut names = state.config.names.values();
+    let name = names.find(|name| name.single_site && name.pool_ids().any(|id| id == pool))?;
     Some(format!("switchover {} {next} --reason \"...\"", quoted(&without_dot(&name.name))))
 }
 
-/// Describes the names that are split between sites, or use a site that awaits failback.
-pub(crate) fn diversions(state: &ServedState) -> Vec<String> {
-    let describe = |(diversion, names): (_, BTreeSet<_>)| {
-        let effect = match diversion {
-            Diversion::Split(regions) => format!(
-                "are split between {}",
-                format_list(&Vec::from_iter(regions), "and", "regions")
-            ),
-            Diversion::ToWaiting(region) => format!("get {region}, which awaits failback"),
+/// Returns notes on the names that are split between sites, or use a site that awaits failback.
+pub(super) fn diversions(state: &ServedState) -> Vec<Finding> {
+    let mut notes = Vec::new();
+    for (diversion, names) in diverted(state) {
+        let names: Vec<String> = names.into_iter().map(without_dot).collect();
+        let clients =
+            format!("despite manual failback, clients of {}", format_list(&names, "and", "names"));
+        let note = match diversion {
+            Diversion::Split(regions) => {
+                let regions = Vec::from_iter(regions);
+                let listed = format_list(&regions, "and", "regions");
+                let problem = format!("{clients} are split between {listed}");
+                Finding::note(WarningCode::Diverted, "split", problem).object(list_all(&regions))
+            }
+            Diversion::ToWaiting(region) => {
+                let problem = format!("{clients} get {region}, which awaits failback");
+                Finding::note(WarningCode::Diverted, "awaits_failback", problem).object(region)
+            }
         };
-        let names =
-            format_list(&Vec::from_iter(names.into_iter().map(without_dot)), "and", "names");
-        format!(
-            "despite manual failback, clients of {names} {effect}; for a database, set single_site = true"
-        )
-    };
-    diverted(state).into_iter().map(describe).collect()
+        notes.push(note.advice("For a database, set single_site = true"));
+    }
+    notes
 }
 
 /// Describes the diversions after a command, including those in the later steps of a drill that it starts.
@@ -132,79 +159,114 @@ pub(crate) fn diversion_notes(
     after: &ServedState,
     command: &Command,
 ) -> Vec<String> {
-    let (mut state, mut notes) = (after.clone(), BTreeSet::new());
-    for drill in
-        after.drills.running.values().filter(|it| !before.drills.running.contains_key(&it.id))
-    {
-        let ramp = drill.ahead.iter().map(|it| it.keep).find(|it| (1..WHOLE).contains(it));
-        for keep in ramp.into_iter().chain([0]) {
-            state.edit(|state| {
+    let mut notes = BTreeSet::new();
+    let mut later = after.clone();
+    for drill in after.drills.running.values() {
+        if before.drills.running.contains_key(&drill.id) {
+            continue;
+        }
+
+        // One partial step stands for the whole ramp. In the end, the region keeps nothing.
+        let partial =
+            drill.ahead.iter().map(|step| step.keep).find(|keep| (1..WHOLE).contains(keep));
+        for keep in partial.into_iter().chain([0]) {
+            later.edit(|state| {
                 if let Some(running) = Arc::make_mut(&mut state.drills).running.get_mut(&drill.id) {
                     running.keep = keep;
                 }
             });
-            notes.extend(diversions(&state));
+            notes.extend(diversions(&later).iter().map(Finding::text));
         }
     }
+
     if command.moves_traffic() {
-        notes.extend(diversions(after));
+        notes.extend(diversions(after).iter().map(Finding::text));
     }
     Vec::from_iter(notes)
 }
 
 /// Lists every name that a command switches, and the pools with `single_site` that a failback skips.
 pub(crate) fn failback_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
-    let is_switch = matches!(command, Command::Resume(_) | Command::Switchover(_));
-    let may_switch = is_switch || before.active_sites != after.active_sites;
-    let mut switches = BTreeMap::<_, Vec<_>>::new();
-    for name in before
-        .config
-        .names
-        .values()
-        .take_while(|_| may_switch)
-        .filter(|it| is_switch || it.single_site)
-    {
-        if let Some(sites) = before
-            .active_regions_of(name)
-            .zip(after.active_regions_of(name))
-            .filter(|(a, b)| a != b)
-        {
-            let is_barred =
-                name.single_site && sites.0.iter().any(|it| after.awaits_failback(&name.pool, it));
-            switches.entry((sites, is_barred)).or_default().push(without_dot(&name.name));
-        }
-    }
-    let describe = |(((from, to), is_barred), names): (((Vec<_>, Vec<_>), bool), Vec<String>)| {
-        let [from, to] = [from, to].map(|regions| abbreviated_list(regions, usize::MAX));
-        let bar =
-            if is_barred { &format!("; {from} then stays out until you readmit it") } else { "" };
-        format!("this switches from {from} to {to}: {}{bar}", names.join(", "))
-    };
-    let mut notes = Vec::from_iter(switches.into_iter().map(describe));
+    let mut notes = switch_notes(before, after, command);
+
     if command.changes_overrides() && !after.config.names.index().single_site.is_empty() {
-        let critical = |state| {
-            BTreeSet::from_iter(
-                warnings(state, after.time_ms)
-                    .into_iter()
-                    .filter(|it| it.is_critical)
-                    .map(|it| it.text),
-            )
-        };
-        notes.extend(critical(after).difference(&critical(before)).take(FAILED_SITES_MAX).cloned());
+        let known = critical_texts(before, after.time_ms);
+        let current = critical_texts(after, after.time_ms);
+        notes.extend(current.difference(&known).take(FAILED_SITES_MAX).cloned());
     }
-    if let Command::Resume(Resume { region, pool: None, app, .. }) = command {
-        let is_skipped = |id: &&PoolId| {
-            after.awaits_failback(id, region)
-                && (app.is_none() || after.apps.owner_of_pool(id) == app.as_ref())
-        };
-        let skipped =
-            Vec::from_iter(after.config.names.index().single_site.iter().filter(is_skipped));
-        if !skipped.is_empty() {
-            notes.push(format!(
-                "this skips the names with single_site: {region} still {}",
-                awaits_failback(after, region, skipped)
-            ));
+
+    notes.extend(skipped_note(after, command));
+    notes
+}
+
+/// A change of the active regions of some names.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Switch<'s> {
+    from: Vec<&'s RegionId>,
+    to: Vec<&'s RegionId>,
+    /// Whether the old site stays out until an operator readmits it.
+    needs_readmission: bool,
+}
+
+fn switch_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+    let is_explicit = matches!(command, Command::Resume(_) | Command::Switchover(_));
+    if !is_explicit && before.active_sites == after.active_sites {
+        return Vec::new();
+    }
+
+    let mut switches: BTreeMap<Switch<'_>, Vec<String>> = BTreeMap::new();
+    for name in before.config.names.values() {
+        if !is_explicit && !name.single_site {
+            continue;
         }
+        let Some(from) = before.active_regions_of(name) else { continue };
+        let Some(to) = after.active_regions_of(name) else { continue };
+        if from == to {
+            continue;
+        }
+        let needs_readmission =
+            name.single_site && from.iter().any(|region| after.awaits_failback(&name.pool, region));
+        let switch = Switch { from, to, needs_readmission };
+        switches.entry(switch).or_default().push(without_dot(&name.name));
+    }
+
+    let mut notes = Vec::new();
+    for (switch, names) in switches {
+        let from = list_all(&switch.from);
+        let to = list_all(&switch.to);
+        let mut note = format!("this switches from {from} to {to}: {}", names.join(", "));
+        if switch.needs_readmission {
+            note += &format!("; {from} then stays out until you readmit it");
+        }
+        notes.push(note);
     }
     notes
+}
+
+fn critical_texts(state: &State, now_ms: u64) -> BTreeSet<String> {
+    let mut critical = warnings(state, now_ms);
+    critical.retain(|warning| warning.severity == FindingSeverity::Critical);
+    critical.iter().map(Finding::text).collect()
+}
+
+/// Returns a note if the failback of a whole region leaves out pools with `single_site`.
+fn skipped_note(after: &State, command: &Command) -> Option<String> {
+    let Command::Resume(Resume { region, pool: None, app, .. }) = command else { return None };
+    let mut skipped = Vec::new();
+    for pool in after.config.names.index().single_site.iter() {
+        let is_covered = app.is_none() || after.apps.owner_of_pool(pool) == app.as_ref();
+        if is_covered && after.awaits_failback(pool, region) {
+            skipped.push(pool);
+        }
+    }
+    if skipped.is_empty() {
+        return None;
+    }
+
+    let awaits = awaits_failback(after, region, skipped);
+    Some(format!("this skips the names with single_site: {region} still {awaits}"))
+}
+
+fn list_all(regions: impl IntoIterator<Item: Display>) -> String {
+    abbreviated_list(regions, usize::MAX)
 }

@@ -1,6 +1,7 @@
 //! Reports the health of the addresses behind host names: the lines of `health` and the warnings of `status`.
 
-use gslb_api::{AddressHealthLine, HealthState, VoteLine};
+use crate::context::finding::Finding;
+use gslb_api::{AddressHealthLine, HealthState, VoteLine, WarningCode};
 use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use gslb_state::addresses::{AddressHealth, AddressVerdict, Exclusion};
 use gslb_state::{EndpointState, State, Vote};
@@ -12,39 +13,46 @@ const WARNED_ENDPOINTS_MAX: usize = 10;
 
 /// Returns the health of each address of an endpoint. An observer has only the addresses that answers omit.
 pub(crate) fn lines(state: &State, pool: &Pool, endpoint: &Endpoint) -> Vec<AddressHealthLine> {
-    let host = state.address_health.get(&endpoint.id);
-    let excluded = state.excluded_addresses.get(&endpoint.id);
-    let mut addresses: BTreeSet<&IpAddr> = excluded.into_iter().flat_map(|it| it.keys()).collect();
-    addresses.extend(host.into_iter().flat_map(|host| host.addresses.keys()));
-    let degraded = state.degraded_addresses.get(&endpoint.id);
-    addresses.extend(degraded.into_iter().flat_map(|it| it.keys()));
-    let line = |address: &IpAddr| {
-        let health = state.health_of_address(&endpoint.id, *address);
-        let exclusion = excluded.and_then(|all| all.get(address));
-        let address_state = match (exclusion, health.map(|health| health.verdict)) {
-            (Some(Exclusion::Down), _) | (_, Some(AddressVerdict::Down)) => HealthState::Down,
-            (_, Some(AddressVerdict::Up)) => HealthState::Up,
-            _ => HealthState::Unknown,
-        };
-        AddressHealthLine {
-            address: address.to_string(),
-            state: address_state,
-            excluded: exclusion.is_some() && !state.is_forced_up(pool, endpoint),
-            degraded: degraded.and_then(|all| all.get(address)).map(|it| (*it).into()),
-            since_ms: health.map(|health| health.since_ms),
-            reason: health.and_then(failure_reason).unwrap_or_default().to_owned(),
-            votes: health
-                .into_iter()
-                .flat_map(|health| &health.votes)
-                .filter_map(vote_line)
-                .collect(),
-        }
+    let mut addresses: BTreeSet<&IpAddr> = BTreeSet::new();
+    if let Some(host) = state.address_health.get(&endpoint.id) {
+        addresses.extend(host.addresses.keys());
+    }
+    if let Some(excluded) = state.excluded_addresses.get(&endpoint.id) {
+        addresses.extend(excluded.keys());
+    }
+    if let Some(degraded) = state.degraded_addresses.get(&endpoint.id) {
+        addresses.extend(degraded.keys());
+    }
+    addresses.into_iter().map(|address| line(state, pool, endpoint, address)).collect()
+}
+
+fn line(state: &State, pool: &Pool, endpoint: &Endpoint, address: &IpAddr) -> AddressHealthLine {
+    let id = &endpoint.id;
+    let health = state.health_of_address(id, *address);
+    let exclusion = state.excluded_addresses.get(id).and_then(|excluded| excluded.get(address));
+    let degradation = state.degraded_addresses.get(id).and_then(|degraded| degraded.get(address));
+    let address_state = match (exclusion, health.map(|health| health.verdict)) {
+        (Some(Exclusion::Down), _) | (_, Some(AddressVerdict::Down)) => HealthState::Down,
+        (_, Some(AddressVerdict::Up)) => HealthState::Up,
+        _ => HealthState::Unknown,
     };
-    addresses.into_iter().map(line).collect()
+
+    AddressHealthLine {
+        address: address.to_string(),
+        state: address_state,
+        excluded: exclusion.is_some() && !state.is_forced_up(pool, endpoint),
+        degraded: degradation.map(|cause| (*cause).into()),
+        since_ms: health.map(|health| health.since_ms),
+        reason: health.and_then(failure_reason).unwrap_or_default().to_owned(),
+        votes: health.into_iter().flat_map(|health| &health.votes).filter_map(vote_line).collect(),
+    }
 }
 
 pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> Option<VoteLine> {
-    (!vote.abstains()).then(|| VoteLine {
+    if vote.abstains() {
+        return None;
+    }
+    Some(VoteLine {
         node: *node,
         up: vote.up,
         degraded: vote.degraded.map(Into::into),
@@ -53,78 +61,94 @@ pub(crate) fn vote_line((node, vote): (&u64, &Vote)) -> Option<VoteLine> {
     })
 }
 
+/// Returns the reason of the worst vote that is not healthy.
 fn failure_reason(health: &AddressHealth) -> Option<&str> {
-    health
-        .votes
-        .values()
-        .filter(|it| !it.is_healthy())
-        .min_by_key(|it| (it.up, it.abstains()))
-        .map(|vote| vote.reason.as_str())
+    let unhealthy = health.votes.values().filter(|vote| !vote.is_healthy());
+    let worst = unhealthy.min_by_key(|vote| (vote.up, vote.abstains()))?;
+    Some(worst.reason.as_str())
+}
+
+pub(super) fn findings(state: &State) -> Vec<Finding> {
+    let mut findings = warnings(state);
+    findings.extend(degraded_notes(state));
+    findings
 }
 
 /// Returns a warning for each endpoint that is up but has addresses that fail their health checks.
-pub(crate) fn warnings(state: &State) -> Vec<String> {
-    let all = state.excluded_addresses.keys().filter_map(|id| warning(state, id));
-    let mut warnings: Vec<String> = all.collect();
+fn warnings(state: &State) -> Vec<Finding> {
+    let mut warnings: Vec<Finding> =
+        state.excluded_addresses.keys().filter_map(|id| warning(state, id)).collect();
+
     let more = warnings.len().saturating_sub(WARNED_ENDPOINTS_MAX);
     if more > 0 {
         warnings.truncate(WARNED_ENDPOINTS_MAX);
-        warnings
-            .push(format!("further endpoints with failed addresses: {more} (see gslbctl health)"));
+        let problem = format!("further endpoints with failed addresses: {more}");
+        let summary = Finding::warning(WarningCode::AddressDown, "further", problem);
+        warnings.push(summary.command("To see them", "gslbctl health"));
     }
     warnings
 }
 
 /// Returns a note for each healthy endpoint with degraded addresses.
-pub(crate) fn degraded_notes(state: &State) -> Vec<String> {
-    let all = state.degraded_addresses.keys().filter_map(|id| state.config.endpoint(id));
-    let healthy = all.filter(|(pool, it)| state.degraded(pool, it).is_none());
-    let notes = healthy.take(WARNED_ENDPOINTS_MAX).map(|(pool, endpoint)| {
-        let degraded = lines(state, pool, endpoint).into_iter().filter(|it| it.degraded.is_some());
-        format!(
-            "endpoint {} is degraded at {}",
-            endpoint.id,
-            Vec::from_iter(degraded.map(|it| it.with_reason())).join(", ")
-        )
-    });
-    notes.collect()
+fn degraded_notes(state: &State) -> Vec<Finding> {
+    let endpoints = state.degraded_addresses.keys().filter_map(|id| state.config.endpoint(id));
+    let healthy = endpoints.filter(|(pool, endpoint)| state.degraded(pool, endpoint).is_none());
+
+    let mut notes = Vec::new();
+    for (pool, endpoint) in healthy.take(WARNED_ENDPOINTS_MAX) {
+        let mut degraded = lines(state, pool, endpoint);
+        degraded.retain(|line| line.degraded.is_some());
+        let id = &endpoint.id;
+        let problem = format!("endpoint {id} is degraded at {}", list_with_reasons(&degraded));
+        notes.push(Finding::note(WarningCode::Degraded, "addresses", problem).object(id));
+    }
+    notes
 }
 
-fn warning(state: &State, id: &EndpointId) -> Option<String> {
+fn warning(state: &State, id: &EndpointId) -> Option<Finding> {
     let (pool, endpoint) = state.config.endpoint(id)?;
     let mut down = lines(state, pool, endpoint);
     down.retain(|line| line.state == HealthState::Down);
     if down.is_empty() || state.endpoint_state(pool, endpoint).0 != EndpointState::Up {
         return None;
     }
+
     let followed = state.followed(endpoint);
     let Target::Alias(host) = &followed.target else { return None };
-    let (addresses, excluded) =
-        (state.answer_addresses(endpoint)?, state.excluded_addresses.get(id)?);
+    let addresses = state.answer_addresses(endpoint)?;
+    let excluded = state.excluded_addresses.get(id)?;
     let dead_family = [("IPv4", true), ("IPv6", false)].into_iter().find(|(_, is_v4)| {
         let mut own = addresses.iter().filter(|address| address.is_ipv4() == *is_v4).peekable();
         own.peek().is_some() && own.all(|address| excluded.contains_key(address))
     });
-    let effect = match dead_family {
-        _ if state.is_forced_up(pool, endpoint) => {
-            "Answers contain all addresses, because the endpoint is forced up".to_owned()
-        }
-        Some((family, _)) => format!("No {family} address is left"),
-        None => "Answers contain only the other addresses".to_owned(),
+    let effect = if state.is_forced_up(pool, endpoint) {
+        "Answers contain all addresses, because the endpoint is forced up".to_owned()
+    } else if let Some((family, _)) = dead_family {
+        format!("No {family} address is left")
+    } else {
+        "Answers contain only the other addresses".to_owned()
     };
-    let (count, total) = (down.len(), addresses.len());
-    let verb = if count == 1 { "is" } else { "are" };
-    let list: Vec<String> = down.iter().map(AddressHealthLine::with_reason).collect();
-    Some(format!(
-        "endpoint {id}: {count} of {total} addresses of {} {verb} down: {}. {effect}",
+
+    let verb = if down.len() == 1 { "is" } else { "are" };
+    let problem = format!(
+        "endpoint {id}: {} of {} addresses of {} {verb} down: {}. {effect}",
+        down.len(),
+        addresses.len(),
         host.to_string().trim_end_matches('.'),
-        list.join(", ")
-    ))
+        list_with_reasons(&down)
+    );
+    Some(Finding::warning(WarningCode::AddressDown, "failed", problem).object(id))
+}
+
+fn list_with_reasons(lines: &[AddressHealthLine]) -> String {
+    let described: Vec<String> = lines.iter().map(AddressHealthLine::with_reason).collect();
+    described.join(", ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::probe::parse_config;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
@@ -151,21 +175,21 @@ mod tests {
     #[test]
     fn warning_names_the_address_and_the_effect() {
         assert_eq!(
-            warnings(&state(1, "192.0.2.2", Exclusion::Down)),
+            texts(&warnings(&state(1, "192.0.2.2", Exclusion::Down))),
             [
                 "endpoint e0: 1 of 3 addresses of lb.example.net is down: 192.0.2.2. Answers contain only the \
               other addresses"
             ]
         );
         let family = warnings(&state(1, "2001:db8::1", Exclusion::Down));
-        assert!(family[0].contains("No IPv6 address is left"), "{family:?}");
+        assert!(family[0].problem.contains("No IPv6 address is left"), "{family:?}");
         assert!(warnings(&state(1, "192.0.2.2", Exclusion::Waiting)).is_empty());
     }
 
     #[test]
     fn many_warnings_are_summarized() {
         let last = |count| warnings(&state(count, "192.0.2.2", Exclusion::Down)).pop().unwrap();
-        assert!(last(WARNED_ENDPOINTS_MAX).starts_with("endpoint e"));
-        assert!(last(WARNED_ENDPOINTS_MAX + 1).starts_with("further endpoints"));
+        assert!(last(WARNED_ENDPOINTS_MAX).problem.starts_with("endpoint e"));
+        assert!(last(WARNED_ENDPOINTS_MAX + 1).problem.starts_with("further endpoints"));
     }
 }

@@ -3,48 +3,60 @@
 use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
-use gslb_data_path::compile::Reason;
-use gslb_data_path::outlook::{DetourEffect, detours};
-use gslb_model::percent::format_per_mille;
-use gslb_state::Severity;
-use gslb_state::sites::PathState;
-use gslb_state::sites::Unprobed;
-use gslb_state::{ErrorShare, ServedState};
-
-use gslb_data_path::compile::{Group, Lineup, names_by_group};
-use gslb_data_path::outlook::Outlook;
+use gslb_data_path::compile::{Group, Lineup, Reason, names_by_group};
+use gslb_data_path::outlook::{DetourEffect, Outlook, detours};
 use gslb_data_path::steer::Avoidance;
-use gslb_model::{Endpoint, EndpointId, Pool, PoolId, Region, RegionId};
-use gslb_state::{Degradation, State};
+use gslb_model::percent::format_per_mille;
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_state::sites::{PathState, Unprobed};
+use gslb_state::{Degradation, ErrorShare, ServedState, Severity, State};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+
+/// Returns the findings about degraded endpoints, and about regions that shed failing requests.
+pub(super) fn findings(state: &ServedState, may_drain: MayDrain<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (key, ids) in DegradedGroups::new(state).groups {
+        findings.extend(key.finding(state, &ids, may_drain));
+    }
+    findings.extend(shedding_warnings(state));
+    findings
+}
 
 /// The decisions of the names that use each pool with a degraded endpoint.
 pub(crate) struct Lineups<'s>(BTreeMap<&'s PoolId, Vec<Lineup>>);
 
 impl<'s> Lineups<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
-        let degraded = state.health.agreed.iter().filter(|(_, health)| health.degraded.is_some());
-        let pools =
-            degraded.filter_map(|(id, _)| Some((&state.config.endpoint(id)?.0.id, Vec::new())));
-        let mut all = BTreeMap::from_iter(pools);
-        for group in (!all.is_empty())
-            .then(|| names_by_group(&state.config).into_keys())
-            .into_iter()
-            .flatten()
-        {
-            for pool in group.pools(state) {
-                all.entry(pool).and_modify(|lineups| lineups.extend(group.lineup(state)));
+        let mut by_pool: BTreeMap<&PoolId, Vec<Lineup>> = BTreeMap::new();
+        for (id, health) in state.health.agreed.iter() {
+            if health.degraded.is_some()
+                && let Some((pool, _)) = state.config.endpoint(id)
+            {
+                by_pool.entry(&pool.id).or_default();
             }
         }
-        // A pool without names may be a fallback.
-        for (pool, lineups) in all.iter_mut().filter(|(_, lineups)| lineups.is_empty()) {
-            lineups.extend(
-                Group { pool, policy: None, is_resolved: false, split: None }.lineup(state),
-            );
+        if by_pool.is_empty() {
+            return Self(by_pool);
         }
-        Self(all)
+
+        for group in names_by_group(&state.config).into_keys() {
+            for pool in group.pools(state) {
+                if let Some(lineups) = by_pool.get_mut(pool) {
+                    lineups.extend(group.lineup(state));
+                }
+            }
+        }
+
+        // A pool without names may be a fallback.
+        for (&pool, lineups) in &mut by_pool {
+            if lineups.is_empty() {
+                let alone = Group { pool, policy: None, is_resolved: false, split: None };
+                lineups.extend(alone.lineup(state));
+            }
+        }
+        Self(by_pool)
     }
 
     fn of(&self, pool: &Pool) -> impl Iterator<Item = &Lineup> {
@@ -53,7 +65,14 @@ impl<'s> Lineups<'s> {
 }
 
 fn avoids(lineup: &Lineup, endpoint: &Endpoint) -> bool {
-    lineup.pools.iter().any(|it| it.source.view.avoids(endpoint))
+    lineup.pools.iter().any(|contender| contender.source.view.avoids(endpoint))
+}
+
+fn avoids_any_endpoint(lineup: &Lineup) -> bool {
+    lineup.pools.iter().any(|contender| {
+        let view = &contender.source.view;
+        view.pool.endpoints.iter().any(|endpoint| view.avoids(endpoint))
+    })
 }
 
 /// Returns the degradation of an endpoint.
@@ -67,69 +86,82 @@ pub(crate) fn line(
     Some(DegradedLine {
         cause: degraded.cause.into(),
         since_ms: degraded.since_ms,
-        avoided: lineups.of(pool).all(|it| avoids(it, endpoint)),
+        avoided: lineups.of(pool).all(|lineup| avoids(lineup, endpoint)),
         reason: reason(state, &endpoint.id, degraded.cause),
     })
 }
 
-/// Returns the finding of a node, or only the cause on an observer, which has no votes.
+/// Returns the reason that a node has voted, or only the cause on an observer, which has no votes.
 pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> String {
-    if let Some(monitor) =
-        state.config.monitor_by_endpoint(id).filter(|it| state.is_unprobed(id, it))
+    if let Some(monitor) = state.config.monitor_by_endpoint(id)
+        && state.is_unprobed(id, monitor)
     {
         return Unprobed::reason(monitor);
     }
-    let own = state.votes_and_abstentions(id).map(|(_, vote)| vote);
-    let addresses = state.address_health.get(id).into_iter().flat_map(|it| it.addresses.values());
-    let vote = own
-        .chain(addresses.flat_map(|it| it.votes.values()))
-        .find(|vote| vote.degraded == Some(cause));
-    let finding = vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone());
+
+    let on_endpoint = state.votes_and_abstentions(id).map(|(_, vote)| vote);
+    let host = state.address_health.get(id);
+    let addresses = host.into_iter().flat_map(|host| host.addresses.values());
+    let on_addresses = addresses.flat_map(|address| address.votes.values());
+    let vote = on_endpoint.chain(on_addresses).find(|vote| vote.degraded == Some(cause));
+    let reason = vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone());
+
     match state.config.endpoint(id).and_then(|(pool, _)| state.undone_move(&pool.id, cause)) {
-        Some(undone) => format!("{finding}; {undone}"),
-        None => finding,
+        Some(undone) => format!("{reason}; {undone}"),
+        None => reason,
     }
 }
 
 /// Returns the pools that shed failing requests, or have a broken path or an endpoint that is degraded beyond a cooldown.
 pub(crate) fn ailing_pools(state: &State) -> impl Iterator<Item = &Pool> {
-    let all = state.health.agreed.iter();
-    let ailing = all.filter(|(_, health)| {
-        health.degraded.is_some_and(|it| it.cause != Degradation::Cooldown)
+    let ailing = state.health.agreed.iter().filter(|(_, health)| {
+        health.degraded.is_some_and(|degraded| degraded.cause != Degradation::Cooldown)
             || health.avoided_paths().next().is_some()
     });
     ailing
         .filter_map(|(id, _)| -> Option<&Pool> { Some(state.config.endpoint(id)?.0) })
-        .chain(shedding(state).map(|(pool, ..)| pool))
+        .chain(shedding(state).map(|shed| shed.pool))
 }
 
-fn shedding(state: &State) -> impl Iterator<Item = (&Pool, &RegionId, ErrorShare)> {
+/// A region that sheds the traffic of a pool, because requests fail there.
+struct Shedding<'s> {
+    pool: &'s Pool,
+    region: &'s RegionId,
+    share: ErrorShare,
+}
+
+fn shedding(state: &State) -> impl Iterator<Item = Shedding<'_>> {
     state.error_shares.keys().filter_map(|(id, region)| {
-        Some((&**state.config.pools.get(id)?, region, state.error_share(id, region)?))
+        let pool = &**state.config.pools.get(id)?;
+        let share = state.error_share(id, region)?;
+        Some(Shedding { pool, region, share })
     })
 }
 
 /// Returns a warning for each region in which pools shed failing requests. It has the figures of the worst pool.
-pub(crate) fn shedding_warnings(state: &State) -> Vec<Finding> {
-    let mut all = Vec::from_iter(shedding(state));
-    all.sort_by_key(|(_, region, share)| (*region, share.kept));
+fn shedding_warnings(state: &State) -> Vec<Finding> {
+    let mut all: Vec<_> = shedding(state).collect();
+    all.sort_by_key(|shed| (shed.region, shed.share.kept));
 
     let mut warnings = Vec::new();
-    for same in all.chunk_by(|a, b| a.1 == b.1) {
-        let Some((pool, region, share)) = same.first() else { continue };
-        let pools = first_and_more(same.iter().map(|(pool, _, _)| &pool.id));
-        let is_uniform = same.iter().all(|(_, _, other)| other.kept == share.kept);
+    for in_region in all.chunk_by(|a, b| a.region == b.region) {
+        let Some(Shedding { pool, region, share }) = in_region.first() else { continue };
+        let pools = first_and_more(in_region.iter().map(|shed| &shed.pool.id));
+        let is_uniform = in_region.iter().all(|shed| shed.share.kept == share.kept);
         let kept = format_per_mille(share.kept);
         let kept = if is_uniform { kept } else { format!("as little as {kept}") };
-        let text = format!(
-            "{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once the errors stop"
+
+        let problem = format!(
+            "{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once \
+             the errors stop"
         );
-        warnings.push(Finding::about(&pool.id, Some(region), text));
+        let warning = Finding::warning(WarningCode::Degraded, "shedding", problem);
+        warnings.push(warning.pool(&pool.id).region(region));
     }
     warnings
 }
 
-/// The effect of a degraded endpoint on clients.
+/// The effect of a degraded endpoint on clients. If its names differ, the first effect in this order counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Effect {
     Undone,
@@ -145,37 +177,64 @@ enum Effect {
 }
 
 impl Effect {
+    /// Returns the effect on the names with one lineup, or `None` if the lineup lacks the pool.
     fn in_name(state: &State, lineup: &Lineup, pool: &Pool, endpoint: &Endpoint) -> Option<Self> {
         let (own, others): (Vec<_>, Vec<_>) =
-            lineup.pools.iter().partition(|it| it.source.view.pool.id == pool.id);
-        let view = &own.first()?.source.view;
-        let policy = own.first()?.source.policy.as_ref();
-        let is_manual = policy.and_then(|it| it.failover()).is_some_and(|it| it.is_manual());
-        let regions = view.regions.iter().zip(&view.status);
-        let healthy =
-            regions.filter(|(_, it)| it.up && it.is_refuge && it.avoidance == Avoidance::None);
-        let has_region = healthy.clone().any(|(_, it)| it.dial.millionths() > 0);
+            lineup.pools.iter().partition(|contender| contender.source.view.pool.id == pool.id);
+        let source = &own.first()?.source;
+        let view = &source.view;
         let cause = state.degraded(pool, endpoint)?.cause;
-        let avoids_any = || {
-            lineup
-                .pools
-                .iter()
-                .map(|it| &it.source.view)
-                .any(|view| view.pool.endpoints.iter().any(|it| view.avoids(it)))
-        };
-        Some(match () {
-            () if state.undone_move(&pool.id, cause).is_some() => Self::Undone,
-            () if view.is_single_site && !avoids(lineup, endpoint) => Self::ManualFailback,
-            () if cause.is_mild() && !avoids(lineup, endpoint) && avoids_any() => {
+        if state.undone_move(&pool.id, cause).is_some() {
+            return Some(Self::Undone);
+        }
+
+        // Clients still get the endpoint.
+        if !avoids(lineup, endpoint) {
+            return Some(if view.is_single_site {
+                Self::ManualFailback
+            } else if cause.is_mild() && avoids_any_endpoint(lineup) {
                 Self::OthersAreWorse
+            } else {
+                Self::MostAreDegraded
+            });
+        }
+
+        // Clients prefer the endpoint's own region, then the other regions of the pool, and then other pools.
+        let mut has_healthy_region = false;
+        for (region, status) in view.regions.iter().zip(&view.status) {
+            if !status.up || !status.is_refuge || status.avoidance != Avoidance::None {
+                continue;
             }
-            () if !avoids(lineup, endpoint) => Self::MostAreDegraded,
-            () if healthy.clone().any(|(it, _)| it.id == endpoint.region) => Self::EndpointAvoided,
-            () if !has_region && others.iter().any(|it| it.is_refuge()) => Self::PoolAvoided,
-            () if !has_region && !view.is_single_site => Self::NoHealthyRegion,
-            () if is_manual => Self::ManualFailback,
-            () => Self::RegionAvoided,
-        })
+            if region.id == endpoint.region {
+                return Some(Self::EndpointAvoided);
+            }
+            has_healthy_region |= status.dial.millionths() > 0;
+        }
+        if !has_healthy_region && others.iter().any(|other| other.is_refuge()) {
+            return Some(Self::PoolAvoided);
+        }
+        if !has_healthy_region && !view.is_single_site {
+            return Some(Self::NoHealthyRegion);
+        }
+
+        let failover = source.policy.as_ref().and_then(|policy| policy.failover());
+        let is_manual = failover.is_some_and(|failover| failover.is_manual());
+        Some(if is_manual { Self::ManualFailback } else { Self::RegionAvoided })
+    }
+
+    fn topic(self) -> &'static str {
+        match self {
+            Self::Undone => "undone",
+            Self::OthersAreWorse => "others_worse",
+            Self::MostAreDegraded => "most_degraded",
+            Self::AliasAvoided => "alias_avoided",
+            Self::NoHealthyRegion => "no_healthy_region",
+            Self::ManualFailback => "manual_failback",
+            Self::PoolAvoided => "pool_avoided",
+            Self::RegionAvoided => "region_avoided",
+            Self::EndpointAvoided => "endpoint_avoided",
+            Self::IdleRegion => "standby",
+        }
     }
 
     fn describe(self) -> &'static str {
@@ -202,11 +261,17 @@ struct UsualAnswers<'s> {
 
 impl<'s> UsualAnswers<'s> {
     fn new(actual: &'s State) -> Self {
-        let (mut state, mut groups) = (actual.clone(), BTreeMap::<_, Vec<_>>::new());
-        Arc::make_mut(&mut state.health).agreed.values_mut().for_each(|it| it.degraded = None);
+        let mut state = actual.clone();
+        for health in Arc::make_mut(&mut state.health).agreed.values_mut() {
+            health.degraded = None;
+        }
         state.degraded_addresses = Arc::default();
+
+        let mut groups = BTreeMap::<_, Vec<_>>::new();
         for group in names_by_group(&actual.config).into_keys() {
-            group.pools(actual).for_each(|pool| groups.entry(pool).or_default().push(group));
+            for pool in group.pools(actual) {
+                groups.entry(pool).or_default().push(group);
+            }
         }
         Self { state, groups }
     }
@@ -217,154 +282,193 @@ impl<'s> UsualAnswers<'s> {
         pool: &Pool,
         mut regions: BTreeSet<&'r RegionId>,
     ) -> BTreeSet<&'r RegionId> {
-        if let Some(groups) = self.groups.get(&pool.id) {
-            let outlooks =
-                Vec::from_iter(groups.iter().filter_map(|it| Outlook::for_group(&self.state, *it)));
-            let is_used = |region: &Arc<Region>| outlooks.iter().any(|it| it.uses(region));
-            regions.retain(|id| self.state.config.regions.get(*id).is_some_and(is_used));
-        }
+        let Some(groups) = self.groups.get(&pool.id) else { return regions };
+        let outlooks: Vec<_> =
+            groups.iter().filter_map(|group| Outlook::for_group(&self.state, *group)).collect();
+        regions.retain(|id| {
+            let Some(region) = self.state.config.regions.get(*id) else { return false };
+            outlooks.iter().any(|outlook| outlook.uses(region))
+        });
         regions
     }
 }
 
 /// Returns the degraded endpoints of nested names that some outer name avoids.
 fn avoided_behind_aliases(state: &State) -> BTreeSet<&EndpointId> {
-    let has_alias =
-        |id: &PoolId| state.config.pools.get(id).is_some_and(|it| it.families(None).alias);
-    let outer =
-        names_by_group(&state.config).into_keys().filter(|it| it.pools(state).any(has_alias));
-    let causes = outer
-        .flat_map(|it| it.causes(state))
-        .flat_map(|((pool, _), all)| all.into_iter().filter(move |it| it.pool != pool));
-    causes.filter(|it| it.reason == Reason::Degraded).map(|it| it.endpoint).collect()
+    let mut avoided = BTreeSet::new();
+    for group in names_by_group(&state.config).into_keys() {
+        let mut pools = group.pools(state).filter_map(|id| state.config.pools.get(id));
+        if !pools.any(|pool| pool.families(None).alias) {
+            continue;
+        }
+        for ((outer_pool, _), causes) in group.causes(state) {
+            for cause in causes {
+                if cause.pool != outer_pool && cause.reason == Reason::Degraded {
+                    avoided.insert(cause.endpoint);
+                }
+            }
+        }
+    }
+    avoided
+}
+
+/// Returns the degraded endpoints of a pool with their causes. Omits guarded endpoints, which have their own warning.
+fn degraded_endpoints<'s>(state: &State, pool: &'s Pool) -> Vec<(&'s Endpoint, Degradation)> {
+    let mut found = Vec::new();
+    for endpoint in pool.endpoints.iter() {
+        if let Some(degraded) = state.degraded(pool, endpoint)
+            && !state.is_guarded(&endpoint.id)
+        {
+            found.push((endpoint, degraded.cause));
+        }
+    }
+    found
 }
 
 /// The degraded endpoints, grouped by their effect, region and cause.
 pub(crate) struct DegradedGroups<'s> {
     state: &'s ServedState,
-    groups: BTreeMap<(Effect, &'s RegionId, Degradation), Vec<&'s EndpointId>>,
+    groups: BTreeMap<GroupKey<'s>, Vec<&'s EndpointId>>,
     /// The endpoints that only the names with manual failback keep.
     partly_left: Vec<&'s EndpointId>,
 }
 
 impl<'s> DegradedGroups<'s> {
     pub(crate) fn new(state: &'s ServedState) -> Self {
-        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        let (lineups, mut partly_left) = (Lineups::new(state), Vec::new());
+        let lineups = Lineups::new(state);
         let usual = LazyCell::new(|| UsualAnswers::new(state));
         let behind_aliases = LazyCell::new(|| avoided_behind_aliases(state));
+
+        let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        let mut partly_left = Vec::new();
         for pool in state.config.pools.values() {
-            let found =
-                pool.endpoints.iter().filter_map(|it| Some((it, state.degraded(pool, it)?)));
-            // These endpoints have their own warning.
-            let found = Vec::from_iter(found.filter(|(it, _)| !state.is_guarded(&it.id)));
-            if found.is_empty() {
+            let degraded = degraded_endpoints(state, pool);
+            if degraded.is_empty() {
                 continue;
             }
-            let used = usual.used_regions(pool, found.iter().map(|(it, _)| &it.region).collect());
-            for (endpoint, degraded) in found {
-                let effects =
-                    lineups.of(pool).filter_map(|it| Effect::in_name(state, it, pool, endpoint));
-                let effects = BTreeSet::from_iter(effects);
-                if effects.contains(&Effect::ManualFailback)
+            let regions = degraded.iter().map(|&(endpoint, _)| &endpoint.region).collect();
+            let used_regions = usual.used_regions(pool, regions);
+
+            for (endpoint, cause) in degraded {
+                let is_used = used_regions.contains(&endpoint.region);
+                let effects: BTreeSet<_> = lineups
+                    .of(pool)
+                    .filter_map(|lineup| Effect::in_name(state, lineup, pool, endpoint))
+                    .collect();
+                if is_used
+                    && cause != Degradation::Cooldown
+                    && effects.contains(&Effect::ManualFailback)
                     && effects.contains(&Effect::RegionAvoided)
-                    && used.contains(&endpoint.region)
-                    && degraded.cause != Degradation::Cooldown
                 {
                     partly_left.push(&endpoint.id);
                 }
-                let effect = effects
-                    .first()
-                    .copied()
-                    .filter(|it| used.contains(&endpoint.region) || *it == Effect::OthersAreWorse)
-                    .unwrap_or(Effect::IdleRegion);
-                let effect = match effect {
-                    Effect::MostAreDegraded if behind_aliases.contains(&endpoint.id) => {
+
+                let effect = match effects.first().copied() {
+                    // The endpoint has clients now, even if its region usually has none.
+                    Some(Effect::OthersAreWorse) => Effect::OthersAreWorse,
+                    Some(Effect::MostAreDegraded)
+                        if is_used && behind_aliases.contains(&endpoint.id) =>
+                    {
                         Effect::AliasAvoided
                     }
-                    other => other,
+                    Some(effect) if is_used => effect,
+                    _ => Effect::IdleRegion,
                 };
-                // The measured times of slow endpoints differ.
-                let cause = if degraded.cause.severity() == Severity::Slow {
-                    Degradation::SlowProbes
-                } else {
-                    degraded.cause
-                };
-                let group = groups.entry((effect, &endpoint.region, cause)).or_default();
-                group.push(&endpoint.id);
+                // The measured times of slow endpoints differ, and must not split a group.
+                let is_slow = cause.severity() == Severity::Slow;
+                let cause = if is_slow { Degradation::SlowProbes } else { cause };
+                let key = GroupKey { effect, region: &endpoint.region, cause };
+                groups.entry(key).or_default().push(&endpoint.id);
             }
         }
         Self { state, groups, partly_left }
     }
 
-    /// Returns the warnings with one code. `DegradedServed` is for endpoints that fail requests and keep their clients.
-    pub(crate) fn warnings(&self, code: &WarningCode, may_drain: MayDrain<'_>) -> Vec<Finding> {
-        self.texts(Some(code), may_drain)
-    }
-
     /// Returns the endpoints whose clients have moved to other regions or pools, even if that was undone. A cooldown does
     /// not count, because it follows a failure that is over. A confirmed broken path also counts if its clients stay.
     pub(crate) fn abandoned(self) -> BTreeSet<&'s EndpointId> {
-        let groups = self.groups.into_iter().filter(|((effect, _, cause), _)| {
-            matches!(
-                effect,
+        let state = self.state;
+        let mut abandoned = BTreeSet::from_iter(self.partly_left);
+        for (key, ids) in self.groups {
+            let has_moved = matches!(
+                key.effect,
                 Effect::PoolAvoided | Effect::RegionAvoided | Effect::AliasAvoided | Effect::Undone
-            ) && *cause != Degradation::Cooldown
-        });
-        let shed = shedding(self.state).flat_map(|(pool, region, _)| {
-            pool.endpoints.iter().filter(move |it| it.region == *region)
-        });
-        let cut_off = detours(self.state, None)
-            .into_iter()
-            .filter(|it| it.effect <= DetourEffect::Moved)
-            .flat_map(|it| it.endpoints);
-        let cut_off = cut_off
-            .filter(|id| self.state.avoided_paths(id).any(|(_, it)| it.state == PathState::Broken));
-        groups
-            .flat_map(|(_, ids)| ids)
-            .chain(self.partly_left)
-            .chain(shed.map(|it| &it.id))
-            .chain(cut_off)
-            .collect()
-    }
+            );
+            if has_moved && key.cause != Degradation::Cooldown {
+                abandoned.extend(ids);
+            }
+        }
 
-    /// Returns notes on the endpoints that no client needs.
-    pub(crate) fn notes(&self) -> Vec<Finding> {
-        self.texts(None, &|_, _| false)
-    }
+        for Shedding { pool, region, .. } in shedding(state) {
+            let in_region = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+            abandoned.extend(in_region.map(|endpoint| &endpoint.id));
+        }
 
-    fn texts(&self, wanted: Option<&WarningCode>, may_drain: MayDrain<'_>) -> Vec<Finding> {
-        let texts = self.groups.iter().filter_map(|(&(effect, region, cause), ids)| {
-            let code = match (effect, cause) {
-                (Effect::EndpointAvoided | Effect::IdleRegion, _) => None,
-                (Effect::PoolAvoided | Effect::RegionAvoided, _) | (_, Degradation::Cooldown) => {
-                    Some(&WarningCode::Degraded)
+        for detour in detours(state, None) {
+            if detour.effect > DetourEffect::Moved {
+                continue;
+            }
+            for id in detour.endpoints {
+                if state.avoided_paths(id).any(|(_, path)| path.state == PathState::Broken) {
+                    abandoned.insert(id);
                 }
-                _ => Some(&WarningCode::DegradedServed),
-            };
-            let first = ids.first().filter(|_| code == wanted)?;
-            let verb = if ids.len() == 1 { "is" } else { "are" };
-            let (pool, endpoint) = self.state.config.endpoint(first)?;
-            let reason = reason(self.state, first, self.state.degraded(pool, endpoint)?.cause);
-            let ids = first_and_more(ids);
-            let text =
-                format!("{ids} in {region} {verb} degraded: {reason}. {}", effect.describe());
-            let monitor = self.state.config.monitor_by_endpoint(first);
-            let text = match effect {
-                Effect::ManualFailback
-                    if !self.state.can_drain_active_site(&pool.id)
-                        || monitor.is_some_and(|it| self.state.is_unprobed(first, it)) =>
-                {
-                    format!("{text}; they need a `switchover`").into()
-                }
-                Effect::ManualFailback if may_drain(&pool.id, region) => Finding::with_change(
-                    format!("{text}; to move those of pool {}:", pool.id),
-                    format!("drain {region} --pool {} --for 1h --reason \"...\"", pool.id),
-                ),
-                _ => text.into(),
-            };
-            Some(Finding::about(&pool.id, Some(endpoint.physical_region()), text))
-        });
-        texts.collect()
+            }
+        }
+        abandoned
+    }
+}
+
+/// What the endpoints of one finding have in common.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct GroupKey<'s> {
+    effect: Effect,
+    region: &'s RegionId,
+    cause: Degradation,
+}
+
+impl GroupKey<'_> {
+    /// Returns the finding about the endpoints of the group. The first endpoint provides the reason and the pool.
+    fn finding(
+        self,
+        state: &State,
+        ids: &[&EndpointId],
+        may_drain: MayDrain<'_>,
+    ) -> Option<Finding> {
+        let Self { effect, region, cause } = self;
+        let first = *ids.first()?;
+        let (pool, endpoint) = state.config.endpoint(first)?;
+        let reason = reason(state, first, state.degraded(pool, endpoint)?.cause);
+        let verb = if ids.len() == 1 { "is" } else { "are" };
+        let listed = first_and_more(ids);
+        let problem =
+            format!("{listed} in {region} {verb} degraded: {reason}. {}", effect.describe());
+
+        let topic = effect.topic();
+        let finding = match (effect, cause) {
+            (Effect::EndpointAvoided | Effect::IdleRegion, _) => {
+                Finding::note(WarningCode::Degraded, topic, problem)
+            }
+            (Effect::PoolAvoided | Effect::RegionAvoided, _) | (_, Degradation::Cooldown) => {
+                Finding::warning(WarningCode::Degraded, topic, problem)
+            }
+            // The endpoints fail requests and keep their clients.
+            _ => Finding::warning(WarningCode::DegradedServed, topic, problem),
+        };
+        let finding = finding.pool(&pool.id).region(endpoint.physical_region()).object(first);
+        if effect != Effect::ManualFailback {
+            return Some(finding);
+        }
+
+        let monitor = state.config.monitor_by_endpoint(first);
+        let is_unprobed = monitor.is_some_and(|monitor| state.is_unprobed(first, monitor));
+        let pool = &pool.id;
+        if is_unprobed || !state.can_drain_active_site(pool) {
+            Some(finding.advice("They need a `switchover`"))
+        } else if may_drain(pool, region) {
+            let command = format!("gslbctl drain {region} --pool {pool} --for 1h --reason \"...\"");
+            Some(finding.change(format!("To move those of pool {pool}"), command))
+        } else {
+            Some(finding)
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
+use gslb_api::WarningCode;
 use gslb_model::{EndpointId, PoolId, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,14 +22,20 @@ pub(crate) fn warnings<'e>(
     for (region, pools) in regions {
         let Some(&first) = pools.first() else { continue };
         let listed = first_and_more(&pools);
-        let text = format!(
+        let problem = format!(
             "{region} fails this node's probes in pool {listed}, but a majority of the nodes probably still serves it, \
-             so names with manual failback or a declared all_down stay there. If {region} has really failed:"
+             so names with manual failback or a declared all_down stay there"
         );
+
         let scope = if pools.len() == 1 { format!(" --pool {first}") } else { String::new() };
-        let arguments = format!("force {region} down{scope} --for 4h --emergency --reason \"...\"");
-        let finding = Finding::with_command(text, arguments);
-        warnings.push(Finding::about(first, Some(region), finding).critical_if(true));
+        let command =
+            format!("gslbctl force {region} down{scope} --for 4h --emergency --reason \"...\"");
+        let warning = Finding::warning(WarningCode::NamesStay, "guarded", problem)
+            .critical_if(true)
+            .pool(first)
+            .region(region)
+            .command(format!("If {region} has really failed"), command);
+        warnings.push(warning);
     }
     warnings
 }

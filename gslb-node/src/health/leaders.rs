@@ -3,17 +3,18 @@
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_list, format_span};
 use crate::telemetry::Exposition;
+use gslb_api::WarningCode;
 use gslb_model::Pool;
 use gslb_state::{LeaderProblem, State};
 use std::fmt;
 
-pub(crate) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
+pub(super) fn warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut findings = Vec::new();
     for pool in state.config.pools.values().filter(|pool| pool.expects_one()) {
         let about_leader =
             excluded_leader(state, pool).or_else(|| unclear_leader(state, pool, now_ms));
         if let Some(finding) = about_leader {
-            findings.push(Finding::about(&pool.id, None, finding).critical_if(true));
+            findings.push(finding.pool(&pool.id).critical_if(true));
         }
         findings.extend(lost_servers(state, pool));
     }
@@ -45,12 +46,14 @@ fn excluded_leader(state: &State, pool: &Pool) -> Option<Finding> {
     if !state.passing_as_leader(pool).is_empty() {
         return None;
     }
+
     let excluded = &pool.endpoints.iter().find(|endpoint| state.election(endpoint).passes())?.id;
-    let id = &pool.id;
-    let text = format!(
-        "the leader {excluded} of pool {id} is forced down, so clients get no endpoint. To end that:"
+    let problem = format!(
+        "the leader {excluded} of pool {} is forced down, so clients get no endpoint",
+        pool.id
     );
-    Some(Finding::with_change(text, format!("clear {excluded}")))
+    let warning = Finding::warning(WarningCode::Leader, "forced_down", problem);
+    Some(warning.change("To end that", format!("gslbctl clear {excluded}")))
 }
 
 fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
@@ -62,12 +65,12 @@ fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
         LeaderProblem::SeveralLeaders => {
             let leader = &state.leader(pool)?.id;
             let all = list_passing(state, pool);
-            let text = format!(
-                "{all} in pool {id} have all passed as the leader for {age}, and clients keep {leader}. If that is the \
-                 wrong one:"
+            let problem = format!(
+                "{all} in pool {id} have all passed as the leader for {age}, and clients keep {leader}"
             );
-            let command = format!("force {leader} down --for 1h --reason \"...\"");
-            Some(Finding::with_change(text, command))
+            let command = format!("gslbctl force {leader} down --for 1h --reason \"...\"");
+            let warning = Finding::warning(WarningCode::Leader, "several", problem);
+            Some(warning.change("If that is the wrong one", command))
         }
         LeaderProblem::NoLeader => {
             let effect = match state.leader(pool) {
@@ -76,20 +79,24 @@ fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
                 }
                 None => "clients get no endpoint".to_owned(),
             };
-            let text = format!(
-                "no endpoint in pool {id} has passed as the leader for {age}: {effect}. To see why:"
-            );
-            Some(Finding::with_command(text, format!("health --pool {id} --probes")))
+            let problem =
+                format!("no endpoint in pool {id} has passed as the leader for {age}: {effect}");
+            let warning = Finding::warning(WarningCode::Leader, "none", problem);
+            Some(warning.command("To see why", format!("gslbctl health --pool {id} --probes")))
         }
     }
 }
 
 fn lost_servers(state: &State, pool: &Pool) -> Option<Finding> {
-    let lost = Vec::from_iter(pool.endpoints.iter().filter(|it| !state.health.is_up(&it.id)));
-    let (first, ids) = (lost.first()?, first_and_more(lost.iter().map(|it| &it.id)));
-    let text = format!(
-        "pool {} has lost {ids}, which cannot become the leader while no probe gets a reply",
-        pool.id
+    let lost: Vec<_> =
+        pool.endpoints.iter().filter(|endpoint| !state.health.is_up(&endpoint.id)).collect();
+    let region = lost.first()?.physical_region();
+    let problem = format!(
+        "pool {} has lost {}, which cannot become the leader while no probe gets a reply",
+        pool.id,
+        first_and_more(lost.iter().map(|endpoint| &endpoint.id))
     );
-    Some(Finding::about(&pool.id, Some(first.physical_region()), text))
+    Some(
+        Finding::warning(WarningCode::Leader, "lost_server", problem).pool(&pool.id).region(region),
+    )
 }

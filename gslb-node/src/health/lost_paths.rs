@@ -3,8 +3,8 @@
 use super::remarks::Remarks;
 use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::{first_and_more, format_span};
-use gslb_api::ProbePhase;
-use gslb_model::{Endpoint, Pool, RegionId};
+use gslb_api::{ProbePhase, WarningCode};
+use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use gslb_state::sites::Site;
 use gslb_state::{EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,63 +13,106 @@ use std::collections::{BTreeMap, BTreeSet};
 /// disagree briefly during every failure and recovery.
 const OUTVOTED_MIN_MS: u64 = 30_000;
 
-/// The start of a loss in ms of cluster time, and the reason of a failed probe.
-type Loss<'s> = (u64, &'s str);
+/// The failing probes of one node. A later loss is greater.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Loss<'s> {
+    /// In cluster time.
+    since_ms: u64,
+    reason: &'s str,
+}
 
 /// Returns one warning for each site and region between which the path is lost.
-pub(crate) fn warnings(
+pub(super) fn warnings(
     state: &State,
     remarks: &Remarks<'_>,
     now_ms: u64,
     may_drain: MayDrain<'_>,
 ) -> Vec<Finding> {
-    let mut lost: BTreeMap<(Site<'_>, &RegionId), (Loss<'_>, Vec<&Pool>)> = BTreeMap::new();
+    let mut lost: BTreeMap<(Site<'_>, &RegionId), (Loss<'_>, Vec<&PoolId>)> = BTreeMap::new();
     for pool in state.config.pools.values() {
-        let disputed = state.disputes(pool).filter_map(|id| state.config.endpoint(id));
-        let suspected = disputed.flat_map(|(_, endpoint)| {
-            let against = state.live_votes(&endpoint.id).filter(|(_, vote)| !vote.up);
-            against.map(|(node, _)| (state.site_of(node), &endpoint.region))
-        });
-        for (site, region) in BTreeSet::from_iter(suspected) {
-            let served = pool.endpoints.iter().filter(|endpoint| {
-                endpoint.region == *region
-                    && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
-            });
-            let losses = served.flat_map(|endpoint| losses(state, remarks, site, endpoint));
-            let losses: Option<Vec<Loss<'_>>> = losses.collect();
-            if let Some(loss) = losses.into_iter().flatten().max()
-                && now_ms.saturating_sub(loss.0)
-                    > OUTVOTED_MIN_MS.max(longest_interval(state, pool))
-            {
-                lost.entry((site, region)).or_insert((loss, Vec::new())).1.push(pool);
+        for (site, region) in disputed_paths(state, pool) {
+            let Some(loss) = loss_of_region(state, remarks, site, pool, region) else { continue };
+            let tolerated_ms = OUTVOTED_MIN_MS.max(longest_interval(state, pool));
+            if now_ms.saturating_sub(loss.since_ms) > tolerated_ms {
+                let (_, pools) = lost.entry((site, region)).or_insert((loss, Vec::new()));
+                pools.push(&pool.id);
             }
         }
     }
 
     let mut warnings = Vec::new();
-    for ((site, region), ((since_ms, reason), pools)) in lost {
-        let pools = Vec::from_iter(pools.iter().map(|pool| &pool.id));
-        let scope = if let [only] = *pools { format!(" --pool {only}") } else { String::new() };
-        let text = format!(
-            "{} has not reached region {region} for {} ({reason}), but other sites reach it, so clients near \
-             that site still get it from pool {}",
-            state.describe_site(site),
-            format_span(now_ms.saturating_sub(since_ms) / 1_000),
+    for ((site, region), (loss, pools)) in lost {
+        let site = state.describe_site(site);
+        let problem = format!(
+            "{site} has not reached region {region} for {} ({}), but other sites reach it, so clients near that site \
+             still get it from pool {}",
+            format_span(now_ms.saturating_sub(loss.since_ms) / 1_000),
+            loss.reason,
             first_and_more(&pools)
         );
 
-        // Without `--pool`, the drain also moves the clients of the pools that the site still reaches.
-        let all = state.config.pools.values().filter(|pool| pool.reaches(region));
-        let mut drained = all.filter(|pool| pools.len() > 1 || pools.contains(&&pool.id));
-        if drained.all(|pool| may_drain(&pool.id, region)) {
-            let arguments = format!("drain {region}{scope} --for 1h --reason \"...\"");
-            let text = format!("{text}. To move all clients now:");
-            warnings.push(Finding::with_change(text, arguments));
-        } else {
-            warnings.push(text.into());
+        let mut warning = Finding::warning(WarningCode::RegionUnreachable, "outvoted", problem)
+            .object(format!("{site}/{region}"));
+        if let Some(command) = drain_command(state, region, &pools, may_drain) {
+            warning = warning.change("To move all clients now", command);
         }
+        warnings.push(warning);
     }
     warnings
+}
+
+/// Returns each site that votes against a disputed endpoint of a pool, with the region of that endpoint.
+fn disputed_paths<'s>(state: &'s State, pool: &'s Pool) -> BTreeSet<(Site<'s>, &'s RegionId)> {
+    let mut paths = BTreeSet::new();
+    for (_, endpoint) in state.disputes(pool).filter_map(|id| state.config.endpoint(id)) {
+        for (node, vote) in state.live_votes(&endpoint.id) {
+            if !vote.up {
+                paths.insert((state.site_of(node), &endpoint.region));
+            }
+        }
+    }
+    paths
+}
+
+/// Returns the latest loss if every node at `site` has lost every endpoint that a pool serves in a region.
+fn loss_of_region<'s>(
+    state: &'s State,
+    remarks: &Remarks<'_>,
+    site: Site<'_>,
+    pool: &Pool,
+    region: &RegionId,
+) -> Option<Loss<'s>> {
+    let mut latest: Option<Loss<'s>> = None;
+    for endpoint in pool.endpoints.iter() {
+        if endpoint.region != *region || state.endpoint_state(pool, endpoint).0 != EndpointState::Up
+        {
+            continue;
+        }
+        for loss in losses(state, remarks, site, endpoint) {
+            // One node without a loss shows that the path works.
+            let loss = loss?;
+            latest = latest.max(Some(loss));
+        }
+    }
+    latest
+}
+
+/// Returns the command that moves the clients of `pools` out of a region, unless that is no safe advice.
+fn drain_command(
+    state: &State,
+    region: &RegionId,
+    pools: &[&PoolId],
+    may_drain: MayDrain<'_>,
+) -> Option<String> {
+    // Without `--pool`, the drain also moves the clients of the pools that the site still reaches.
+    let in_region = state.config.pools.values().filter(|pool| pool.reaches(region));
+    let mut drained = in_region.filter(|pool| pools.len() > 1 || pools.contains(&&pool.id));
+    if !drained.all(|pool| may_drain(&pool.id, region)) {
+        return None;
+    }
+
+    let scope = if let [only] = pools { format!(" --pool {only}") } else { String::new() };
+    Some(format!("gslbctl drain {region}{scope} --for 1h --reason \"...\""))
 }
 
 /// Returns the time within which every site probes every endpoint of a pool, in ms.
@@ -91,15 +134,19 @@ fn losses<'s>(
     let votes = state.live_votes(id).filter(|(_, vote)| !vote.is_old);
     let (here, elsewhere): (Vec<_>, Vec<_>) =
         votes.partition(|(node, _)| state.site_of(*node) == site);
-    let reached_ms = elsewhere.iter().filter(|(_, it)| it.up).map(|(_, it)| it.since_ms).min();
+    let reached_ms =
+        elsewhere.iter().filter(|(_, vote)| vote.up).map(|(_, vote)| vote.since_ms).min();
+
     let losses = here.into_iter().map(|(node, vote)| {
         let mut probes = remarks.probes(id).iter();
         let fails = probes.any(|probe| probe.node == node && probe.phase == ProbePhase::Down);
         // `detours` reports the paths that most sites of the node's continent have lost.
         let has_detour =
             state.avoided_paths(id).any(|(from, _)| state.continents.get(&node) == Some(&from));
-        (fails && !vote.up && !has_detour)
-            .then_some((vote.since_ms.max(reached_ms?), vote.reason.as_str()))
+        if vote.up || !fails || has_detour {
+            return None;
+        }
+        Some(Loss { since_ms: vote.since_ms.max(reached_ms?), reason: vote.reason.as_str() })
     });
     losses.collect()
 }
@@ -149,7 +196,7 @@ mod tests {
         }
         let remarks = Remarks::new(&probes);
         let without_drain = warnings(&state, &remarks, now_ms, &|_, _| false);
-        assert!(without_drain.iter().all(|warning| warning.command.is_none()));
+        assert!(without_drain.iter().all(|warning| warning.advice.is_none()));
         warnings(&state, &remarks, now_ms, &|_, _| true)
     }
 
@@ -160,9 +207,13 @@ mod tests {
         assert!(warnings_at(30_000, &FROM_SIN, ProbePhase::Down).is_empty());
         let found = warnings_at(30_001, &FROM_SIN, ProbePhase::Down);
         assert_eq!(found.len(), 1);
-        assert!(found[0].starts_with("site sin has not reached region fra for 30 s (no answer)"));
         assert!(
-            found[0].ends_with(": gslbctl drain fra --pool web --for 1h --reason \"...\""),
+            found[0]
+                .problem
+                .starts_with("site sin has not reached region fra for 30 s (no answer)")
+        );
+        assert!(
+            found[0].text().ends_with(": gslbctl drain fra --pool web --for 1h --reason \"...\""),
             "{found:?}"
         );
     }

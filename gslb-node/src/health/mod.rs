@@ -1,7 +1,7 @@
 //! Connects the probes of this node to the cluster, the API and the metrics.
 //!
 //! ```text
-//! probe -> verdicts -> reports -> Raft -> committed health -> routes, warnings
+//! probe -> verdicts -> reports -> Raft -> committed health -> routes, findings
 //!      |           `-> own_probes: the health without a quorum -> served state
 //!      `-> measurements -> routes, metrics, capacity
 //! references -> uplink -> Raft, site_warnings
@@ -9,12 +9,13 @@
 
 pub(crate) mod active_sites;
 pub(crate) mod addresses;
+pub(crate) mod brake;
 pub(crate) mod degraded;
 pub(crate) mod detours;
 pub(crate) mod guarded;
 pub(crate) mod hints;
 pub(crate) mod leaders;
-pub(crate) mod lost_paths;
+mod lost_paths;
 pub(crate) mod metrics;
 pub(crate) mod move_metrics;
 pub(crate) mod own_probes;
@@ -25,15 +26,46 @@ pub(crate) mod secret_headers;
 pub(crate) mod site_warnings;
 pub(crate) mod undone_moves;
 pub(crate) mod uplink;
-pub(crate) mod warnings;
+mod warnings;
 
 use crate::context::Context;
+use crate::context::finding::{Finding, MayDrain};
 use crate::probe::{Board, Heartbeats, Hints, Measured, Measures, Suspects};
-use gslb_api::{ProbeLine, Uplink};
-use gslb_model::{EndpointId, MonitorId};
+use gslb_api::{NodeStatus, ProbeLine, Uplink};
+use gslb_model::{EndpointId, MonitorId, PoolId};
+use gslb_state::ServedState;
 use gslb_state::served::Survivor;
+use remarks::Remarks;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tokio::sync::watch;
+
+/// Returns the warnings and notes about health checks. `failing` has the endpoints that clients get although they fail.
+/// `suspect` names the recent change after which a pool got worse, with the way back as its advice.
+pub(crate) fn findings(
+    state: &ServedState,
+    nodes: &[NodeStatus],
+    remarks: &Remarks<'_>,
+    failing: &BTreeSet<EndpointId>,
+    now_ms: u64,
+    may_drain: MayDrain<'_>,
+    suspect: impl Fn(&PoolId) -> Option<Finding>,
+) -> Vec<Finding> {
+    let mut findings = guarded::warnings(state, failing);
+    findings.extend(leaders::warnings(state, now_ms));
+    findings.extend(brake::findings(state, suspect));
+    findings.extend(detours::findings(state));
+    findings.extend(lost_paths::warnings(state, remarks, now_ms, may_drain));
+    findings.extend(degraded::findings(state, may_drain));
+    findings.extend(site_warnings::findings(state, nodes, now_ms));
+    findings.extend(addresses::findings(state));
+    findings.extend(remarks.findings(state, now_ms));
+    findings.extend(active_sites::warnings(state, now_ms));
+    findings.extend(active_sites::diversions(state));
+    findings.extend(secret_headers::withheld_warnings(state));
+    findings.extend(warnings::findings(state, nodes, now_ms));
+    findings
+}
 
 /// The results of this node's own probes.
 pub(crate) struct Probes {
@@ -68,11 +100,16 @@ impl Probes {
         self.measures.all().into_iter().map(|(id, stats)| self.line(&id, stats)).collect()
     }
 
-    fn line(
-        &self,
-        id @ (endpoint, monitor): &(EndpointId, MonitorId),
-        stats: Measured,
-    ) -> ProbeLine {
+    fn line(&self, id: &(EndpointId, MonitorId), stats: Measured) -> ProbeLine {
+        let (endpoint, monitor) = id;
+        let inconclusive_ms = stats
+            .inconclusive_since
+            .map(|since| gslb_clock::now().saturating_duration_since(since).as_millis() as u64);
+        let mut addresses = BTreeMap::new();
+        for (address, of_address) in stats.addresses {
+            addresses.insert(address.to_string(), self.line(id, of_address));
+        }
+
         ProbeLine {
             node: self.context.node_id(),
             endpoint: endpoint.to_string(),
@@ -90,15 +127,9 @@ impl Probes {
             warning: stats.warning,
             servers_up: stats.level,
             load: stats.load,
-            inconclusive_ms: stats
-                .inconclusive_since
-                .map(|at| gslb_clock::now().saturating_duration_since(at).as_millis() as u64),
+            inconclusive_ms,
             passes_elsewhere: stats.passes_elsewhere,
-            addresses: stats
-                .addresses
-                .into_iter()
-                .map(|(at, it)| (at.to_string(), self.line(id, it)))
-                .collect(),
+            addresses,
         }
     }
 }

@@ -3,11 +3,14 @@
 
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
-use gslb_api::{FindingSeverity, ProbeLine, ProbePhase};
+use gslb_api::{ProbeLine, ProbePhase, WarningCode};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State, Subject};
 use std::collections::BTreeMap;
+
+/// Maximum number of endpoints that a note about missing verdicts names.
+const NAMED_ENDPOINTS_MAX: usize = 10;
 
 /// The latest probe results, by endpoint.
 pub(crate) struct Remarks<'p>(BTreeMap<&'p str, Vec<&'p ProbeLine>>);
@@ -34,11 +37,13 @@ impl<'p> Remarks<'p> {
     /// Describes the share of an endpoint's servers that are up, if `partial_weight` acts on that share.
     fn reduced_share(&self, state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<String> {
         let percent = *state.server_shares.get(&endpoint.id)?;
-        let is_up = state.endpoint_state(pool, endpoint).0 == EndpointState::Up;
+        if !pool.partial_weight || percent >= 100 || !is_in_service(state, pool, endpoint) {
+            return None;
+        }
+
         let probe = self.probes(&endpoint.id).iter().find(|probe| probe.servers_up.is_some());
         let reason = probe.map_or_else(String::new, |probe| format!(": {}", probe.reason));
-        (pool.partial_weight && is_up && percent < 100)
-            .then(|| format!("partial_weight reduces its weight to {percent} %{reason}"))
+        Some(format!("partial_weight reduces its weight to {percent} %{reason}"))
     }
 
     /// Returns the remarks on an endpoint that passes its probes. The text is empty if there are none.
@@ -57,45 +62,20 @@ impl<'p> Remarks<'p> {
         id: &EndpointId,
         reason: String,
     ) -> String {
-        let votes = state.health.votes.get(id);
-        let latest = self.probes(id).iter().find_map(|probe| {
-            let vote = votes?.get(&probe.node).filter(|vote| !vote.up)?;
+        let Some(votes) = state.health.votes.get(id) else { return reason };
+        for probe in self.probes(id) {
+            let Some(vote) = votes.get(&probe.node).filter(|vote| !vote.up) else { continue };
             match (&probe.phase, &probe.warning) {
                 (ProbePhase::Down | ProbePhase::Unknown, Some(cause)) => {
-                    Some(format!("{cause} (down until a probe passes; first failure: {reason})"))
+                    return format!("{cause} (down until a probe passes; first failure: {reason})");
                 }
                 (ProbePhase::Down, None) if !vote.reason.contains(probe.reason.as_str()) => {
-                    Some(format!("{} (first failure: {reason})", probe.reason))
+                    return format!("{} (first failure: {reason})", probe.reason);
                 }
-                _ => None,
-            }
-        });
-        latest.unwrap_or(reason)
-    }
-
-    /// Returns one text for each distinct warning of passing probes that has `severity`. An expiring certificate will
-    /// fail the probe. Probes without TLS only remark on a setup that may be intended, such as a disabled frontend.
-    pub(crate) fn probe_findings(&self, state: &State, severity: &FindingSeverity) -> Vec<String> {
-        let mut groups: BTreeMap<&str, Vec<&EndpointId>> = BTreeMap::new();
-        let severity_of = |id| {
-            let monitor = state.config.monitor_by_endpoint(id);
-            let mut leaves = monitor.into_iter().flat_map(|monitor| state.config.leaves(monitor));
-            match leaves.any(|leaf| leaf.check.tls().is_some()) {
-                true => FindingSeverity::Warning,
-                false => FindingSeverity::Note,
-            }
-        };
-        for (_, endpoint) in state.config.endpoints() {
-            if let Some(warning) = self.warning(&endpoint.id)
-                && severity_of(&endpoint.id) == *severity
-            {
-                groups.entry(warning).or_default().push(&endpoint.id);
+                _ => {}
             }
         }
-        groups
-            .iter()
-            .map(|(text, ids)| format!("endpoint {}: {text}", first_and_more(ids)))
-            .collect()
+        reason
     }
 
     /// Returns the inconclusive probes of an endpoint, and then of its addresses, for which no node has a result.
@@ -103,108 +83,201 @@ impl<'p> Remarks<'p> {
         &self,
         id: &EndpointId,
     ) -> impl Iterator<Item = (Option<&'p String>, &'p ProbeLine)> {
-        let mut subjects = BTreeMap::<_, Vec<_>>::new();
-        for &whole in self.probes(id) {
-            for (at, line) in
-                whole.addresses.iter().map(|(at, it)| (Some(at), it)).chain([(None, whole)])
-            {
-                subjects.entry((at, &line.monitor)).or_default().push(line);
+        // The results of all nodes, by address and monitor. The endpoint itself has no address.
+        let mut results = BTreeMap::<_, Vec<&'p ProbeLine>>::new();
+        for &probe in self.probes(id) {
+            results.entry((None, &probe.monitor)).or_default().push(probe);
+            for (address, line) in &probe.addresses {
+                results.entry((Some(address), &line.monitor)).or_default().push(line);
             }
         }
-        subjects.retain(|_, all| all.iter().all(|it| it.inconclusive_ms.is_some()));
-        subjects.into_iter().flat_map(|((at, _), all)| all.into_iter().map(move |it| (at, it)))
+
+        let mut inconclusive = Vec::new();
+        for ((address, _), lines) in results {
+            if lines.iter().all(|line| line.inconclusive_ms.is_some()) {
+                inconclusive.extend(lines.into_iter().map(|line| (address, line)));
+            }
+        }
+        inconclusive.into_iter()
+    }
+
+    pub(super) fn findings(&self, state: &State, now_ms: u64) -> Vec<Finding> {
+        let mut findings = self.share_notes(state);
+        findings.extend(self.probe_findings(state));
+        findings.extend(self.no_verdict_notes(state, now_ms));
+        findings.extend(self.lapse_note(state));
+        findings
+    }
+
+    /// Returns one finding for each distinct warning of passing probes. An expiring certificate will fail the probe.
+    /// Probes without TLS only remark on a setup that may be intended, such as a disabled frontend, and get a note.
+    fn probe_findings(&self, state: &State) -> Vec<Finding> {
+        let mut groups: BTreeMap<(&str, bool), Vec<&EndpointId>> = BTreeMap::new();
+        for (_, endpoint) in state.config.endpoints() {
+            if let Some(warning) = self.warning(&endpoint.id) {
+                let has_tls = is_probed_with_tls(state, &endpoint.id);
+                groups.entry((warning, has_tls)).or_default().push(&endpoint.id);
+            }
+        }
+
+        let mut findings = Vec::new();
+        for ((warning, has_tls), ids) in groups {
+            let Some(first) = ids.first() else { continue };
+            let problem = format!("endpoint {}: {warning}", first_and_more(&ids));
+            let finding = if has_tls {
+                Finding::warning(WarningCode::Probe, "tls", problem)
+            } else {
+                Finding::note(WarningCode::Probe, "remark", problem)
+            };
+            findings.push(finding.object(first));
+        }
+        findings
     }
 
     /// Names the endpoints that have been in service without a verdict for longer than their detection time.
-    pub(crate) fn no_verdict_notes(&self, state: &State, now_ms: u64) -> Vec<String> {
-        let applied_ms = state.applied.iter().next_back().map_or(0, |it| it.at_ms);
-        let mut groups = BTreeMap::<_, Vec<_>>::new();
-        for (pool, it) in state.config.endpoints().filter(|(pool, it)| pool.is_monitored(it)) {
-            let found = self
-                .inconclusive(&it.id)
-                .max_by_key(|(at, probe)| (at.is_none(), probe.inconclusive_ms));
-            let subject = Subject {
-                endpoint: it.id.clone(),
-                address: found.and_then(|(at, _)| at?.parse().ok()),
-            };
-            let (for_ms, reason) = match found {
-                Some((_, probe)) => {
-                    (probe.inconclusive_ms, probe.warning.as_deref().unwrap_or_default())
-                }
-                None if state.health.agreed.contains_key(&it.id) => continue,
-                None => {
-                    (now_ms.checked_sub(applied_ms), "too few nodes have a result or a heartbeat")
-                }
-            };
-            let leaves = state
-                .config
-                .monitor_of(pool, it)
-                .into_iter()
-                .flat_map(|it| state.config.leaves(it));
-            if for_ms > leaves.map(|it| it.verdict_spread_ms()).max()
-                && state.endpoint_state(pool, it).0 == EndpointState::Up
-                && state.degradation_of(&subject).is_none()
-                && subject
-                    .address
-                    .zip(state.excluded_addresses.get(&it.id))
-                    .is_none_or(|(at, all)| !all.contains_key(&at))
+    fn no_verdict_notes(&self, state: &State, now_ms: u64) -> Vec<Finding> {
+        let mut by_reason: BTreeMap<&str, Vec<Subject>> = BTreeMap::new();
+        for (pool, endpoint) in state.config.endpoints() {
+            if !pool.is_monitored(endpoint) {
+                continue;
+            }
+            let Some(missing) = self.missing_verdict(state, &endpoint.id, now_ms) else { continue };
+            if missing.for_ms > detection_ms(state, pool, endpoint)
+                && is_in_service(state, pool, endpoint)
+                && state.degradation_of(&missing.subject).is_none()
+                && !is_excluded_address(state, &missing.subject)
             {
-                groups.entry(reason).or_default().push(subject);
+                by_reason.entry(missing.reason).or_default().push(missing.subject);
             }
         }
-        let note = |(reason, ids): (_, Vec<_>)| {
-            format!(
-                "endpoint {}: in service without a verdict: {reason}",
-                abbreviated_list(ids, 10)
-            )
-        };
-        groups.into_iter().map(note).collect()
+
+        let mut notes = Vec::new();
+        for (reason, subjects) in by_reason {
+            let Some(first) = subjects.first() else { continue };
+            let listed = abbreviated_list(&subjects, NAMED_ENDPOINTS_MAX);
+            let problem = format!("endpoint {listed}: in service without a verdict: {reason}");
+            notes.push(Finding::note(WarningCode::Probe, "no_verdict", problem).object(first));
+        }
+        notes
+    }
+
+    /// Returns the verdict that an endpoint lacks, or else the one that an address of it has lacked for the longest.
+    fn missing_verdict(
+        &self,
+        state: &State,
+        id: &EndpointId,
+        now_ms: u64,
+    ) -> Option<MissingVerdict<'p>> {
+        let longest = self
+            .inconclusive(id)
+            .max_by_key(|(address, probe)| (address.is_none(), probe.inconclusive_ms));
+        if let Some((address, probe)) = longest {
+            let address = address.and_then(|text| text.parse().ok());
+            return Some(MissingVerdict {
+                subject: Subject { endpoint: id.clone(), address },
+                for_ms: probe.inconclusive_ms,
+                reason: probe.warning.as_deref().unwrap_or_default(),
+            });
+        }
+        if state.health.agreed.contains_key(id) {
+            return None;
+        }
+
+        let applied_ms = state.applied.iter().next_back().map_or(0, |applied| applied.at_ms);
+        Some(MissingVerdict {
+            subject: Subject::from(id),
+            for_ms: now_ms.checked_sub(applied_ms),
+            reason: "too few nodes have a result or a heartbeat",
+        })
     }
 
     /// Returns a note about the healthy endpoints that keep failing a tenth of their probes.
-    pub(crate) fn lapse_notes(&self, state: &State) -> Vec<Finding> {
-        let keeps_failing = |it: &&ProbeLine| {
-            it.probes >= 30 && it.lapses_permille >= 90 && it.errors_permille >= 90
-        };
-        let flaky = state.config.endpoints().filter(|(pool, it)| {
-            self.probes(&it.id).iter().any(keeps_failing)
-                && state.endpoint_state(pool, it).0 == EndpointState::Up
-                && state.degraded(pool, it).is_none()
-        });
-        let ids = Vec::from_iter(flaky.map(|(_, it)| &it.id));
-        let note = || {
-            Finding::with_command(
-                format!(
-                    "endpoint {}: about a tenth of the probes fail, or more, but it stays in service. To move its clients, \
-                 lower the monitor's `degrade`. For details:",
-                    first_and_more(&ids)
-                ),
-                "health --probes",
-            )
-        };
-        Vec::from_iter((!ids.is_empty()).then(note))
+    fn lapse_note(&self, state: &State) -> Option<Finding> {
+        let mut flaky = Vec::new();
+        for (pool, endpoint) in state.config.endpoints() {
+            if self.probes(&endpoint.id).iter().copied().any(keeps_failing)
+                && is_in_service(state, pool, endpoint)
+                && state.degraded(pool, endpoint).is_none()
+            {
+                flaky.push(&endpoint.id);
+            }
+        }
+        if flaky.is_empty() {
+            return None;
+        }
+
+        let problem = format!(
+            "endpoint {}: about a tenth of the probes fail, or more, but it stays in service",
+            first_and_more(&flaky)
+        );
+        let advice = "To move its clients, lower the monitor's `degrade`. For details";
+        let note = Finding::note(WarningCode::Probe, "lapses", problem);
+        Some(note.command(advice, "gslbctl health --probes"))
     }
 
     /// Returns one note for each pool and region in which `partial_weight` acts on the servers behind endpoints.
-    pub(crate) fn share_notes(&self, state: &State) -> Vec<String> {
-        let mut reduced: BTreeMap<_, (String, usize)> = BTreeMap::new();
+    fn share_notes(&self, state: &State) -> Vec<Finding> {
+        let mut reduced: BTreeMap<_, Vec<String>> = BTreeMap::new();
         for (pool, endpoint) in state.config.endpoints() {
             if let Some(share) = self.reduced_share(state, pool, endpoint) {
-                let first = (format!("endpoint {}: {share}", endpoint.id), 0);
-                reduced.entry((&pool.id, &endpoint.region)).or_insert(first).1 += 1;
+                let description = format!("endpoint {}: {share}", endpoint.id);
+                reduced.entry((&pool.id, &endpoint.region)).or_default().push(description);
             }
         }
-        let warnings = reduced.into_iter().map(|((pool, region), (first, count))| match count {
-            1 => first,
-            _ => format!("{first} ({} more in region {region} of pool {pool})", count - 1),
-        });
-        warnings.collect()
+
+        let mut notes = Vec::new();
+        for ((pool, region), descriptions) in reduced {
+            let problem = match descriptions.as_slice() {
+                [] => continue,
+                [only] => only.clone(),
+                [first, others @ ..] => {
+                    format!("{first} ({} more in region {region} of pool {pool})", others.len())
+                }
+            };
+            let note = Finding::note(WarningCode::PartialWeight, "reduced", problem);
+            notes.push(note.object(format!("{pool}/{region}")));
+        }
+        notes
     }
+}
+
+/// An endpoint or address for which the nodes have no verdict.
+struct MissingVerdict<'p> {
+    subject: Subject,
+    for_ms: Option<u64>,
+    reason: &'p str,
+}
+
+fn is_in_service(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
+    state.endpoint_state(pool, endpoint).0 == EndpointState::Up
+}
+
+fn is_probed_with_tls(state: &State, id: &EndpointId) -> bool {
+    let Some(monitor) = state.config.monitor_by_endpoint(id) else { return false };
+    state.config.leaves(monitor).iter().any(|leaf| leaf.check.tls().is_some())
+}
+
+fn is_excluded_address(state: &State, subject: &Subject) -> bool {
+    let Some(address) = subject.address else { return false };
+    let excluded = state.excluded_addresses.get(&subject.endpoint);
+    excluded.is_some_and(|excluded| excluded.contains_key(&address))
+}
+
+/// Returns the time within which every node has a verdict on an endpoint, or `None` if the endpoint has no monitor.
+fn detection_ms(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<u64> {
+    let monitor = state.config.monitor_of(pool, endpoint)?;
+    state.config.leaves(monitor).iter().map(|leaf| leaf.verdict_spread_ms()).max()
+}
+
+/// Returns whether about a tenth of the probes fail, in a sample that is large enough.
+fn keeps_failing(probe: &ProbeLine) -> bool {
+    probe.probes >= 30 && probe.lapses_permille >= 90 && probe.errors_permille >= 90
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::finding::texts;
     use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::Vote;
     use std::sync::Arc;
@@ -218,10 +291,11 @@ mod tests {
     fn only_warnings_of_passing_probes_are_listed() {
         let state = declared(&traffic_file());
         let passing = ["web-fra-1", "web-iad-1"].map(|id| probe(id, ProbePhase::Up, "expires"));
-        let warnings = Remarks::new(&passing).probe_findings(&state, &FindingSeverity::Note);
-        assert_eq!(warnings, ["endpoint web-fra-1 and 1 more: expires"]);
+        let warnings = Remarks::new(&passing).probe_findings(&state);
+        assert_eq!(texts(&warnings), ["endpoint web-fra-1 and 1 more: expires"]);
+        assert!(warnings[0].is_note());
         let untried = [probe("web-fra-1", ProbePhase::Unknown, "no route")];
-        assert!(Remarks::new(&untried).probe_findings(&state, &FindingSeverity::Note).is_empty());
+        assert!(Remarks::new(&untried).probe_findings(&state).is_empty());
     }
 
     #[test]
@@ -232,8 +306,9 @@ mod tests {
             inconclusive_ms,
             ..probe("web-fra-1", ProbePhase::Unknown, "no route")
         };
-        let notes =
-            |times: [_; 2]| Remarks::new(&times.map(line)).no_verdict_notes(&state, 0).concat();
+        let notes = |times: [_; 2]| {
+            texts(&Remarks::new(&times.map(line)).no_verdict_notes(&state, 0)).concat()
+        };
         assert_eq!([notes([Some(19_000); 2]), notes([Some(19_001), None])], ["", ""]);
         assert_eq!(
             notes([Some(19_001); 2]),
@@ -252,7 +327,7 @@ mod tests {
             let pool = format!("id = \"web\"\n{setting}\n");
             let mut state = declared(&traffic_file().replace("id = \"web\"\n", &pool));
             Arc::make_mut(&mut state.server_shares).insert("web-fra-1".parse().unwrap(), 20);
-            Remarks::new(std::slice::from_ref(&line)).share_notes(&state)
+            texts(&Remarks::new(std::slice::from_ref(&line)).share_notes(&state))
         };
         assert!(warnings("").is_empty());
         assert_eq!(

@@ -1,21 +1,28 @@
 //! Warnings and notes about endpoints that are probed without their monitor's secret headers, which can make their
 //! health checks fail.
 
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
+use gslb_api::WarningCode;
 use gslb_model::{EndpointId, MonitorId};
 use gslb_state::command::PutConfig;
 use gslb_state::{Grant, State};
 use std::collections::BTreeMap;
 
-pub(crate) fn withheld_warnings(state: &State) -> Vec<String> {
-    let warning = |(monitor, endpoints): (&MonitorId, Vec<&EndpointId>)| {
-        format!(
+pub(super) fn withheld_warnings(state: &State) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for (monitor, endpoints) in withheld(state, None) {
+        let problem = format!(
             "probes of {} do not send the secret headers of monitor {monitor}: somebody who may not change the \
-             monitor set the address. Whoever may change it can check the address and apply the configuration again",
+             monitor set the address",
             first_and_more(&endpoints)
-        )
-    };
-    withheld(state, None).into_iter().map(warning).collect()
+        );
+        let advice =
+            "Whoever may change it can check the address and apply the configuration again";
+        let warning = Finding::warning(WarningCode::SecretHeaders, "withheld", problem);
+        warnings.push(warning.object(monitor).advice(advice));
+    }
+    warnings
 }
 
 /// Returns notes on the endpoints that lose or gain secret headers if a caller with `grant` applies a configuration.
@@ -30,14 +37,18 @@ pub(crate) fn withheld_notes(current: &State, put: &PutConfig, grant: &Grant) ->
         );
         notes.push(note);
     }
-    let sent = withheld(current, Some(&next)).into_iter().filter_map(|(monitor, mut endpoints)| {
+
+    for (monitor, mut endpoints) in withheld(current, Some(&next)) {
         endpoints.retain(|id| next.config.endpoint(id).is_some());
-        let names = (!endpoints.is_empty()).then(|| first_and_more(&endpoints))?;
-        Some(format!(
+        if endpoints.is_empty() {
+            continue;
+        }
+        let names = first_and_more(&endpoints);
+        let note = format!(
             "probes of {names} will send the secret headers of monitor {monitor} from now on"
-        ))
-    });
-    notes.extend(sent);
+        );
+        notes.push(note);
+    }
     notes
 }
 
@@ -50,10 +61,11 @@ fn withheld<'s>(
     let mut found: BTreeMap<&MonitorId, Vec<&EndpointId>> = BTreeMap::new();
     for endpoint in &*state.secrets_withheld {
         let known = other.map(|other| other.withheld_from(endpoint)).unwrap_or_default();
-        let monitors = state.withheld_from(endpoint).into_iter();
-        monitors
-            .filter(|monitor| !known.contains(monitor))
-            .for_each(|monitor| found.entry(monitor).or_default().push(endpoint));
+        for monitor in state.withheld_from(endpoint) {
+            if !known.contains(&monitor) {
+                found.entry(monitor).or_default().push(endpoint);
+            }
+        }
     }
     found
 }

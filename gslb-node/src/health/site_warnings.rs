@@ -2,203 +2,250 @@
 
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
-use crate::context::text::node_name;
-use crate::context::text::{first_and_more, format_span};
-use gslb_api::{NodeStatus, Uplink};
-use gslb_model::RegionId;
+use crate::context::text::{first_and_more, format_span, node_name};
+use gslb_api::{NodeStatus, Uplink, WarningCode};
 use gslb_model::moment::utc;
-use gslb_model::{Config, Monitor, Region};
+use gslb_model::{Config, Monitor, PoolId, Region, RegionId};
 use gslb_state::State;
-use gslb_state::sites::Site;
-use gslb_state::sites::Unprobed;
+use gslb_state::sites::{Site, SiteLossObstacle, Unprobed};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long `status` reports a failover that the majority has reversed.
 const SPLIT_REPORTED_MS: u64 = 3_600_000;
 
+pub(super) fn findings(state: &State, nodes: &[NodeStatus], now_ms: u64) -> Vec<Finding> {
+    let offline = offline_sites(state, nodes);
+    let mut findings: Vec<_> = offline.iter().map(|site| uplink_warning(state, *site)).collect();
+    findings.extend(unprobed_warnings(state));
+    findings.extend(split_warnings(state, now_ms));
+    findings.extend(reference_notes(state, nodes, &offline));
+    findings.extend(site_loss_notes(state, &state.config));
+    findings
+}
+
 fn offline_sites<'s>(state: &'s State, nodes: &[NodeStatus]) -> Vec<Site<'s>> {
-    state.offline_sites(reachable_reports(nodes).filter_map(|report| match report.uplink {
+    let uplinks = reachable_reports(nodes).filter_map(|report| match report.uplink {
         Some(Uplink::Up) => Some((report.id, true)),
         Some(Uplink::Down) => Some((report.id, false)),
         _ => None,
-    }))
+    });
+    state.offline_sites(uplinks)
 }
 
-pub(crate) fn uplink_warnings(state: &State, nodes: &[NodeStatus]) -> Vec<String> {
-    let regions = Vec::from_iter(state.offline_regions.iter());
-    let effect = match regions.is_empty() {
-        true => {
-            "Clients may still be sent there: drain its regions, or set their `uplink`".to_owned()
-        }
-        false => {
-            format!("Region {} is now only a last resort", first_and_more(&regions))
-        }
+fn uplink_warning(state: &State, site: Site<'_>) -> Finding {
+    let site = state.describe_site(site);
+    let effect = if state.offline_regions.is_empty() {
+        "Clients may still be sent there".to_owned()
+    } else {
+        format!("Region {} is now only a last resort", first_and_more(state.offline_regions.iter()))
     };
-    let sites = offline_sites(state, nodes).into_iter().map(|site| state.describe_site(site));
-    sites
-        .map(|site| {
-            format!("{site} has lost its uplink: it reaches none of its references. {effect}")
-        })
-        .collect()
+    let problem =
+        format!("{site} has lost its uplink: it reaches none of its references. {effect}");
+
+    let warning = Finding::warning(WarningCode::UplinkDown, "offline", problem).object(site);
+    if state.offline_regions.is_empty() {
+        warning.advice("Drain its regions, or set their `uplink`")
+    } else {
+        warning
+    }
 }
 
 /// Returns the notes about nodes that miss their references, unless their whole site is offline.
-pub(crate) fn reference_notes(state: &State, nodes: &[NodeStatus]) -> Vec<Finding> {
-    let offline = offline_sites(state, nodes);
-    let reports =
-        reachable_reports(nodes).filter(|report| !offline.contains(&state.site_of(report.id)));
-    let notes = reports.filter_map(|report| {
-        let problem = match report.uplink.as_ref()? {
-            Uplink::Unknown => "has never reached any",
-            Uplink::Down => "reaches none",
-            _ => return None,
+fn reference_notes(state: &State, nodes: &[NodeStatus], offline: &[Site<'_>]) -> Vec<Finding> {
+    let mut notes = Vec::new();
+    for report in reachable_reports(nodes) {
+        if offline.contains(&state.site_of(report.id)) {
+            continue;
+        }
+        let reach = match report.uplink {
+            Some(Uplink::Unknown) => "has never reached any",
+            Some(Uplink::Down) => "reaches none",
+            _ => continue,
         };
-        Some(Finding::of_node(
-            &report.name,
-            format!("node {} {problem} of its `references`: check them in node.toml", report.name),
-        ))
-    });
-    notes.collect()
+
+        let problem = format!("node {} {reach} of its `references`", report.name);
+        let note = Finding::note(WarningCode::References, "unreached", problem);
+        notes.push(note.node(&report.name).advice("Check them in node.toml"));
+    }
+    notes
 }
 
 /// Returns the notes about settings in `config` that would not work when a site fails.
-pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<String> {
+pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<Finding> {
     let mut notes = Vec::new();
     // An observer receives neither monitors nor uplinks.
-    if state.last_node_id > 0 {
+    let is_observer = state.last_node_id == 0;
+    if !is_observer {
         notes.extend(config.regions.values().filter_map(|region| uplink_note(state, region)));
     }
-    let sites =
-        BTreeSet::from_iter(state.serving_members().filter_map(|(id, _)| state.sites.get(&id)));
-    let monitors = config.monitors.values();
-    notes.extend(monitors.filter_map(|monitor| prober_note(state, monitor, &sites)));
-    notes.extend(state.site_loss_obstacles(config));
+
+    let sites: BTreeSet<&String> =
+        state.serving_members().filter_map(|(id, _)| state.sites.get(&id)).collect();
+    notes
+        .extend(config.monitors.values().filter_map(|monitor| prober_note(state, monitor, &sites)));
+    notes.extend(state.site_loss_obstacles(config).into_iter().map(obstacle_note));
     notes
 }
 
 /// Returns a note if the `uplink` of a region has no effect, or probably names the wrong site.
-fn uplink_note(state: &State, region: &Region) -> Option<String> {
+fn uplink_note(state: &State, region: &Region) -> Option<Finding> {
     let site = region.uplink.as_ref()?;
-    let sites = BTreeSet::from_iter(state.sites.values().map(String::as_str));
     let id = region.id.as_str();
+    let sites: BTreeSet<&str> = state.sites.values().map(String::as_str).collect();
+
     if !sites.contains(site.as_str()) {
         let known = Vec::from_iter(sites).join(", ");
-        return Some(format!(
+        let problem = format!(
             "region {id}: `uplink` has no effect, because no node has site = {site:?}. Known sites: [{known}]"
-        ));
+        );
+        return Some(Finding::note(WarningCode::SiteLoss, "unknown_uplink", problem).object(id));
     }
     if site != id && sites.contains(id) {
-        return Some(format!(
-            "region {id} fails with the uplink of site {site}, not with that of site {id}: check `uplink`"
-        ));
+        let problem =
+            format!("region {id} fails with the uplink of site {site}, not with that of site {id}");
+        let note = Finding::note(WarningCode::SiteLoss, "other_uplink", problem);
+        return Some(note.object(id).advice("Check `uplink`"));
     }
 
     let (here, elsewhere): (Vec<u64>, Vec<u64>) =
-        state.uplinks.keys().partition(|id| state.site_of(**id) == Site::Named(site));
+        state.uplinks.keys().partition(|node| state.site_of(**node) == Site::Named(site));
     if !here.is_empty() && !elsewhere.is_empty() {
         return None;
     }
-    Some(format!(
-        "region {}: `uplink` has no effect until a node with site = {site:?} and a node at another site \
-         have reached their `references`",
-        region.id
-    ))
+    let problem = format!(
+        "region {id}: `uplink` has no effect until a node with site = {site:?} and a node at another site have \
+         reached their `references`"
+    );
+    Some(Finding::note(WarningCode::SiteLoss, "untested_uplink", problem).object(id))
 }
 
 /// Returns a note if a monitor lacks probing nodes at its sites. `sites` has the sites of all probing nodes.
-fn prober_note(state: &State, monitor: &Monitor, sites: &BTreeSet<&String>) -> Option<String> {
+fn prober_note(state: &State, monitor: &Monitor, sites: &BTreeSet<&String>) -> Option<Finding> {
     if monitor.sites.is_empty() {
         return None;
     }
+    let id = &monitor.id;
+
     let probers = state
         .serving_members()
-        .filter(|(id, _)| state.sites.get(id).is_some_and(|site| monitor.probes_from(site)));
-    if (1..monitor.quorum.min_vantages.into()).contains(&probers.count()) {
-        return Some(format!(
-            "monitor {}: min_vantages prevents every failover, because its `sites` have fewer nodes",
-            monitor.id
-        ));
+        .filter(|(node, _)| state.sites.get(node).is_some_and(|site| monitor.probes_from(site)))
+        .count();
+    if probers > 0 && probers < usize::from(monitor.quorum.min_vantages) {
+        let problem = format!(
+            "monitor {id}: min_vantages prevents every failover, because its `sites` have fewer nodes"
+        );
+        return Some(Finding::note(WarningCode::SiteLoss, "few_probers", problem).object(id));
     }
 
-    let site = monitor
+    let unknown = monitor
         .sites
         .iter()
         .find(|site| !sites.iter().any(|known| known.eq_ignore_ascii_case(site)))?;
-    Some(format!(
-        "monitor {}: no probing node has site = {site:?}, and endpoints without a prober lose their clients. Known sites: {:?}",
-        monitor.id,
+    let problem = format!(
+        "monitor {id}: no probing node has site = {unknown:?}, and endpoints without a prober lose their clients. \
+         Known sites: {:?}",
         Vec::from_iter(sites)
-    ))
+    );
+    Some(Finding::note(WarningCode::SiteLoss, "unknown_site", problem).object(id))
+}
+
+fn obstacle_note(obstacle: SiteLossObstacle) -> Finding {
+    let problem = format!("monitor {}: {obstacle}", obstacle.monitor);
+    Finding::note(WarningCode::SiteLoss, "obstacle", problem)
+        .object(format!("{}/{}", obstacle.monitor, obstacle.setting))
+        .advice("Lower or remove this setting")
 }
 
 /// Returns one warning for each set of probing sites without a live node.
-pub(crate) fn unprobed_warnings(state: &State) -> Vec<String> {
-    let used = state
-        .config
-        .pools
-        .values()
-        .take_while(|_| !state.unprobed.is_empty())
-        .flat_map(|it| state.config.monitors_in(it));
-    let lost = used.filter(|it| state.unprobed.get(&it.id) == Some(&Unprobed::Degraded));
-    let by_sites = BTreeMap::from_iter(lost.map(|it| (&it.sites, it))).into_values();
+fn unprobed_warnings(state: &State) -> Vec<Finding> {
+    if state.unprobed.is_empty() {
+        return Vec::new();
+    }
+    let mut by_sites = BTreeMap::new();
+    for monitor in state.config.pools.values().flat_map(|pool| state.config.monitors_in(pool)) {
+        if state.unprobed.get(&monitor.id) == Some(&Unprobed::Degraded) {
+            by_sites.insert(&monitor.sites, monitor);
+        }
+    }
+
     let mut warnings = Vec::new();
-    for monitor in by_sites {
-        let warning = format!(
-            "{}, so no failure or recovery is detected. Check the nodes there, or change `sites`",
-            Unprobed::reason(monitor)
-        );
-        warnings.push(warning);
+    for monitor in by_sites.into_values() {
+        let problem =
+            format!("{}, so no failure or recovery is detected", Unprobed::reason(monitor));
+        let warning = Finding::warning(WarningCode::Probe, "unprobed", problem).object(&monitor.id);
+        warnings.push(warning.advice("Check the nodes there, or change `sites`"));
     }
     warnings
 }
 
+/// A time in which a node that was cut off served another site than the majority.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Split<'s> {
+    until_ms: u64,
+    /// 0 if the start is unknown.
+    since_ms: u64,
+    node: u64,
+    region: &'s RegionId,
+    is_single_site: bool,
+}
+
 /// Warns for an hour about the pools with manual failback whose clients got two sites during a partition.
-pub(crate) fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
-    let mut splits: BTreeMap<_, Vec<_>> = BTreeMap::new();
+fn split_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
+    let mut splits: BTreeMap<Split<'_>, Vec<&PoolId>> = BTreeMap::new();
     for ((pool, region), settled) in state.settled_failovers.iter() {
-        let is_single = state.may_have_stale_sites(pool);
-        let is_current = now_ms.saturating_sub(settled.at_ms) < SPLIT_REPORTED_MS
-            && (is_single || !state.awaits_failback(pool, region));
-        if let Some(node) = settled.overruled.filter(|_| is_current) {
-            splits
-                .entry((settled.at_ms, settled.split_since_ms, node, region, is_single))
-                .or_default()
-                .push(pool);
+        let Some(node) = settled.overruled else { continue };
+        let is_single_site = state.may_have_stale_sites(pool);
+        let is_recent = now_ms.saturating_sub(settled.at_ms) < SPLIT_REPORTED_MS;
+        if is_recent && (is_single_site || !state.awaits_failback(pool, region)) {
+            let split = Split {
+                until_ms: settled.at_ms,
+                since_ms: settled.split_since_ms,
+                node,
+                region,
+                is_single_site,
+            };
+            splits.entry(split).or_default().push(pool);
         }
     }
+    splits.iter().filter_map(|(split, pools)| split.warning(state, pools, now_ms)).collect()
+}
 
-    let mut warnings = Vec::new();
-    for ((until_ms, since_ms, node, region, is_single), pools) in splits {
-        let Some(pool) = pools.first().and_then(|id| state.config.pools.get(*id)) else { continue };
-        let pools = first_and_more(&pools);
-        let name = node_name(state, node);
-        let node = state.describe_site(Site::Node(node));
-        if !is_single {
-            let age = format_span(now_ms.saturating_sub(until_ms) / 1_000);
-            let text = format!(
-                "the answers from pool {pools} were split until {age} ago: {node} was cut off and failed over, while \
-                 the majority kept serving region {region}. Check the standby for writes"
+impl Split<'_> {
+    fn warning(&self, state: &State, pools: &[&PoolId], now_ms: u64) -> Option<Finding> {
+        let first = state.config.pools.get(*pools.first()?)?;
+        let pools = first_and_more(pools);
+        let node = node_name(state, self.node);
+        let region = self.region;
+
+        let warning = if self.is_single_site {
+            let active = state.single_site(first).filter(|site| *site != region);
+            let other = active.or_else(|| state.next_site(&first.id));
+            let problem = format!(
+                "the answers from pool {pools} were split while node {node} was cut off: clients got both {region} \
+                 and {} {}",
+                other.map_or("its standby", RegionId::as_str),
+                self.period()
             );
-            warnings.push(Finding::of_node(name, text));
-            continue;
-        }
-
-        let other = state
-            .single_site(pool)
-            .filter(|site| *site != region)
-            .or_else(|| state.next_site(&pool.id));
-        let other = other.map_or("its standby", RegionId::as_str);
-        let since = if since_ms > 0 {
-            format!("between {} and", utc(since_ms))
+            Finding::warning(WarningCode::FailoverSplit, "single_site", problem)
+                .critical_if(true)
+                .advice("Each site may have writes that the other lacks, so compare them")
         } else {
-            "until".to_owned()
+            let age = format_span(now_ms.saturating_sub(self.until_ms) / 1_000);
+            let problem = format!(
+                "the answers from pool {pools} were split until {age} ago: node {node} was cut off and failed over, \
+                 while the majority kept serving region {region}"
+            );
+            Finding::warning(WarningCode::FailoverSplit, "overruled", problem)
+                .advice("Check the standby for writes")
         };
-        let text = format!(
-            "the answers from pool {pools} were split while {node} was cut off: clients got both {region} and \
-             {other} {since} {}. Each site may have writes that the other lacks, so compare them",
-            utc(until_ms)
-        );
-        warnings.push(Finding::of_node(name, text).critical_if(true));
+        Some(warning.node(node).object(format!("{}/{region}", first.id)))
     }
-    warnings
+
+    fn period(&self) -> String {
+        if self.since_ms > 0 {
+            format!("between {} and {}", utc(self.since_ms), utc(self.until_ms))
+        } else {
+            format!("until {}", utc(self.until_ms))
+        }
+    }
 }

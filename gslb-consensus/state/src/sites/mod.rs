@@ -18,7 +18,7 @@ pub(crate) mod tests;
 pub use paths::{Path, PathState, Paths, SetContinent};
 pub use unprobed::Unprobed;
 pub use uplinks::ReportUplink;
-pub use voting::MarkSilent;
+pub use voting::{MarkSilent, SiteLossObstacle};
 
 use crate::State;
 use crate::is_nonempty_and_all;

@@ -123,7 +123,10 @@ fn settled_failover_is_not_reopened() {
 #[test]
 fn settings_that_hinder_failover_are_named() {
     let state = two_and_one(Generation::NEWEST, TRAFFIC).state;
-    let found = |setting| state.site_loss_obstacles(&read(&with_monitor(setting))).concat();
+    let found = |setting| {
+        let obstacles = state.site_loss_obstacles(&read(&with_monitor(setting)));
+        obstacles.iter().map(|obstacle| format!("{obstacle}.")).collect::<String>()
+    };
     assert_eq!(found("quorum = \"any\""), "");
     for (setting, effect) in [
         ("min_vantages = 2", "prevents failover after the loss of site fra."),

@@ -4,10 +4,28 @@ use crate::command::change::{Change, Sender};
 use crate::safety::Remaining;
 use crate::{Feature, Generation, Reply, State};
 use gslb_model::monitor::{Quorum, QuorumRule};
-use gslb_model::{Config, EndpointId, Pool};
+use gslb_model::{Config, EndpointId, MonitorId, Pool};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::Arc;
+
+/// A monitor setting that prevents or delays failover after the loss of one site.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SiteLossObstacle {
+    pub monitor: MonitorId,
+    /// The setting as the file has it, such as `min_vantages = 2`.
+    pub setting: String,
+    verb: &'static str,
+    sites: Vec<String>,
+}
+
+impl fmt::Display for SiteLossObstacle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let sites = self.sites.join(" or ");
+        write!(f, "{} {} failover after the loss of {sites}", self.setting, self.verb)
+    }
+}
 
 /// Marks all votes of a node as old. The node repeats them when it sees the marks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -115,8 +133,8 @@ impl State {
         }
     }
 
-    /// Describes each monitor setting in `config` that prevents or delays failover after the loss of one site.
-    pub fn site_loss_obstacles(&self, config: &Config) -> Vec<String> {
+    /// Returns each monitor setting in `config` that prevents or delays failover after the loss of one site.
+    pub fn site_loss_obstacles(&self, config: &Config) -> Vec<SiteLossObstacle> {
         let members = || self.serving_members().map(|(id, _)| id);
         let sites = BTreeSet::from_iter(members().map(|id| self.site_of(id)));
         let used = config.pools.values().flat_map(|pool| config.monitors_in(pool));
@@ -135,10 +153,10 @@ impl State {
                     || matches!(rule, QuorumRule::Count(count) if usize::from(count) > left.len());
                 let obstacles = [
                     (left.len() < min_vantages.into())
-                        .then(|| format!("min_vantages = {min_vantages} prevents")),
+                        .then(|| (format!("min_vantages = {min_vantages}"), "prevents")),
                     (self.named_sites(left.into_iter()) < min_regions.into())
-                        .then(|| format!("min_regions = {min_regions} prevents")),
-                    waits.then(|| format!("quorum = \"{rule}\" delays")),
+                        .then(|| (format!("min_regions = {min_regions}"), "prevents")),
+                    waits.then(|| (format!("quorum = \"{rule}\""), "delays")),
                 ];
                 for obstacle in obstacles.into_iter().flatten() {
                     found
@@ -149,14 +167,10 @@ impl State {
             }
         }
 
-        let mut texts = Vec::new();
-        for ((id, obstacle), sites) in found {
-            let text = format!(
-                "monitor {id}: {obstacle} failover after the loss of {}. Lower or remove this setting",
-                sites.join(" or ")
-            );
-            texts.push(text);
+        let mut obstacles = Vec::new();
+        for ((id, (setting, verb)), sites) in found {
+            obstacles.push(SiteLossObstacle { monitor: id.clone(), setting, verb, sites });
         }
-        texts
+        obstacles
     }
 }

@@ -273,7 +273,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             hidden_notes(&state, next),
             lines(&risks(&state.config, next)),
             lines(&aliases_to_sources(&state.config, next)),
-            site_loss_notes(&state, next),
+            site_loss_notes(&state, next).iter().map(Finding::text).collect(),
             memory_notes(&state, next).iter().map(|note| note.text()).collect(),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),

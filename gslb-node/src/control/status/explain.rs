@@ -67,7 +67,7 @@ pub(crate) async fn explain(
         let given = regions.flat_map(|it| &it.endpoints).filter(|it| it.given);
         let given = Vec::from_iter(given.filter_map(|it| it.id.parse().ok()));
         for warning in guarded::warnings(&explained, &given) {
-            reply.summary = format!("{}; {}", reply.summary, warning.text);
+            reply.summary = format!("{}; {}", reply.summary, warning.text());
         }
         replace_if_hidden(&mut reply, &explained, &name);
         let is_address = ["A", "AAAA"].contains(&reply.rtype.as_str());

@@ -75,7 +75,7 @@ async fn partial_moves_list_the_names_that_stay_and_those_that_split() {
     let node = start().await;
     let texts = [
         "stay on fra because of single_site. To switch: gslbctl switchover copy.g.example iad",
-        "clients of www.g.example are split between fra and iad; for a database, set single_site",
+        "clients of www.g.example are split between fra and iad. For a database, set single_site",
     ];
     change(&node, json!({ "weight": { "region": "fra", "weight": 20 } }), &texts).await;
     for text in texts {

@@ -1,0 +1,81 @@
+//! Warnings about the pools in which the mass-failure brake keeps failed endpoints.
+
+use crate::context::finding::Finding;
+use gslb_api::WarningCode;
+use gslb_data_path::compile::names_by_group;
+use gslb_model::PoolId;
+use gslb_model::text::abbreviated_list;
+use gslb_state::State;
+use std::collections::BTreeSet;
+
+/// Maximum number of held endpoints that a warning names.
+const NAMED_ENDPOINTS_MAX: usize = 2;
+
+/// Returns a warning for each pool on which the brake acts. `suspect` names the recent change after which a pool got
+/// worse, with the way back as its advice.
+pub(crate) fn findings(
+    state: &State,
+    suspect: impl Fn(&PoolId) -> Option<Finding>,
+) -> Vec<Finding> {
+    let mut warnings = Vec::new();
+    for pool in state.brakes.pools.keys() {
+        if state.brakes.since(pool).is_some() {
+            warnings.push(frozen_warning(state, pool, suspect(pool)));
+        }
+    }
+    warnings.extend(kept_pools(state).into_iter().map(kept_pool_warning));
+    warnings
+}
+
+fn frozen_warning(state: &State, pool: &PoolId, suspect: Option<Finding>) -> Finding {
+    let held = state.held_by_brake(pool);
+    let mut problem = format!(
+        "mass-failure brake: the health of pool {pool} is frozen after failures in every region. {} failed endpoints \
+         stay in the answers ({}), unless a name has another region that passes the same check",
+        held.len(),
+        abbreviated_list(&held, NAMED_ENDPOINTS_MAX)
+    );
+
+    let failures = held.iter().filter_map(|id| state.held.get(id.as_str()));
+    let confirmed = failures.filter(|failure| failure.is_confirmed).count();
+    if confirmed > 0 {
+        problem += &format!(
+            ". {confirmed} of these failures are confirmed, and have left the names with a working endpoint or a \
+             fallback"
+        );
+    }
+
+    if let Some(change) = suspect {
+        problem += &format!(". The failures began after {}", change.problem);
+        let warning = Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem).pool(pool);
+        return Finding { advice: change.advice, ..warning };
+    }
+    let advice = "If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by itself. If they \
+                  are really down";
+    Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem)
+        .pool(pool)
+        .change(advice, unfreeze_command(pool))
+}
+
+/// Returns the pools that are down, but that a name keeps because its check fails everywhere.
+fn kept_pools(state: &State) -> BTreeSet<&PoolId> {
+    if !state.config.pools.values().any(|pool| state.is_down_unconfirmed(pool)) {
+        return BTreeSet::new();
+    }
+    let groups = names_by_group(&state.config).into_keys();
+    groups.flat_map(|group| group.pools_kept_by_brake(state)).collect()
+}
+
+fn kept_pool_warning(pool: &PoolId) -> Finding {
+    let problem = format!(
+        "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once"
+    );
+    let advice = "If a monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down";
+    Finding::warning(WarningCode::VerdictsFrozen, "kept_pool", problem)
+        .pool(pool)
+        .change(advice, unfreeze_command(pool))
+}
+
+fn unfreeze_command(pool: &PoolId) -> String {
+    format!("gslbctl unfreeze {pool} --reason \"...\"")
+}
