@@ -5,7 +5,6 @@ use crate::context::{Context, Params, Result};
 use axum::Json;
 use gslb_api::SettingsParams;
 use gslb_api::{ScheduleLine, SchedulesReply};
-use gslb_state::State;
 use gslb_state::drill::{Schedule, ScheduleOutcome};
 use gslb_state::safety::week::WEEK_MS;
 use std::sync::Arc;

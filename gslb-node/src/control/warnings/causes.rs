@@ -11,14 +11,15 @@ use std::collections::BTreeMap;
 /// The incidents, indexed by the subjects that a finding can have.
 pub(super) struct Causes<'a> {
     by_place: BTreeMap<(Option<&'a PoolId>, Option<&'a RegionId>), &'a Incident>,
-    /// The incident of the site at which a node runs, by the node's name.
+    /// The incident of the site at which a silent node runs, by the node's name.
     by_node: BTreeMap<&'a str, &'a Incident>,
 }
 
 impl<'a> Causes<'a> {
     pub(super) fn new(state: &State, nodes: &'a [NodeStatus], incidents: &'a [Incident]) -> Self {
         let mut by_node = BTreeMap::new();
-        for NodeStatus { node, .. } in nodes {
+        // The problems of a node that still reports have other causes than the failure of its site.
+        for NodeStatus { node, .. } in nodes.iter().filter(|status| !status.heard) {
             let Some(site) = state.sites.get(&node.id) else { continue };
             if let Some(incident) = incidents.iter().find(|incident| is_at(state, incident, site)) {
                 by_node.insert(node.name.as_str(), incident);

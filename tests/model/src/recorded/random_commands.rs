@@ -1,6 +1,6 @@
 //! Draws failures and operators' commands for any configuration.
 
-use gslb_model::{Endpoint, Pool, Target};
+use gslb_model::{AppId, Endpoint, Pool, RegionId, Target};
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{
     AcceptBrake, ClearOverride, ExpireProbingNode, PutNode, ReportProbes, Resume, SetOverride,
@@ -88,16 +88,18 @@ pub(super) fn event(random: &mut Random, state: &State) -> Option<Vec<Command>> 
                 app,
             })
         }
-        10 if one_in(random, 3) => {
-            let clear = state.has(Feature::ClearedRelearning) && one_in(random, 3);
-            Command::Relearn(Relearn { region, pool: None, app, reason, clear })
-        }
+        10 if one_in(random, 3) => relearn(random, state, region, app),
         10 => Command::PauseProbes(PauseProbes { region, for_ms: Some(60_000), reason, app }),
         11 | 12 => undo(random, state)?,
         13 => housekeeping(random, state, endpoint)?,
         14 | 15 | 17 => network(random, state)?,
         _ => return Some(reports(random, state, pool, endpoint)),
     }])
+}
+
+fn relearn(random: &mut Random, state: &State, region: RegionId, app: Option<AppId>) -> Command {
+    let clear = state.has(Feature::ClearedRelearning) && one_in(random, 3);
+    Command::Relearn(Relearn { region, pool: None, app, reason: "test".to_owned(), clear })
 }
 
 fn target(random: &mut Random, pool: &Pool, endpoint: &Endpoint) -> OverrideTarget {
