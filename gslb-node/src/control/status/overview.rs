@@ -5,7 +5,7 @@ use super::endpoints::{down_endpoints, override_lines};
 use super::own_report::feed_line;
 use super::regions::{add_probe_times, regions, runtime_weight_line};
 use super::summary::SummaryInputs;
-use crate::capacity::balancers::by_region;
+use crate::capacity::balancers::{ProbeResult, by_region};
 use crate::certificates::expiries::certificate_reports;
 use crate::context::finding::Quorum;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
@@ -23,19 +23,39 @@ use crate::members::quorum::critical_sites;
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::zones::primary::failed_copies::FailedCopies;
-use crate::{drills, emergency, latency, members};
+use crate::{drills, emergency, hosts, latency, members};
 use axum::Json;
 use gslb_api::{
-    ClientsNow, ClientsState, FindingSeverity, IncidentLine, NodeStatus, OldMeaning, OverrideScope,
-    ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, StatusFinding, StatusParams,
-    StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
+    ClientsNow, ClientsState, Expiry, FindingSeverity, IncidentLine, NodeStatus, OldMeaning,
+    OverrideScope, ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, StatusFinding,
+    StatusParams, StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
 use gslb_model::AppId;
-use gslb_state::State;
+use gslb_state::{Revision, State};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
+
+/// The inputs of a status that come from Raft, from the nodes and from their probes.
+pub(crate) struct Collected {
+    /// The revision of the replicated state when the nodes were polled.
+    pub(crate) revision: Revision,
+    pub(crate) read: ReadLabel,
+    pub(crate) raft: RaftStatus,
+    /// The time on the voters' clocks.
+    pub(crate) voters_ms: u64,
+    pub(crate) members: Vec<NodeStatus>,
+    pub(crate) observers: Vec<NodeStatus>,
+    /// The answers of all apps.
+    pub(crate) answers: Arc<CurrentAnswers>,
+    pub(crate) expiries: Vec<Expiry>,
+    pub(crate) lookups: hosts::Reports,
+    /// Probe results that cover all endpoints, including those that this node does not probe.
+    pub(crate) measurements: Vec<ProbeLine>,
+    pub(crate) own_probes: Vec<ProbeLine>,
+    pub(crate) balancer_probes: Arc<Vec<ProbeResult>>,
+}
 
 /// The answers that a status describes, with their problems: those of the cluster, or those of one app.
 struct Scope {
@@ -95,13 +115,41 @@ pub(crate) async fn status(
     let (_, read) = read?;
     let (served, raft) = (context.cluster.served_state(), context.cluster.status());
     let (members, observers) = known_nodes(&reports, &served, &raft).await;
+    let answers = clients.current_answers(served).await;
+    let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
+    let certificates = certificate_reports(&members).chain(certificate_reports(&observers));
+    let expiries = features.expiries.list(certificates);
+
+    let collected = Collected {
+        revision,
+        read,
+        raft,
+        voters_ms: context.cluster.voters_ms(),
+        members,
+        observers,
+        answers,
+        expiries,
+        lookups,
+        measurements,
+        own_probes: features.probes.lines(),
+        balancer_probes,
+    };
+    describe(&features, &clients, collected, app).await.map(Json)
+}
+
+/// Builds the status of the cluster, or of one app, without contacting another node.
+pub(crate) async fn describe(
+    features: &Features,
+    clients: &Clients,
+    collected: Collected,
+    app: Option<&AppId>,
+) -> Result<StatusReply> {
+    let Collected { members, observers, own_probes, balancer_probes, .. } = collected;
     let nodes = [&*members, &*observers].concat();
 
-    let scope = Scope::new(&clients, clients.current_answers(served).await, &nodes, app).await?;
+    let scope = Scope::new(clients, collected.answers, &nodes, app).await?;
     let (answers, state, now_ms) = (&scope.answers, &scope.answers.state, scope.now_ms);
-    let failed_copies = scope.failed_copies(&features).await?;
-    let balancer_probes = features.capacity.balancer_probes(state).await;
-    let own_probes = features.probes.lines();
+    let failed_copies = scope.failed_copies(features).await?;
     let mut regions = regions(answers, &nodes, &by_region(state, &balancer_probes));
     add_probe_times(&mut regions, state, &own_probes);
 
@@ -109,10 +157,10 @@ pub(crate) async fn status(
     let view = ClusterView {
         state,
         app,
-        revision,
+        revision: collected.revision,
         now_ms,
-        voters_ms: context.cluster.voters_ms(),
-        expiries: &features.expiries.list(certificate_reports(&nodes)),
+        voters_ms: collected.voters_ms,
+        expiries: &collected.expiries,
         regions: &regions,
         members: &members,
         observers: &observers,
@@ -122,22 +170,23 @@ pub(crate) async fn status(
         failing: &answers.failing,
         outcomes: &answers.outcomes,
         requests: &answers.requests,
-        emergency: &emergency::lines::noteworthy(context),
+        emergency: &emergency::lines::noteworthy(&features.context),
         suspects: &scope.suspects,
         failed_copies: &failed_copies,
         servfail: &scope.servfail,
-        lookups: &lookups,
+        lookups: &collected.lookups,
         balancer_probes: &balancer_probes,
         advisor: &Advisor::new(evidence, &balancer_probes),
-        remarks: &Remarks::new(&measurements),
+        remarks: &Remarks::new(&collected.measurements),
     };
 
-    let mut reply = status_reply(&features, &view, answers, &own_probes, &raft, read);
+    let mut reply =
+        status_reply(features, &view, answers, &own_probes, &collected.raft, collected.read);
     if app.is_some() {
         reply = without_other_apps(reply, state);
     }
     reply.judge();
-    Ok(Json(reply))
+    Ok(reply)
 }
 
 /// Removes the parts of a status that do not concern the pools in `state`.

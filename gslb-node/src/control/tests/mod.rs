@@ -11,6 +11,7 @@ mod lost_answers;
 mod rights;
 mod rollback;
 mod single_site;
+mod status_texts;
 mod temporary_weights;
 pub(crate) mod test_node;
 mod token_guessing;

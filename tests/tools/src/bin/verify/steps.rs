@@ -183,7 +183,11 @@ pub(crate) const FIXES: [Step; 2] = [
 
 pub(crate) const REFERENCE: Step = Step {
     flag: Some("GSLB_WRITE_REFERENCE"),
-    ..step(Kind::Tests, "reference pages", "test --workspace --test e2e -- reference:: openapi::")
+    ..step(
+        Kind::Tests,
+        "reference pages",
+        "test --workspace --lib --test e2e -- reference:: openapi:: status_texts::",
+    )
 };
 
 pub(crate) const RECORD: Step = Step {
