@@ -294,6 +294,16 @@ groups:
           summary: "{{ $value | humanizePercentage }} of the clients of {{ $labels.name }} get no working endpoint"
           description: "The clients get failing endpoints, the fallback, or no address. `gslbctl status` shows the reason and the next step."
           runbook: docs/incidents.md
+      - alert: GslbIpv6Lost
+        # The loss of IPv4 harms clients, so GslbNameHarmed pages for it.
+        expr: "max by (job, cluster, name, app) (gslb_name_family_lost{family=\"ipv6\"} unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "No IPv6 address of {{ $labels.name }} works"
+          description: "Clients can use only IPv4. `gslbctl status` shows the reason."
+          runbook: docs/incidents.md
       - alert: GslbAnswersLost
         expr: "rate(gslb_dns_receive_drops_total[5m]) > 1"
         for: 5m

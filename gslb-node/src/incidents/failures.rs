@@ -178,7 +178,7 @@ impl ExaminedPool<'_> {
 }
 
 /// Returns the time at which the problem of an endpoint began.
-fn start_ms(state: &State, (pool, endpoint): Origin<'_>) -> Option<u64> {
+pub(super) fn start_ms(state: &State, (pool, endpoint): Origin<'_>) -> Option<u64> {
     let health = state.health.agreed.get(&endpoint.id);
     let failed_ms = health.filter(|health| !health.up).map(|health| health.since_ms);
     failed_ms

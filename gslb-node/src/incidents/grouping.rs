@@ -3,7 +3,7 @@
 //! A site is the cause if it fails for most of its applications. It is also the cause if it fails for two applications
 //! that work elsewhere, because probes find the failures of a lost site one after another. Any other failure belongs to
 //! its application, which is an app or a pool of the main file. So does a failure that has no site, such as a
-//! failed election.
+//! failed election, and so do requests that fail at several sites, unless they do so for most applications.
 
 use super::failures::failures_of_pools;
 use super::harm::{request_failures, unexplained_failures};
@@ -257,9 +257,15 @@ pub(crate) fn group(
         oldest.entry(failure.application.clone()).or_insert_with(|| failure.clone());
     }
 
-    let sites = failed_sites(state, &failures);
+    let declared = sites_by_application(state);
+    let broken = broken_applications(&failures, declared.len());
+    let (own, local): (Vec<_>, Vec<_>) = failures.into_iter().partition(|failure| {
+        matches!(failure.kind, FailureKind::Requests | FailureKind::Degraded)
+            && broken.contains(&failure.application)
+    });
+    let sites = failed_sites(&declared, &local);
     let mut incidents = Vec::new();
-    for (cause, mut failures) in by_cause(failures, &sites) {
+    for (cause, mut failures) in by_cause(own, local, &sites) {
         failures.sort_by_key(|failure| (failure.is_secondary, failure.since_ms));
         let Some(origin) = oldest.get(&cause).or(failures.first()).cloned() else { continue };
         let present: Vec<&Failure> =
@@ -289,19 +295,35 @@ pub(crate) fn group(
     incidents
 }
 
-/// Assigns each failure to its site if that is one of the failed `sites`, and otherwise to its application.
+/// Returns the applications whose requests fail at several sites, unless most of all applications are among them.
+fn broken_applications(failures: &[Failure], application_count: usize) -> BTreeSet<Cause> {
+    let mut sites: BTreeMap<&Cause, BTreeSet<&RegionId>> = BTreeMap::new();
+    for failure in failures.iter().filter(|failure| failure.kind == FailureKind::Requests) {
+        sites.entry(&failure.application).or_default().insert(&failure.site);
+    }
+    sites.retain(|_, sites| sites.len() > 1);
+
+    if sites.len() * 2 > application_count {
+        return BTreeSet::new();
+    }
+    sites.into_keys().cloned().collect()
+}
+
+/// Assigns each `local` failure to its site if that is one of the failed `sites`, and every other failure to its
+/// application.
 fn by_cause(
-    failures: Vec<Failure>,
+    own: Vec<Failure>,
+    local: Vec<Failure>,
     sites: &BTreeMap<RegionId, (usize, usize)>,
 ) -> BTreeMap<Cause, Vec<Failure>> {
-    let (at_sites, own): (Vec<_>, Vec<_>) = failures
+    let (at_sites, elsewhere): (Vec<_>, Vec<_>) = local
         .into_iter()
         .partition(|failure| failure.failed_site().is_some_and(|site| sites.contains_key(site)));
 
     // The names whose harm the incident of each application reports.
     let mut reported: BTreeMap<Cause, BTreeSet<DnsName>> = BTreeMap::new();
     let mut grouped: BTreeMap<Cause, Vec<Failure>> = BTreeMap::new();
-    for failure in own {
+    for failure in own.into_iter().chain(elsewhere) {
         let names = reported.entry(failure.application.clone()).or_default();
         names.extend(failure.harmed_names().cloned());
         grouped.entry(failure.application.clone()).or_default().push(failure);
@@ -317,14 +339,22 @@ fn by_cause(
     grouped
 }
 
-/// Returns the sites that are causes, each with the numbers of its failing applications and of all its applications.
-fn failed_sites(state: &State, failures: &[Failure]) -> BTreeMap<RegionId, (usize, usize)> {
+/// Returns the sites at which each application has monitored endpoints.
+fn sites_by_application(state: &State) -> BTreeMap<Cause, BTreeSet<&RegionId>> {
     let mut declared: BTreeMap<Cause, BTreeSet<&RegionId>> = BTreeMap::new();
     for pool in state.config.pools.values() {
         let monitored = pool.endpoints.iter().filter(|endpoint| pool.is_monitored(endpoint));
         let sites = declared.entry(application(state, &pool.id)).or_default();
         sites.extend(monitored.map(Endpoint::physical_region));
     }
+    declared
+}
+
+/// Returns the sites that are causes, each with the numbers of its failing applications and of all its applications.
+fn failed_sites(
+    declared: &BTreeMap<Cause, BTreeSet<&RegionId>>,
+    failures: &[Failure],
+) -> BTreeMap<RegionId, (usize, usize)> {
     let mut failing: BTreeMap<&Cause, BTreeSet<&RegionId>> = BTreeMap::new();
     for failure in failures {
         failing.entry(&failure.application).or_default().extend(failure.failed_site());

@@ -1,16 +1,18 @@
 //! The failures that only their harm reveals: failing requests, and bad answers without a failed region.
 
+use super::failures::{error_of, start_ms};
 use super::grouping::{Failure, FailureKind, application};
 use super::relapses::Course;
 use crate::outcomes::Evidence;
-use crate::outcomes::conditions::{Condition, Conditions, is_failing};
+use crate::outcomes::conditions::{Condition, Conditions, is_failing, taken_out_since};
 use crate::outcomes::effect::Effect;
 use crate::outcomes::names::to_percent;
 use gslb_api::percent;
 use gslb_data_path::compile::Group;
-use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId};
-use gslb_state::{EndpointState, State};
+use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, Target};
+use gslb_state::{EndpointState, LeaderProblem, State};
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 
 /// Returns a failure for each region of a pool in which the requests of a harmed name fail.
 pub(super) fn request_failures(evidence: Evidence<'_>, conditions: &Conditions) -> Vec<Failure> {
@@ -53,6 +55,7 @@ pub(super) fn unexplained_failures(
     for (name, condition) in conditions {
         if condition.effect().is_harm()
             && !explained.contains(name)
+            && !awaits_leader(state, conditions, condition)
             && let Some(steered) = state.config.names.get(name)
         {
             by_pool.entry(&steered.pool).or_default().push((name, condition));
@@ -64,7 +67,11 @@ pub(super) fn unexplained_failures(
         let Some(pool) = state.config.pools.get(pool) else { continue };
         let Some(endpoint) = pool.endpoints.first() else { continue };
         let Some(&(first, _)) = names.first() else { continue };
+        let starts = pool.endpoints.iter().filter_map(|endpoint| {
+            start_ms(state, (pool, endpoint)).max(taken_out_since(state, pool, endpoint))
+        });
         failures.push(Failure {
+            since_ms: starts.max().unwrap_or(0),
             error: explain(evidence, pool, first).unwrap_or_default(),
             names: names
                 .iter()
@@ -74,6 +81,16 @@ pub(super) fn unexplained_failures(
         });
     }
     failures
+}
+
+/// Returns whether a name reaches a pool without a leader. That is a switchover at first, and then a failed election.
+fn awaits_leader(state: &State, conditions: &Conditions, condition: &Condition) -> bool {
+    let nested = condition.nested.iter().filter_map(|name| conditions.get(name));
+    let pools =
+        nested.chain([condition]).flat_map(|reached| reached.pools.difference(&reached.idle));
+    pools
+        .filter_map(|id| state.unclear_leader(state.config.pools.get(id)?, u64::MAX))
+        .any(|unclear| unclear.problem == LeaderProblem::NoLeader)
 }
 
 /// Returns a failure that has no time, error or names yet.
@@ -94,7 +111,8 @@ fn bare_failure(state: &State, pool: &Pool, endpoint: &Endpoint, kind: FailureKi
     }
 }
 
-/// Names an endpoint that stays in service although it fails, or else the first one that a name passes over.
+/// Names an endpoint that stays in service although it fails, a failed address family, or else the first endpoint that
+/// a name passes over.
 fn explain(evidence: Evidence<'_>, pool: &Pool, name: &DnsName) -> Option<String> {
     let Evidence { state, checks, .. } = evidence;
     let kept = pool.endpoints.iter().find(|endpoint| {
@@ -103,6 +121,16 @@ fn explain(evidence: Evidence<'_>, pool: &Pool, name: &DnsName) -> Option<String
     });
     if let Some(kept) = kept {
         return Some(format!("{} fails its health checks, but stays in the answers", kept.id));
+    }
+
+    let mut ipv4 = pool
+        .endpoints
+        .iter()
+        .filter(|endpoint| matches!(endpoint.target, Target::Address(IpAddr::V4(_))));
+    if let Some(first) = ipv4.clone().next()
+        && ipv4.all(|endpoint| is_failing(state, checks, pool, endpoint))
+    {
+        return Some(format!("all IPv4 endpoints fail: {}", error_of(state, first)));
     }
 
     let steered = state.config.names.get(name)?;

@@ -1,6 +1,6 @@
 //! Tests how the clients of names are judged, and that each harm has its incident.
 
-use super::scene::{SITES, Scene};
+use super::scene::{SITES, Scene, last_errors};
 use crate::capacity::balancers::ProbeResult;
 use crate::outcomes::Evidence;
 use crate::outcomes::balancers::{Balancers, RegionRates, RequestRate};
@@ -168,6 +168,38 @@ fn harm_without_a_failed_region_is_an_incident() {
 }
 
 #[test]
+fn lost_ipv4_blames_no_region() {
+    let mut file = TrafficFile::default();
+    file.pool("dual").monitor("m");
+    for (at, site) in SITES.into_iter().enumerate() {
+        file.endpoint(format!("a4-{site}"), site).address(format!("198.19.{at}.1"));
+        file.endpoint(format!("a6-{site}"), site).address(format!("2001:db8:{at}::1"));
+    }
+    file.name("dual.g.example", "dual");
+    let mut scene = Scene::with_file(0, file);
+    for site in SITES {
+        scene.fail([4], site);
+    }
+
+    let line = scene.incidents()[0].line();
+    assert_eq!(line.error.unwrap(), "all IPv4 endpoints fail: HTTP 503");
+    assert_eq!(line.since_ms, scene.0.time_ms);
+}
+
+#[test]
+fn errors_at_several_sites_stay_with_their_application() {
+    let mut lab = Measured::new(Scene::new(2));
+    lab.scene.fail([1], "fra");
+    let regions = SITES.map(|site| (site, 100.0, 100.0));
+    lab.measure(0, &regions);
+    lab.measure(30, &regions);
+
+    let incidents = lab.scene.incidents_with(&lab.requests);
+    let titles: Vec<String> = incidents.iter().map(|incident| incident.title()).collect();
+    assert_eq!(titles, ["app a0 fails requests in fra, iad and sin", "app a1 fails in fra"]);
+}
+
+#[test]
 fn name_at_a_lost_site_stays_in_its_incident_if_its_app_has_another_one() {
     let mut file = TrafficFile::default();
     file.pool("only").monitor("m");
@@ -212,4 +244,27 @@ fn region_loses_its_weight_as_soon_as_its_traffic_leaves() {
     assert_eq!(read(Some(0)), Some(0.25));
     // A failed probe keeps the last reading for 30 s.
     assert_eq!([None; 4].map(&mut read), [Some(0.25), Some(0.25), Some(0.25), None]);
+}
+
+#[test]
+fn restart_of_the_counting_node_is_no_recovery() {
+    let scene = Scene::new(1);
+    let counted = |node: u64, seconds: u64| {
+        let total = RequestTotals {
+            requests: seconds * 100,
+            errors: seconds * 50,
+            span_ms: seconds * 1_000,
+        };
+        let latest_errors = Some(LatestErrors { window: total, total, ..LatestErrors::default() });
+        let load = Some(BalancerLoad { latest_errors, ..BalancerLoad::default() });
+        ProbeResult { node, load, ..last_errors("a0-fra", 500) }
+    };
+
+    let mut balancers = Balancers::default();
+    balancers.rates(&scene.0, &[counted(1, 200), counted(2, 100)], 0);
+    for second in 1..60 {
+        let probes = [counted(1, second / 20), counted(2, 100 + second)];
+        let rates = balancers.rates(&scene.0, &probes, second * 1_000);
+        assert_eq!(rates["a0"]["fra"].failed_per_second, 50.0, "after {second} s");
+    }
 }

@@ -59,7 +59,7 @@ fn effect(condition: &Condition) -> Effect {
 mod tests {
     use crate::incidents::scene::{SITES, Scene};
     use crate::incidents::tracking::{Phase, follow};
-    use gslb_state::OverrideKind;
+    use gslb_state::{Health, OverrideKind};
     use std::sync::Arc;
 
     /// Longer than the detection time of the scene's monitor.
@@ -99,6 +99,19 @@ mod tests {
         assert_eq!(step.runbook, "docs/runbooks/no-leader.md");
         let announced = follow(&mut Vec::new(), &incidents, scene.0.time_ms, MINUTE_MS);
         assert_eq!(announced[0].phase, Phase::Opened);
+    }
+
+    #[test]
+    fn switchover_is_no_incident() {
+        let mut scene = Scene::with_election(0);
+        scene.0.time_ms += MINUTE_MS;
+        let stopped = Health::new(false, scene.0.time_ms);
+        Arc::make_mut(&mut scene.0.health).agreed.insert("db-fra".parse().unwrap(), stopped);
+        scene.0.time_ms += 3_000;
+        assert_eq!(titles(&scene), [""; 0]);
+
+        scene.0.time_ms += MINUTE_MS;
+        assert!(scene.incidents()[0].line().harms_clients());
     }
 
     #[test]

@@ -90,21 +90,28 @@ impl Incident {
         if self.effect() == Effect::FailingRequests {
             return for_failing_requests(advisor, self.worst_failure());
         }
-        if self.has_undone_move() {
+        if main.has_undone_move() {
             let command = format!("set-weight {} 70% --pool {pool} --plan", main.region);
             let advice = "Add capacity, or move only some of the clients";
             return step(advice, Some(command), SLOW_REGION);
         }
         if is_harmful {
+            let pool = &self.worst_failure().pool;
             let advice = format!("Find out why the endpoints of pool {pool} fail");
             return step(&advice, Some(format!("health --pool {pool}")), EVERYTHING_DOWN);
         }
         self.without_harm(advisor, main)
     }
 
+    /// Returns the failures for which this incident gives advice. Secondary ones have it in their own incident.
+    fn own_failures(&self) -> impl Iterator<Item = &Failure> {
+        let has_primary = self.failures.iter().any(|failure| !failure.is_secondary);
+        self.failures.iter().filter(move |failure| !has_primary || !failure.is_secondary)
+    }
+
     /// Returns the failure with the worst effect on a name.
     fn worst_failure(&self) -> &Failure {
-        let worst = self.failures.iter().min_by_key(|failure| {
+        let worst = self.own_failures().min_by_key(|failure| {
             let effect = failure.names.iter().map(|(_, effect)| *effect).min();
             (effect.is_none(), effect)
         });
@@ -113,8 +120,8 @@ impl Incident {
 
     /// Returns the failure whose pool and region a command names. It must have the problem which the advice is about.
     fn main_failure(&self, state: &State) -> &Failure {
-        let undone = self.failures.iter().find(|failure| failure.has_undone_move());
-        let shedding = self.failures.iter().find(|failure| fails_requests(state, failure));
+        let undone = self.own_failures().find(|failure| failure.has_undone_move());
+        let shedding = self.own_failures().find(|failure| fails_requests(state, failure));
         undone.or(shedding).unwrap_or_else(|| self.worst_failure())
     }
 
@@ -176,7 +183,7 @@ impl Incident {
         }
 
         let is_down = self.failures.iter().any(|failure| failure.kind == FailureKind::Down);
-        let requests = self.failures.iter().find(|failure| failure.kind == FailureKind::Requests);
+        let requests = self.own_failures().find(|failure| failure.kind == FailureKind::Requests);
         match requests {
             Some(failure) if !is_down => for_failing_requests(advisor, failure),
             _ => self.repair(state, main),

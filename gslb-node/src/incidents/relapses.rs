@@ -1,10 +1,9 @@
 //! Keeps a failure open after it has seemingly ended: while its region still fails requests, or keeps failing.
 //!
 //! The replicated state has neither the failed requests nor the past drains, so each member remembers the recoveries
-//! that it has seen. After a restart, only the outboxes of the webhooks show that an incident flaps.
+//! that it has seen.
 
 use super::grouping::{Failure, FailureKind, Incident};
-use super::tracking::Basis;
 use crate::outcomes::Evidence;
 use crate::outcomes::conditions::taken_out_since;
 use crate::outcomes::names::to_percent;
@@ -167,13 +166,11 @@ pub(super) struct Recoveries(BTreeMap<Place, u64>);
 
 impl Recoveries {
     /// Notes the recoveries since the `previous` incidents, and marks the relapses among the `current` ones.
-    /// `watched_since_ms` is the time since which this node has seen every recovery.
     pub(super) fn mark_relapses(
         &mut self,
         evidence: Evidence<'_>,
         previous: &[Incident],
         current: &mut [Incident],
-        watched_since_ms: u64,
     ) {
         let Evidence { state, now_ms, .. } = evidence;
         self.0.retain(|_, recovered_ms| now_ms < *recovered_ms + CALM_MS);
@@ -185,21 +182,11 @@ impl Recoveries {
             }
         }
 
-        let announced = state.outboxes.values().flat_map(|outbox| &outbox.open);
-        let mut flapping = Vec::new();
-        if now_ms < watched_since_ms + CALM_MS {
-            flapping.extend(announced.filter(|open| Basis::announced(open) == Basis::Flapping));
-        }
         for failure in current.iter_mut().flat_map(|incident| &mut incident.failures) {
-            if failure.course != Course::First
-                || !failure.is_acute()
-                || !failure.is_in_service(state)
-            {
-                continue;
-            }
-            if flapping.iter().any(|open| failure.is_of(&open.cause)) {
-                failure.course = Course::Flapping { until_ms: now_ms + CALM_MS };
-            } else if failure.place().is_some_and(|place| self.0.contains_key(&place)) {
+            let is_new = failure.course == Course::First
+                && failure.is_acute()
+                && failure.is_in_service(state);
+            if is_new && failure.place().is_some_and(|place| self.0.contains_key(&place)) {
                 failure.course = Course::Relapse;
             }
         }

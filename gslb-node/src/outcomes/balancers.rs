@@ -6,6 +6,7 @@ use crate::context::Context;
 use gslb_api::RequestTotals;
 use gslb_model::{EndpointId, MonitorId, PoolId, RegionId};
 use gslb_state::State;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 use std::sync::Arc;
@@ -100,6 +101,11 @@ impl Balancers {
         probes: &[ProbeResult],
         now_ms: u64,
     ) -> RegionRates {
+        // A new reading comes from the node that has counted for the longest time.
+        let mut probes: Vec<&ProbeResult> = probes.iter().collect();
+        probes.sort_by_key(|probe| {
+            Reverse(probe.load.and_then(|load| Some(load.latest_errors?.total.span_ms)))
+        });
         for probe in probes {
             self.read(probe, now_ms);
         }
@@ -129,7 +135,8 @@ impl Balancers {
         let key = (probe.endpoint.clone(), probe.monitor.clone());
         let reading = self.0.entry(key).or_insert(first);
 
-        // Each node has its own totals, so a reading stays with one node for as long as that node reports.
+        // Each node has its own totals, so a reading stays with one node for as long as that node reports. A
+        // restarted node counts as silent, because its empty totals would look like a recovery.
         let is_continued =
             reading.node == probe.node && reading.span_start.span_ms <= errors.total.span_ms;
         let is_abandoned = now_ms.abs_diff(reading.seen_ms) > READING_MAX_AGE_MS / 2;
@@ -137,7 +144,7 @@ impl Balancers {
             reading.seen_ms = now_ms;
             reading.latest = errors.window;
             reading.measure_throughput(errors.total);
-        } else if is_abandoned || reading.node == probe.node {
+        } else if is_abandoned {
             *reading = first;
         }
     }

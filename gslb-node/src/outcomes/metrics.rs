@@ -23,6 +23,15 @@ pub(crate) fn write(
     let help = "Share of a name's clients that are harmed, by cause. Other names have no series";
     out.gauges("name_harmed_ratio", help, harmed)?;
 
+    let mut lost = Vec::new();
+    for (name, family) in outcomes.lost_families() {
+        let mut labels = labels_of(state, name);
+        labels.push(("family", family.to_string()));
+        lost.push((labels, 1.0));
+    }
+    let help = "1 while no address of one family works for a name. Other names have no series";
+    out.gauges("name_family_lost", help, lost)?;
+
     let mut failed = Vec::new();
     let mut counted = Vec::new();
     for (name, of_name) in &requests.names {

@@ -23,17 +23,23 @@ pub(super) fn is_ahead(
 ) -> bool {
     let basis = Basis::announced(known);
     let warm_up_ms = if basis == Basis::Flapping { CALM_MS } else { SETTLE_MS };
-    if now_ms >= (known.announced_ms + SETTLE_MS).max(watched_since_ms + warm_up_ms) {
+    // The first readings of a restarted node are too few to show that an older incident has ended.
+    let is_warming_up =
+        known.started_ms < watched_since_ms && now_ms < watched_since_ms + warm_up_ms;
+
+    let continues = |incident: &&Incident| incident.covers(&known.cause);
+    let mut seen = views.iter().flatten().filter(continues);
+    let has_seen_it = seen.any(|incident| Basis::of(incident) == basis);
+    let is_news = now_ms < known.announced_ms + SETTLE_MS && !has_seen_it;
+    if !is_warming_up && !is_news {
         return false;
     }
 
-    let continues = |incident: &&Incident| incident.covers(&known.cause);
-    if views.iter().flatten().filter(continues).any(|incident| Basis::of(incident) == basis) {
-        return false;
-    }
     let mut present = views.last().into_iter().flatten().filter(continues);
     match basis {
-        Basis::State => present.any(|incident| Basis::of(incident) == Basis::Requests),
+        Basis::State => {
+            !has_seen_it && present.any(|incident| Basis::of(incident) == Basis::Requests)
+        }
         Basis::Requests | Basis::Flapping => !present.any(|incident| incident.effect().is_harm()),
     }
 }

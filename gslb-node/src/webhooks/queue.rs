@@ -265,6 +265,7 @@ mod tests {
         // A node that restarts an hour later ends the incident only after it has had the time to see it.
         let watched_since_ms = now_ms + 3_600_000;
         let mut restarted = Sightings { watched_since_ms, ..Sightings::default() };
+        restarted.note(revision(1), &failing);
         restarted.note(revision(2), &Arc::default());
         let settled_ms = watched_since_ms + SETTLE_MS;
         assert_eq!(queued(&restarted, None, &opened, settled_ms - 1), None);

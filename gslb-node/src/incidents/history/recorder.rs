@@ -120,12 +120,7 @@ impl Recorder {
             let evidence = Evidence { state, checks: &checks, requests: &requests, now_ms };
             self.compare(last.as_deref(), evidence, changed, first_failures);
             let mut incidents = self.incidents_in(evidence, last.is_none());
-            self.recoveries.mark_relapses(
-                evidence,
-                &self.incidents,
-                &mut incidents,
-                self.watched_since_ms,
-            );
+            self.recoveries.mark_relapses(evidence, &self.incidents, &mut incidents);
             self.incidents = incidents.into();
             self.grouped_ms = now_ms;
         }
@@ -359,9 +354,15 @@ impl Recorder {
             let new = || (Subject::Incident(open.cause.clone()), Scope::default());
             let (_, scope) = self.affected.entry(open.id.clone()).or_insert_with(new);
             let incident = self.incidents.iter().find(|incident| incident.cause == open.cause);
-            scope
-                .pools
-                .extend(incident.iter().flat_map(|it| &it.failures).map(|it| it.pool.clone()));
+            for failure in incident.iter().flat_map(|incident| &incident.failures) {
+                scope.pools.insert(failure.pool.clone());
+            }
+            // An outer name suffers from failing requests although none of its own pools fails.
+            for name in incident.iter().flat_map(|incident| incident.suffering_names()) {
+                if self.conditions.get(name).is_some_and(|now| !scope.includes(name, now)) {
+                    scope.names.insert(name.clone());
+                }
+            }
         }
         for announcement in announcements {
             let (id, text, started_ms) =

@@ -155,6 +155,23 @@ fn failing_requests_are_harm_in_the_report_and_can_flap() {
 }
 
 #[test]
+fn outer_name_shares_the_incident_of_failing_requests() {
+    let mut file = TrafficFile::default();
+    file.pool("outer");
+    file.endpoint("alias", "sin").alias("a0.g.example");
+    file.name("outer.g.example", "outer");
+    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::with_file(1, file));
+    let mut node = Node::start(dir.path());
+    node.look(&scene);
+    node.measure(&scene, 30.0);
+    node.wait(&mut scene, 50);
+
+    let report = node.report(&scene);
+    let outer = of_app(&report, "outer");
+    assert_eq!((outer.harmed_ms, outer.incidents), (20_000, 1));
+}
+
+#[test]
 fn end_of_shedding_is_no_recovery_while_requests_fail() {
     let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
     scene.0.generation = Generation::NEWEST;

@@ -52,6 +52,11 @@ pub(super) const TIMELINES: &[Timeline] = &[
         series: &[HARMED, (r#"gslb_name_harmed_by_pool{name="www",pool="web"}"#, "1x70"), FRA_DOWN],
         firing: &["GslbRegionDown"],
     },
+    Timeline {
+        name: "lost IPv6",
+        series: &[(r#"gslb_name_family_lost{name="www",family="ipv6"}"#, "1x70")],
+        firing: &["GslbIpv6Lost"],
+    },
     Timeline { name: "long polling", series: &[(ABANDONED, "0.6x70")], firing: &[] },
     Timeline {
         name: "hanging requests",
