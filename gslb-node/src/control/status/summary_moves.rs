@@ -2,7 +2,7 @@
 
 use super::affected_names::{busiest_first, format_names};
 use super::summary::{LISTED_REGIONS_MAX, SummaryInputs, set_by};
-use crate::context::text::{awaits_failback, first_and_more, format_list, format_span};
+use crate::context::text::{first_and_more, format_list, format_span, linked_remark};
 use crate::outcomes::conditions::outer_names;
 use gslb_api::{HealthState, RegionStatus};
 use gslb_data_path::compile::{Cause, Reason};
@@ -92,7 +92,12 @@ impl SummaryInputs<'_> {
             Reason::TakenOut => self.describe_override(causes)?,
             Reason::Failed => self.describe_failure(region, causes, &pools),
             Reason::AwaitsFailback if can_fail_back() => {
-                format!("{region} has recovered and {}", awaits_failback(state, region, pools))
+                // The finding has the command.
+                let scope = match Vec::from_iter(pools).as_slice() {
+                    [pool] => linked_remark(state, pool),
+                    pools => format!(" in pools {}", format_list(pools, "and", "pools")),
+                };
+                format!("{region} has recovered and awaits failback{scope}")
             }
             Reason::AwaitsFailback if state.site(pool, region).has_lost_ipv4() => {
                 format!("{region} has no IPv4 endpoint that is up")

@@ -90,7 +90,7 @@ fn no_leader() -> Stage {
     file.name("db.g.example", "db");
 
     let mut stage = Stage::new(file);
-    stage.fail(&["db-iad", "db-sin"], UNAVAILABLE);
+    stage.stand_by(&["db-iad", "db-sin"], UNAVAILABLE);
     stage.pass(3_600);
     stage.fail(&["db-fra"], TIMEOUT);
     stage.pass(120);

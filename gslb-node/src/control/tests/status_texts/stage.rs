@@ -151,7 +151,13 @@ impl Stage {
 
     pub(super) fn slow_down(&mut self, site: &'static str) {
         self.slow_site = Some(site);
-        self.report(&self.endpoints_in(site), true, "HTTP 200", Some(Degradation::SlowProbes));
+        let reason = "5 of the last 8 probes took over 800ms";
+        self.report(&self.endpoints_in(site), true, reason, Some(Degradation::SlowProbes));
+    }
+
+    /// Lets servers reply that they are not the leader.
+    pub(super) fn stand_by(&mut self, endpoints: &[&str], reply: &str) {
+        self.report(endpoints, true, reply, Some(Degradation::Standby));
     }
 
     /// Commits the same verdict on some endpoints from each running node.
