@@ -121,7 +121,7 @@ fn errors_in_a_shared_pool_belong_to_the_names_that_get_their_region() {
     file.pool("outer");
     file.endpoint("alias", "sin").alias("other.g.example");
     file.name("outer.g.example", "outer");
-    let mut lab = Measured::new(Scene::with_file(1, file));
+    let mut lab = Measured::new(Scene::with_file(1, file).with_nested_names());
     let regions = [("fra", 100.0, 0.0), ("iad", 100.0, 40.0)];
     lab.measure(0, &regions);
     lab.measure(30, &regions);

@@ -59,7 +59,7 @@ fn effect(condition: &Condition) -> Effect {
 mod tests {
     use crate::incidents::scene::{SITES, Scene};
     use crate::incidents::tracking::{Phase, follow};
-    use gslb_state::{Health, OverrideKind};
+    use gslb_state::{Degradation, Degraded, Health, OverrideKind};
     use std::sync::Arc;
 
     /// Longer than the detection time of the scene's monitor.
@@ -105,8 +105,10 @@ mod tests {
     fn switchover_is_no_incident() {
         let mut scene = Scene::with_election(0);
         scene.0.time_ms += MINUTE_MS;
-        let stopped = Health::new(false, scene.0.time_ms);
-        Arc::make_mut(&mut scene.0.health).agreed.insert("db-fra".parse().unwrap(), stopped);
+        let since_ms = scene.0.time_ms;
+        let degraded = Some(Degraded { cause: Degradation::Standby, since_ms });
+        let demoted = Health { degraded, ..Health::new(true, since_ms) };
+        Arc::make_mut(&mut scene.0.health).agreed.insert("db-fra".parse().unwrap(), demoted);
         scene.0.time_ms += 3_000;
         assert_eq!(titles(&scene), [""; 0]);
 

@@ -10,7 +10,7 @@ use crate::outcomes::requests::Requests;
 use gslb_api::{BalancerLoad, LatestErrors};
 use gslb_state::command::SetOverride;
 use gslb_state::health::Vote;
-use gslb_state::{Checks, Command, Health, OverrideKind, ServedState, State};
+use gslb_state::{Checks, Command, Generation, Health, OverrideKind, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
 
@@ -76,6 +76,12 @@ impl Scene {
             owners.names.insert(name.name.clone(), app);
         }
         Self(state)
+    }
+
+    /// Finishes the upgrade, so that aliases lead to the steered names that they point to.
+    pub(crate) fn with_nested_names(mut self) -> Self {
+        self.0.generation = Generation::NEWEST;
+        Self(self.0.with_hosts_of(&self.0.config))
     }
 
     pub(crate) fn fail(&mut self, apps: impl IntoIterator<Item = usize>, site: &str) {

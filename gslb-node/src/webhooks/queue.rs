@@ -315,7 +315,8 @@ mod tests {
         );
 
         let team = source.due("team", Some(&"a3".parse().unwrap()), &outbox, None).unwrap();
-        assert!(texts(&team).len() == 2 && texts(&team)[0].contains("clients of a3.g.example get"));
+        let texts = texts(&team);
+        assert!(texts.len() == 2 && texts[0].contains("clients of a3.g.example are"), "{texts:?}");
         assert_eq!(source.due("other", Some(&"a6".parse().unwrap()), &outbox, None), None);
         let updated = Outbox { seen: queue.seen, open: queue.open, ..Outbox::default() };
         assert_eq!(source.due("ops", None, &updated, None), None);

@@ -91,6 +91,7 @@ mod tests {
     use super::*;
     use crate::demand::{Cells, ClientAnswers};
     use crate::tests::{self, set_health};
+    use gslb_model::DnsName;
     use gslb_state::command::PutConfig;
     use gslb_state::{Command, Generation};
     use gslb_test_traffic::TrafficFile;
@@ -129,7 +130,8 @@ pools = [{ pool = "blue", weight = 1 }, { pool = "green", weight = 1 }]
             (&[][..], ""),
             (&["blue-6"][..], "flat ipv6, one ipv6, outer ipv6"),
             (&["blue-6", "green-6"][..], "flat ipv6, one ipv6, outer ipv6, two ipv6"),
-            (&["blue-4"][..], "flat ipv4, one ipv4, outer ipv4"),
+            // Without IPv4, the alias of `flat` is down as a whole.
+            (&["blue-4"][..], "one ipv4, outer ipv4"),
             (&["blue-4", "blue-6"][..], ""),
         ] {
             let mut state = dual_stack();
@@ -145,6 +147,10 @@ pools = [{ pool = "blue", weight = 1 }, { pool = "green", weight = 1 }]
             }
             lost.sort();
             assert_eq!(lost.join(", "), expected, "{down:?}");
+
+            let flat = answers.names.get(&"flat.g.example".parse::<DnsName>().unwrap());
+            let is_harmed = flat.is_some_and(|flat| flat.shares.harmed() > 0.0);
+            assert_eq!(is_harmed, down.contains(&"blue-4"), "{down:?}");
         }
     }
 }

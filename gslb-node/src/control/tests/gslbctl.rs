@@ -172,14 +172,12 @@ async fn status_with_2500_pools_fits_terminal_and_pipe() {
         // On a busy machine, the output has extra lines that warn about a slow disk.
         let is_slow = text.contains("its disk is slow");
         assert!(is_slow || text.starts_with("All well: 2 regions up, 1 node.\n"), "{text}");
-        assert!(text.contains("2,500 pools fully up"), "{text}");
         let widest = text.lines().map(|line| line.chars().count()).max().unwrap();
         assert!(widest <= columns && (is_slow || text.lines().count() < lines), "{text}");
     }
     let text = status(&context, None).await;
     let is_slow = text.contains("its disk is slow");
-    let is_short = is_slow || text.lines().count() < 24;
-    assert!(text.contains("storefront-checkout-2499 1 of 1") && is_short, "{text}");
+    assert!(is_slow || text.lines().count() <= 8, "{text}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

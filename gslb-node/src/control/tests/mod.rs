@@ -455,7 +455,7 @@ async fn v1_replies_keep_their_fields() {
     let node = TestNode::with_traffic().await;
     let (_, status) = node.request("GET", "/v1/status", "").await;
     let expected = "age_ms asked clients cluster codes config consistency down drills findings generation \
-                    leader nodes now_ms overrides region_loss regions revision summary time_ms warnings";
+                    leader nodes now_ms overrides region_loss regions revision summary time_ms verdict warnings";
     assert_eq!(keys(&status), expected);
     let expected = "api heard heard_ms_ago id leads member name raft report seat version";
     assert_eq!(keys(&status["nodes"][0]), expected);

@@ -160,7 +160,8 @@ fn outer_name_shares_the_incident_of_failing_requests() {
     file.pool("outer");
     file.endpoint("alias", "sin").alias("a0.g.example");
     file.name("outer.g.example", "outer");
-    let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::with_file(1, file));
+    let mut scene = Scene::with_file(1, file).with_nested_names();
+    let dir = tempfile::tempdir().unwrap();
     let mut node = Node::start(dir.path());
     node.look(&scene);
     node.measure(&scene, 30.0);
