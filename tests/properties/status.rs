@@ -26,9 +26,9 @@ const SLOW_SEEDS: Range<u64> = FIRST_SLOW_SEED..FIRST_SLOW_SEED + 60;
 const PATH_SEEDS: Range<u64> = FIRST_PATH_SEED..FIRST_PATH_SEED + 50;
 const EDIT_SEEDS: Range<u64> = FIRST_EDIT_SEED + 100..FIRST_EDIT_SEED + 170;
 /// Seeds with combinations that occur only once in many thousands.
-const RARE_SEEDS: [u64; 16] = [
+const RARE_SEEDS: [u64; 17] = [
     4_000_022, 4_000_342, 4_000_780, 1_001_033, 2_000_695, 1_015, 1_247, 1_719, 1_952, 2_544,
-    3_984, 4_195, 7_725, 8_419, 9_081, 38_328,
+    3_984, 4_195, 7_725, 8_419, 9_081, 38_328, 2_001_985,
 ];
 
 #[test]

@@ -181,6 +181,7 @@ generations! {
         DatedFailures: "Failures that began without a quorum keep their true age when the quorum returns.",
         NestedSites: "Manual failback respects the overrides and the single sites of nested names.",
         LinkedRecoveries: "After an outage, the active site has time to recover in all linked pools.",
+        UndoneSlowStarts: "When a move is undone, the slow region always gets its clients back without a slow start.",
         LastingSwitches: "A frozen site cannot become active if its confirmed failure would select the fallback.",
         RenewedLeaders: "With `expect = \"one\"`, a leader that no node can probe any longer yields to a server that passes.",
         FirstLeaders: "The probes before an apply also choose the leader of a pool with `expect = \"one\"`.",

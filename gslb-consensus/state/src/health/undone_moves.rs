@@ -70,6 +70,7 @@ impl State {
                 Arc::make_mut(&mut self.undone_moves).insert(id.clone(), undone.clone());
                 // The overloaded region cannot wait for a slow start.
                 self.forget_outages(id);
+                self.finish_ramps_of_slow_regions(pool);
             } else {
                 Arc::make_mut(&mut self.undone_moves).remove(id);
             }

@@ -20,6 +20,7 @@
 //! A region goes down when too few of its endpoints are up and not avoided, whether because of probes or an operator.
 //! Drills do not count. A region that recovers while no other region or pool of its names is up receives all traffic at
 //! once, because there is no alternative. An entry is dropped when its pool loses the region or the `slow_start` field.
+//! A slow region also receives all its traffic at once when the move of its clients is undone.
 
 #[cfg(test)]
 mod tests;
@@ -144,6 +145,27 @@ impl State {
         let is_out = |id: &PoolId, start: &SlowStart| id == pool && start.is_out();
         if self.slow_starts.iter().any(|((id, _), start)| is_out(id, start)) {
             self.slow_starts_mut().retain(|(id, _), start| !is_out(id, start));
+        }
+    }
+
+    /// Ends the ramps of the regions that depend on slow endpoints, after a move from their pool was undone.
+    ///
+    /// A pool stops avoiding its degraded endpoints once they are the majority. The problem that causes the undo can
+    /// therefore have begun such a ramp just before it.
+    pub(crate) fn finish_ramps_of_slow_regions(&mut self, pool: &Pool) {
+        if !self.has(Feature::UndoneSlowStarts) {
+            return;
+        }
+        let without_slow = self.regions_if(pool, |endpoint| {
+            let degraded = self.degraded(pool, endpoint);
+            let is_slow = degraded.is_some_and(|degraded| degraded.cause.is_mild());
+            self.is_up_without_drill(pool, endpoint) && !is_slow
+        });
+
+        for (region, status) in without_slow {
+            if !status.is_up() && self.ramp(&pool.id, region).is_some() {
+                self.slow_starts_mut().remove(&(pool.id.clone(), region.clone()));
+            }
         }
     }
 
