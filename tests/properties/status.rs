@@ -65,7 +65,7 @@ fn failure_during_a_pause() -> Run {
     run
 }
 
-/// Checks that only injected failures open incidents, and that the suggested commands are safe.
+/// Checks that only injected failures and harmful overrides open incidents, and that the suggested commands are safe.
 fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
     let state = &run.world.served();
     // A pause or a safeguard keeps a failure that has ended, and most advice needs a quorum.
@@ -84,7 +84,9 @@ fn check_status(run: &Run, answers: &Answers) -> Result<(), Violation> {
                 || sheds)
                 && it.any(|step| incident.pools.contains(&step.pool.id))
         });
-        require(is_unplanned, Promise::TrueCause, || incident.text)?;
+        let mut of_names = incident.names.iter().flat_map(|name| run.servers(state, name));
+        let is_harmful_work = incident.harms_clients() && of_names.any(|server| server.is_drained);
+        require(is_unplanned || is_harmful_work, Promise::TrueCause, || incident.text)?;
         if let Some(line) = incident.next_step.and_then(|it| it.command) {
             let command = parse_step(&line);
             let refusal = command.and_then(|it| state.dry_run_as("ann", it).err());

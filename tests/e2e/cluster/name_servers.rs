@@ -18,7 +18,7 @@ fn removed_name_server_is_not_all_well() {
         format!("name server ns2.shop.example. of zone shop.example. is node {name}, which");
     operator.wait_for("status --wide", &format!("{warning} is unreachable"));
     operator.retry("node remove", &[&name]);
-    operator.wait_for("status --wide", "NS records name a removed node");
+    operator.wait_for("status", &format!("Some queries may be delayed; {warning} was removed"));
     let check = operator.attempt("status --check", &[]);
     assert!(check.code == 1 && check.out.contains(&format!("{warning} was removed")), "{check:?}");
 

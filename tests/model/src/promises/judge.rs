@@ -20,7 +20,7 @@ pub enum Promise {
     Boundaries,
     Stable,
     Truthful,
-    /// A reported cause is an injected event that affects the name. Planned work opens no incident.
+    /// A reported cause is an injected event that affects the name. Harmless work opens no incident.
     TrueCause,
     /// A suggested command changes no name outside its message.
     SafeAdvice,

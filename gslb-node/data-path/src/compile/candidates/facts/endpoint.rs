@@ -30,7 +30,7 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
         || unconfirmed_failure(state, endpoint, false).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
         || state.guarded_slow_start_share(&pool.id, &endpoint.region).is_some()
-        || withdrawal(state, pool, endpoint).is_some()
+        || withdrawal(state, pool, endpoint, false).is_some()
 }
 
 /// Returns the facts about each endpoint of a pool, still without addresses. `heeds_guard` is set if the guard against
@@ -75,7 +75,7 @@ impl<'s> PoolReader<'s> {
 
         // The state has applied a site's weight 0 without regard to fences, so the name judges that weight again.
         let (own_state, source) = state.state_without_nesting(pool, entry);
-        let withdrawal = withdrawal(state, pool, entry);
+        let withdrawal = withdrawal(state, pool, entry, self.has_manual_failback);
         let entry_state = if source == StateSource::SiteWeight && withdrawal.is_some() {
             EndpointState::Up
         } else if own_state > EndpointState::Sick {
@@ -203,7 +203,12 @@ fn unconfirmed_failure(
 /// a drill that the state has skipped in this pool, the runtime weight 0 of its site, the deletion of all its
 /// addresses, and an expired override that a node without a quorum ignores. Older format generations have no
 /// withdrawals.
-fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdrawal> {
+fn withdrawal(
+    state: &State,
+    pool: &Pool,
+    endpoint: &Endpoint,
+    has_manual_failback: bool,
+) -> Option<Withdrawal> {
     if !state.steers_with(Feature::WholeNames) {
         return None;
     }
@@ -219,11 +224,18 @@ fn withdrawal(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<Withdra
     let is_deleted = state.kept_addresses.contains_key(&endpoint.id)
         && state.current_addresses(endpoint).is_some_and(|addresses| addresses.is_empty());
 
+    // An override whose time is up must not send clients back to a site that awaits failback.
+    let has_failed_over =
+        || pool.endpoints.iter().any(|other| state.awaits_failback(&pool.id, &other.region));
+    let expired = state
+        .ignored_override(pool, endpoint)
+        .filter(|_| !(has_manual_failback && has_failed_over()));
+
     let withdrawals = [
         skipped_drill.map(|drill| Withdrawal { source: StateSource::Drill, kept: drill.keep }),
         has_site_weight_0.then_some(Withdrawal::complete(StateSource::SiteWeight)),
         is_deleted.then_some(Withdrawal::complete(StateSource::Deleted)),
-        state.ignored_override(pool, endpoint).map(Withdrawal::complete),
+        expired.map(Withdrawal::complete),
     ];
     withdrawals.into_iter().flatten().min_by_key(|withdrawal| withdrawal.kept)
 }
