@@ -2,6 +2,7 @@
 
 use crate::capacity::Capacity;
 use crate::capacity::loads::DEMAND_TIMEOUT;
+use crate::context::finding::Finding;
 use geo::Country;
 use gslb_api::SiteShare;
 use gslb_state::State;
@@ -36,12 +37,12 @@ pub(crate) async fn sites_reached(
     shares
 }
 
-/// Returns a sentence that describes where a site's queries come from, or `None` if the site had no recent queries.
+/// Returns a note on where a site's queries come from, or `None` if the site had no recent queries.
 pub(crate) async fn clients_of_site(
     capacity: &Capacity,
     state: &State,
     site: &str,
-) -> Option<String> {
+) -> Option<Finding> {
     let at_site = state.anycast.announcers.iter().filter(|(_, announcer)| announcer.site == site);
     let nodes: Vec<u64> = at_site.map(|(node, _)| *node).collect();
     let demand = timeout(DEMAND_TIMEOUT, capacity.demand()).await.ok()?;
@@ -52,10 +53,9 @@ pub(crate) async fn clients_of_site(
         country.map_or_else(|| "unknown places".to_owned(), |country| country.to_string())
     };
     let named: Vec<String> = countries.iter().take(MAX_LISTED_COUNTRIES).map(name).collect();
-    (total > 0.0).then(|| {
-        format!(
-            "site {site} gets {total:.1} queries a second for steered names, most of them from {}",
-            named.join(", ")
-        )
-    })
+    let problem = format!(
+        "site {site} gets {total:.1} queries a second for steered names, most of them from {}",
+        named.join(", ")
+    );
+    (total > 0.0).then(|| Finding::reply(problem))
 }

@@ -1,4 +1,5 @@
-//! A warning or note of `status`. A feature builds it from its parts, and only [`Finding::render`] joins them.
+//! A warning or note of `status`, or of the reply to a change. A feature builds it from its parts, and only
+//! [`Finding::render`] joins them.
 
 use gslb_api::{FindingSeverity, StatusFinding, WarningCode};
 use gslb_model::{PoolId, RegionId};
@@ -34,7 +35,7 @@ pub(crate) struct Subject {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Advice {
     /// What to do. It starts with a capital letter, has no final punctuation, and leads up to the command.
-    pub(crate) words: String,
+    pub(crate) words: Option<String>,
     /// A whole command line.
     pub(crate) command: Option<String>,
     pub(crate) needs_quorum: bool,
@@ -63,6 +64,12 @@ impl Finding {
     /// Returns a finding that needs no urgent action, and changes no exit code.
     pub(crate) fn note(code: WarningCode, topic: &'static str, problem: impl Display) -> Self {
         Self { severity: FindingSeverity::Note, ..Self::warning(code, topic, problem) }
+    }
+
+    /// Returns a note for the reply to a change or a preview. A reply has only the texts of its notes, so the note
+    /// needs no code, topic or subject.
+    pub(crate) fn reply(problem: impl Display) -> Self {
+        Self::note(WarningCode::default(), "", problem)
     }
 
     pub(crate) fn critical_if(mut self, is_critical: bool) -> Self {
@@ -99,21 +106,29 @@ impl Finding {
 
     /// Sets advice that has no command.
     pub(crate) fn advice(mut self, words: impl Display) -> Self {
-        self.advice = Some(Advice { words: words.to_string(), command: None, needs_quorum: false });
+        self.advice =
+            Some(Advice { words: Some(words.to_string()), command: None, needs_quorum: false });
         self
     }
 
     /// Sets advice with a whole command line that also works without a quorum.
     pub(crate) fn command(mut self, words: impl Display, command: impl Display) -> Self {
         let command = Some(command.to_string());
-        self.advice = Some(Advice { words: words.to_string(), command, needs_quorum: false });
+        self.advice = Some(Advice { words: Some(words.to_string()), command, needs_quorum: false });
         self
     }
 
     /// Sets advice with a whole command line that needs a quorum.
     pub(crate) fn change(mut self, words: impl Display, command: impl Display) -> Self {
         let command = Some(command.to_string());
-        self.advice = Some(Advice { words: words.to_string(), command, needs_quorum: true });
+        self.advice = Some(Advice { words: Some(words.to_string()), command, needs_quorum: true });
+        self
+    }
+
+    /// Sets a whole command line that needs no words, because the problem leads up to it.
+    pub(crate) fn bare_command(mut self, command: impl Display) -> Self {
+        let command = Some(command.to_string());
+        self.advice = Some(Advice { words: None, command, needs_quorum: false });
         self
     }
 
@@ -123,13 +138,14 @@ impl Finding {
 
     /// Returns the finding as the API has it, without an incident.
     pub(crate) fn render(&self, quorum: Quorum) -> StatusFinding {
-        let advice = self.advice.as_ref().map(|advice| advice.words_for(quorum));
+        let advice = self.advice.as_ref().and_then(|advice| advice.words_for(quorum));
         let command = self.advice.as_ref().and_then(|advice| advice.command.clone());
         let problem = &self.problem;
         let text = match (&advice, &command) {
             (Some(advice), Some(command)) => format!("{problem}. {advice}: {command}"),
             (Some(advice), None) => format!("{problem}. {advice}"),
-            (None, _) => problem.clone(),
+            (None, Some(command)) => format!("{problem}: {command}"),
+            (None, None) => problem.clone(),
         };
 
         let kind = format!("{}/{}", self.code, self.topic);
@@ -177,17 +193,24 @@ impl Subject {
 }
 
 impl Advice {
-    fn words_for(&self, quorum: Quorum) -> String {
+    fn words_for(&self, quorum: Quorum) -> Option<String> {
+        let words = self.words.as_ref()?;
         if self.needs_quorum && quorum == Quorum::Lost {
-            format!("{}, once there is a quorum", self.words)
+            Some(format!("{words}, once there is a quorum"))
         } else {
-            self.words.clone()
+            Some(words.clone())
         }
     }
 }
 
-/// Returns the texts of some findings, for comparisons in tests.
-#[cfg(test)]
+/// Sorts findings by their texts, and keeps one finding for each text.
+pub(crate) fn distinct(mut findings: Vec<Finding>) -> Vec<Finding> {
+    findings.sort_by_cached_key(Finding::text);
+    findings.dedup_by_key(|finding| finding.text());
+    findings
+}
+
+/// Returns the texts of some findings, as a reply lists them.
 pub(crate) fn texts(findings: &[Finding]) -> Vec<String> {
     findings.iter().map(Finding::text).collect()
 }
@@ -206,6 +229,12 @@ mod tests {
 
         let look = finding.command("To see why", "gslbctl health");
         assert_eq!(look.render(Quorum::Lost), look.render(Quorum::Present));
+    }
+
+    #[test]
+    fn command_without_words_follows_the_problem() {
+        let note = Finding::reply("the drain remains").bare_command("gslbctl clear fra");
+        assert_eq!(note.text(), "the drain remains: gslbctl clear fra");
     }
 
     #[test]

@@ -40,25 +40,36 @@ pub(crate) fn disable_steps(
     state.dnssec.iter().filter_map(step).collect()
 }
 
-pub(crate) fn disable_notes(state: &State, command: &Command) -> Vec<String> {
+pub(crate) fn disable_notes(state: &State, command: &Command) -> Vec<Finding> {
     let note = match command {
-        Command::DisableZone(DisableZone { zone, step: DisableStep::Begin, .. }) => format!(
-            "{zone} stays signed until caches have forgotten its DS record and keys. It now publishes a CDS record \
-             that requests deletion of the DS record; if the parent does not follow CDS records, have it removed. \
-             gslbctl dnssec status shows until when"
-        ),
-        Command::UnsignZone(UnsignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
-            "{zone} is not signed any more: if its parent had a DS record lately, validating resolvers reject every answer \
-             until they have forgotten that record and the keys"
-        ),
-        Command::DisableZone(DisableZone { zone, step: DisableStep::Cancel, .. }) => format!(
-            "warning: {zone} keeps its key, because its parent may still have a DS record for it. To replace the key, run \
-             gslbctl dnssec roll {zone} --reason \"...\""
-        ),
-        Command::SignZone(SignZone { zone, .. }) if state.dnssec.contains_key(zone) => format!(
-            "{zone} gets a new key, because its parent has no DS record any more. Resolvers that still cache an old DS record \
-             reject the zone until that record expires"
-        ),
+        Command::DisableZone(DisableZone { zone, step: DisableStep::Begin, .. }) => {
+            let problem =
+                format!("{zone} stays signed until caches have forgotten its DS record and keys");
+            let advice = "It now publishes a CDS record that requests deletion of the DS record; if the parent does \
+                          not follow CDS records, have it removed. gslbctl dnssec status shows until when";
+            Finding::reply(problem).advice(advice)
+        }
+        Command::UnsignZone(UnsignZone { zone, .. }) if state.dnssec.contains_key(zone) => {
+            let problem = format!(
+                "{zone} is not signed any more: if its parent had a DS record lately, validating resolvers reject \
+                 every answer until they have forgotten that record and the keys"
+            );
+            Finding::reply(problem)
+        }
+        Command::DisableZone(DisableZone { zone, step: DisableStep::Cancel, .. }) => {
+            let problem = format!(
+                "warning: {zone} keeps its key, because its parent may still have a DS record for it"
+            );
+            let advice =
+                format!("To replace the key, run gslbctl dnssec roll {zone} --reason \"...\"");
+            Finding::reply(problem).advice(advice)
+        }
+        Command::SignZone(SignZone { zone, .. }) if state.dnssec.contains_key(zone) => {
+            let problem =
+                format!("{zone} gets a new key, because its parent has no DS record any more");
+            let advice = "Resolvers that still cache an old DS record reject the zone until that record expires";
+            Finding::reply(problem).advice(advice)
+        }
         _ => return Vec::new(),
     };
     vec![note]

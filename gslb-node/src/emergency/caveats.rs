@@ -6,13 +6,17 @@ use crate::context::finding::Finding;
 use gslb_api::{EmergencyLine, WarningCode};
 use gslb_state::State;
 
-pub(crate) const NOT_STORED: &str = "no node could write this change to its disk. The nodes serve it from memory, \
-                                     and a restart loses it unless another node still runs";
+/// Returns the note for an emergency change that is on no disk.
+pub(crate) fn not_stored() -> Finding {
+    let advice =
+        "The nodes serve it from memory, and a restart loses it unless another node still runs";
+    Finding::reply("no node could write this change to its disk").advice(advice)
+}
 
 /// Returns the notes for the reply to an emergency change, and for its preview.
-pub(crate) fn notes(context: &Context) -> Vec<String> {
+pub(crate) fn notes(context: &Context) -> Vec<Finding> {
     let findings = [unconfirmed(context), secondaries(&context.cluster.state())];
-    findings.iter().flatten().map(Finding::text).collect()
+    findings.into_iter().flatten().collect()
 }
 
 /// Returns the same notes as warnings of `status`, while they apply.
@@ -28,20 +32,21 @@ pub(super) fn warnings(context: &Context, lines: &[EmergencyLine]) -> Vec<Findin
 }
 
 /// Names the members that lack a change which had `--emergency`, but was committed by a quorum.
-pub(crate) fn unreachable_members(context: &Context) -> Option<String> {
+pub(crate) fn unreachable_members(context: &Context) -> Option<Finding> {
     let state = context.cluster.state();
     let silent = state
         .nodes
         .iter()
         .filter(|(id, _)| !state.is_witness(**id) && context.heartbeats.is_silent(**id));
     let names: Vec<&str> = silent.map(|(_, record)| record.name.as_str()).collect();
-    (!names.is_empty()).then(|| {
-        format!(
-            "unreachable, may give other answers: {}. To change a node that runs but is cut off, repeat the \
-             command with a context file that lists only that node",
-            names.join(", ")
-        )
-    })
+    if names.is_empty() {
+        return None;
+    }
+
+    let problem = format!("unreachable, may give other answers: {}", names.join(", "));
+    let advice = "To change a node that runs but is cut off, repeat the command with a context file that lists only \
+                  that node";
+    Some(Finding::reply(problem).advice(advice))
 }
 
 fn unconfirmed(context: &Context) -> Option<Finding> {

@@ -1,6 +1,6 @@
 //! Describes the active sites of the names with manual failback.
 
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, distinct, texts};
 use crate::context::text::{awaits_failback, format_list, without_dot};
 use gslb_api::shell::quoted;
 use gslb_api::{ActiveLine, FindingSeverity, SwitchWord, WarningCode};
@@ -158,8 +158,8 @@ pub(crate) fn diversion_notes(
     before: &State,
     after: &ServedState,
     command: &Command,
-) -> Vec<String> {
-    let mut notes = BTreeSet::new();
+) -> Vec<Finding> {
+    let mut notes = Vec::new();
     let mut later = after.clone();
     for drill in after.drills.running.values() {
         if before.drills.running.contains_key(&drill.id) {
@@ -175,24 +175,25 @@ pub(crate) fn diversion_notes(
                     running.keep = keep;
                 }
             });
-            notes.extend(diversions(&later).iter().map(Finding::text));
+            notes.extend(diversions(&later));
         }
     }
 
     if command.moves_traffic() {
-        notes.extend(diversions(after).iter().map(Finding::text));
+        notes.extend(diversions(after));
     }
-    Vec::from_iter(notes)
+    distinct(notes)
 }
 
 /// Lists every name that a command switches, and the pools with `single_site` that a failback skips.
-pub(crate) fn failback_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+pub(crate) fn failback_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
     let mut notes = switch_notes(before, after, command);
 
     if command.changes_overrides() && !after.config.names.index().single_site.is_empty() {
-        let known = critical_texts(before, after.time_ms);
-        let current = critical_texts(after, after.time_ms);
-        notes.extend(current.difference(&known).take(FAILED_SITES_MAX).cloned());
+        let known = BTreeSet::from_iter(texts(&critical_warnings(before, after.time_ms)));
+        let mut new = critical_warnings(after, after.time_ms);
+        new.retain(|warning| !known.contains(&warning.text()));
+        notes.extend(distinct(new).into_iter().take(FAILED_SITES_MAX));
     }
 
     notes.extend(skipped_note(after, command));
@@ -208,7 +209,7 @@ struct Switch<'s> {
     needs_readmission: bool,
 }
 
-fn switch_notes(before: &State, after: &State, command: &Command) -> Vec<String> {
+fn switch_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
     let is_explicit = matches!(command, Command::Resume(_) | Command::Switchover(_));
     if !is_explicit && before.active_sites == after.active_sites {
         return Vec::new();
@@ -234,23 +235,23 @@ fn switch_notes(before: &State, after: &State, command: &Command) -> Vec<String>
     for (switch, names) in switches {
         let from = list_all(&switch.from);
         let to = list_all(&switch.to);
-        let mut note = format!("this switches from {from} to {to}: {}", names.join(", "));
+        let mut problem = format!("this switches from {from} to {to}: {}", names.join(", "));
         if switch.needs_readmission {
-            note += &format!("; {from} then stays out until you readmit it");
+            problem += &format!("; {from} then stays out until you readmit it");
         }
-        notes.push(note);
+        notes.push(Finding::reply(problem));
     }
     notes
 }
 
-fn critical_texts(state: &State, now_ms: u64) -> BTreeSet<String> {
+fn critical_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
     let mut critical = warnings(state, now_ms);
     critical.retain(|warning| warning.severity == FindingSeverity::Critical);
-    critical.iter().map(Finding::text).collect()
+    critical
 }
 
 /// Returns a note if the failback of a whole region leaves out pools with `single_site`.
-fn skipped_note(after: &State, command: &Command) -> Option<String> {
+fn skipped_note(after: &State, command: &Command) -> Option<Finding> {
     let Command::Resume(Resume { region, pool: None, app, .. }) = command else { return None };
     let mut skipped = Vec::new();
     for pool in after.config.names.index().single_site.iter() {
@@ -264,7 +265,7 @@ fn skipped_note(after: &State, command: &Command) -> Option<String> {
     }
 
     let awaits = awaits_failback(after, region, skipped);
-    Some(format!("this skips the names with single_site: {region} still {awaits}"))
+    Some(Finding::reply(format!("this skips the names with single_site: {region} still {awaits}")))
 }
 
 fn list_all(regions: impl IntoIterator<Item: Display>) -> String {

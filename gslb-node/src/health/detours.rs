@@ -31,11 +31,11 @@ fn finding(state: &State, detour: &Detour<'_>) -> Finding {
 }
 
 /// Returns the notes on the broken paths that affect the names of a change.
-pub(crate) fn preview_notes(before: &ServedState, after: &ServedState) -> Vec<String> {
+pub(crate) fn preview_notes(before: &ServedState, after: &ServedState) -> Vec<Finding> {
     let all = detours(after, changed_pools(before, after).as_ref());
     all.iter()
         .filter(|detour| detour.effect <= DetourEffect::Moved)
-        .map(|detour| format!("after this change, {}", describe(after, detour)))
+        .map(|detour| Finding::reply(format!("after this change, {}", describe(after, detour))))
         .collect()
 }
 

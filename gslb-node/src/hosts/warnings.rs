@@ -12,12 +12,11 @@ use std::collections::{BTreeMap, BTreeSet};
 const NOTES_MAX: usize = 10;
 
 /// Returns the notes for the reply to a change that produces the state `after`.
-pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
+pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<Finding> {
     let reason = |name: &DnsName| lookups.failures.get(name).map(|it| it.reason.as_str());
-    let mut warnings = waiting(after, &reason);
-    warnings.extend(own_name_warnings(after));
+    let mut notes = waiting(after, &reason);
+    notes.extend(own_name_warnings(after));
 
-    let mut notes: Vec<String> = warnings.iter().map(Finding::text).collect();
     if !lookups.failures.is_empty() {
         let others = after.config.endpoints().map(|(_, endpoint)| endpoint);
         let others = others.filter(|endpoint| !after.previous_targets.contains_key(&endpoint.id));
@@ -27,15 +26,16 @@ pub(crate) fn waiting_notes(after: &State, lookups: &Lookups) -> Vec<String> {
                 true => "; until the name resolves, the endpoint keeps its addresses",
                 false => "",
             };
-            Some(format!(
-                "{name} of endpoint {} does not resolve ({}){kept}",
-                endpoint.id, failure.reason
-            ))
+            let id = &endpoint.id;
+            let reason = &failure.reason;
+            let problem = format!("{name} of endpoint {id} does not resolve ({reason}){kept}");
+            Some(Finding::reply(problem))
         }));
     }
     if let Some(more) = notes.len().checked_sub(NOTES_MAX).filter(|more| *more > 0) {
         notes.truncate(NOTES_MAX);
-        notes.push(format!("more endpoints with host names that have not resolved: {more}"));
+        let problem = format!("more endpoints with host names that have not resolved: {more}");
+        notes.push(Finding::reply(problem));
     }
     notes
 }

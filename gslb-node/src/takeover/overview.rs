@@ -1,6 +1,7 @@
 //! The consequences of takeovers that need an operator's attention: lost nodes, conflicts and discarded changes.
 
 use crate::context::Context;
+use crate::context::finding::Finding;
 use crate::context::text::node_name;
 use crate::telemetry::Exposition;
 use gslb_api::{ConflictLine, DiscardedChangeLine, DiscardedLine};
@@ -33,18 +34,21 @@ impl Overview {
 }
 
 /// Returns the note for a change that is committed while the cluster is split.
-pub(crate) fn split_note(context: &Context) -> Option<String> {
+pub(crate) fn split_note(context: &Context) -> Option<Finding> {
     let conflicts = context.cluster.takeover_status().conflicts;
     let others: Vec<String> =
         conflicts.into_iter().flat_map(|side| side.nodes.into_values()).collect();
-    (!others.is_empty()).then(|| {
-        format!(
-            "the cluster is split: only the side of {} has this change. The other side ({}) does not serve it, and \
-             choosing that side discards it",
-            context.identity.name,
-            others.join(", ")
-        )
-    })
+    if others.is_empty() {
+        return None;
+    }
+
+    let own = &context.identity.name;
+    let problem = format!("the cluster is split: only the side of {own} has this change");
+    let advice = format!(
+        "The other side ({}) does not serve it, and choosing that side discards it",
+        others.join(", ")
+    );
+    Some(Finding::reply(problem).advice(advice))
 }
 
 pub(crate) fn write_metrics(context: &Context, out: &mut Exposition<'_>) -> fmt::Result {

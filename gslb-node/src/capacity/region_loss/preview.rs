@@ -1,6 +1,7 @@
 //! Adds a note to the preview of a change that would make the loss of a region worse.
 
 use crate::capacity::Capacity;
+use crate::context::finding::{Finding, texts};
 use crate::context::text::first_and_more;
 use gslb_api::{LossChange, PlanReply};
 use gslb_consensus::background::{Priority, on_thread};
@@ -18,10 +19,9 @@ const TIMEOUT: Duration = Duration::from_secs(4);
 impl Capacity {
     /// Adds the effect of a change on the forecast to `plan`. The caller must hold no turn that a change waits for.
     pub(crate) async fn preview_region_loss(&self, states: [ServedState; 2], plan: &mut PlanReply) {
-        let unknown = |cause| format!("the effect on losing a region is unknown: {cause}");
         let latest = match self.latest_forecast() {
             Ok(latest) => latest,
-            Err(unavailable) => return plan.notes.push(unknown(unavailable.cause)),
+            Err(unavailable) => return plan.notes.push(unknown_effect(unavailable.cause).text()),
         };
         let comparison = async {
             let turn = Arc::clone(&self.losses.preview_turn).lock_owned().await;
@@ -32,32 +32,37 @@ impl Capacity {
             on_thread(Priority::Low, work).await
         };
         let Ok(Ok((worsened, notes))) = timeout(TIMEOUT, comparison).await else {
-            return plan.notes.push(unknown("the forecast did not finish in time"));
+            return plan.notes.push(unknown_effect("the forecast did not finish in time").text());
         };
         plan.region_loss = worsened;
-        plan.notes.extend(notes);
+        plan.notes.extend(texts(&notes));
     }
 }
 
+fn unknown_effect(cause: &str) -> Finding {
+    Finding::reply(format!("the effect on losing a region is unknown: {cause}"))
+}
+
 /// Returns the case that a change makes worse, and the notes for the preview.
-fn compare(states: &[ServedState; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<String>) {
+fn compare(states: &[ServedState; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<Finding>) {
     let [now, after] = states.each_ref().map(|state| forecast_losses(state, inputs));
     let worsened = worsened_case(&now, &after);
     let mut notes = Vec::from_iter(worsened.as_ref().map(describe));
     let pools = new_single_region_pools(&states[0], &now, &after);
     if !pools.is_empty() {
         let pools = first_and_more(&pools);
-        notes.push(format!("after this change, pool {pools} would depend on a single region"));
+        let problem = format!("after this change, pool {pools} would depend on a single region");
+        notes.push(Finding::reply(problem));
     }
     (worsened, notes)
 }
 
-fn describe(LossChange { now, after }: &LossChange) -> String {
+fn describe(LossChange { now, after }: &LossChange) -> Finding {
     let [old, new] = [now, after].map(|case| case.verdict.describe(case.until_ms));
     let region = after.region.as_deref().unwrap_or_default();
     let verdicts = match old == new {
         true => format!("Before the change: {}", now.cause),
         false => format!("Can lose {region}: {new} (before the change: {old})"),
     };
-    format!("this makes losing a region worse: {}. {verdicts}", after.cause)
+    Finding::reply(format!("this makes losing a region worse: {}", after.cause)).advice(verdicts)
 }

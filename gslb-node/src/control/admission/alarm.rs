@@ -56,9 +56,10 @@ pub(super) fn repaired(state: &State) -> Vec<Revision> {
 }
 
 /// Returns the note for the caller whose apply raises the alarm.
-pub(super) fn note() -> String {
+pub(super) fn note() -> Finding {
     let duration = format_span(LOSS_REPORTED_MS / 1_000);
-    format!("status is CRITICAL for {duration}, or until the answers are back: gslbctl undo")
+    let problem = format!("status is CRITICAL for {duration}, or until the answers are back");
+    Finding::reply(problem).bare_command("gslbctl undo")
 }
 
 /// Returns a warning for each current alarm.

@@ -4,6 +4,7 @@
 
 use super::removal::removal;
 use super::{Case, alarm};
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use crate::context::{Result, now_ms};
 use crate::control::changes::Changes;
@@ -53,7 +54,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     if let (Some(removal), Some(app)) = (&mut removal, case.proposal.app()) {
         removal.of = case.before.apps.owners.names.values().filter(|owner| *owner == app).count();
     }
-    case.report.notes.extend(unnamed_nodes_note(&comparison));
+    case.add_notes(unnamed_nodes_note(&comparison));
     case.report.removal.clone_from(&removal);
     let may_remove = case.accepts(Risk::Removal) || is_free_revert(changes, case);
     if let Some(removal) = removal.filter(|removal| removal.is_significant() && !may_remove) {
@@ -83,7 +84,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
             LossDetails { is_confirmed, unconfirmed, repaired: alarm::repaired(&before) }
         };
         let losses = case.compute(record).await?;
-        case.report.notes.extend(losses.unconfirmed.listed.first().map(|_| alarm::note()));
+        case.add_notes(losses.unconfirmed.listed.first().map(|_| alarm::note()));
         case.proposal.details.losses = losses;
     }
     Ok(())
@@ -241,13 +242,12 @@ fn undone_newest_apply(case: &Case) -> Option<u64> {
 }
 
 /// Describes the nodes that NS records no longer name. Returns `None` if there are none.
-fn unnamed_nodes_note(comparison: &Comparison) -> Option<String> {
+fn unnamed_nodes_note(comparison: &Comparison) -> Option<Finding> {
     let unnamed = comparison.unnamed_nodes();
     let hosts: BTreeSet<&Host> = unnamed.values().flatten().collect();
     let (zones, hosts) = (first_and_more(unnamed.keys()), first_and_more(hosts));
-    (!unnamed.is_empty()).then(|| {
-        format!(
-            "the NS records of zone {zones} name fewer nodes of this cluster: resolvers stop querying {hosts}"
-        )
-    })
+    let problem = format!(
+        "the NS records of zone {zones} name fewer nodes of this cluster: resolvers stop querying {hosts}"
+    );
+    (!unnamed.is_empty()).then(|| Finding::reply(problem))
 }

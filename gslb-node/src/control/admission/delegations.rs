@@ -4,6 +4,7 @@
 //! firewall may block the queries of this node.
 
 use super::Case;
+use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use crate::control::changes::Changes;
 use futures::future::join_all;
@@ -65,7 +66,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
             Outcome::Broken(text) => {
                 case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, text, "")
             }
-            Outcome::Doubtful(text) => case.report.notes.push(text),
+            Outcome::Doubtful(text) => case.add_note(Finding::reply(text)),
         }
     }
 }

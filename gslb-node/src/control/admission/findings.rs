@@ -1,6 +1,7 @@
 //! Collects the findings that the caller has not accepted, and words the refusal.
 
 use super::Case;
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Result};
 use gslb_api::{ACCEPT_HEADER, Accepted, SafetyFinding};
 use gslb_state::safety::{Risk, Rule};
@@ -10,7 +11,8 @@ use std::collections::BTreeSet;
 /// Maximum number of listed findings with one code. A drain can have the same finding for thousands of pools.
 const PER_CODE_MAX: usize = 5;
 
-pub(crate) struct Finding {
+/// A finding of a check that refuses the change.
+pub(crate) struct Objection {
     pub(super) error: ApiError,
     /// `None` if the finding cannot be accepted.
     risk: Option<Risk>,
@@ -18,7 +20,7 @@ pub(crate) struct Finding {
     pub(crate) is_replicated: bool,
 }
 
-impl Finding {
+impl Objection {
     /// Returns whether a plan fails with this finding, instead of listing it. A freeze ends, so previews look past it.
     pub(crate) fn fails_plan(&self) -> bool {
         self.is_replicated && self.risk != Some(Risk::Freeze)
@@ -58,16 +60,27 @@ impl Case {
         self.report.removal.as_ref().map_or(0, |removal| removal.names)
     }
 
+    /// Adds a note to the reply.
+    pub(crate) fn add_note(&mut self, note: Finding) {
+        self.report.notes.push(note.text());
+    }
+
+    pub(crate) fn add_notes(&mut self, notes: impl IntoIterator<Item = Finding>) {
+        for note in notes {
+            self.add_note(note);
+        }
+    }
+
     /// Adds a finding that cannot be accepted.
     pub(super) fn block(&mut self, error: ApiError) {
-        self.findings.push(Finding { error, risk: None, is_replicated: false });
+        self.findings.push(Objection { error, risk: None, is_replicated: false });
     }
 
     /// Adds a finding, unless the caller accepts it.
     pub(super) fn flag(&mut self, risk: Risk, problem: String) {
         if !self.accepts(risk) {
             let error = ApiError::refused(risk.refusal_code(), problem);
-            self.findings.push(Finding { error, risk: Some(risk), is_replicated: false });
+            self.findings.push(Objection { error, risk: Some(risk), is_replicated: false });
         }
     }
 
@@ -76,13 +89,14 @@ impl Case {
     pub(super) fn flag_by_rule(&mut self, rule: &Rule, risk: Risk, summary: String, details: &str) {
         let text = if self.is_preview() || details.is_empty() { &summary } else { details };
         match self.before.rule(rule) {
-            _ if self.accepts(risk) => self.report.notes.push(summary),
+            _ if self.accepts(risk) => self.add_note(Finding::reply(summary)),
             Some((name, SafetyRule { owner, reason, .. })) => {
                 self.flag(risk, format!("safety rule {name} (by {owner}: {reason}): {text}"))
             }
-            None => self.report.notes.push(format!(
-                "{summary}. The safety rule {rule} would refuse this: gslbctl rule add-defaults"
-            )),
+            None => {
+                let advice = format!("The safety rule {rule} would refuse this");
+                self.add_note(Finding::reply(summary).change(advice, "gslbctl rule add-defaults"));
+            }
         }
     }
 
@@ -91,14 +105,14 @@ impl Case {
         match self.before.rule(&Rule::ProtectRegions) {
             Some(_) => self.flag_by_rule(&Rule::ProtectRegions, risk, problem, ""),
             None => {
-                self.warning =
-                    Some(format!("{problem}. The safety rule protect-regions would refuse this"))
+                let advice = "The safety rule protect-regions would refuse this";
+                self.warning = Some(Finding::reply(problem).advice(advice));
             }
         }
     }
 
     pub(crate) fn findings(&self) -> Vec<SafetyFinding> {
-        let line = |Finding { error, risk, .. }: &Finding| SafetyFinding {
+        let line = |Objection { error, risk, .. }: &Objection| SafetyFinding {
             code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),
             message: error.message().to_owned(),
             accept: risk.map(|risk| self.acceptance([risk].into())),
@@ -115,7 +129,7 @@ impl Case {
     }
 
     /// Refuses the change with all its findings, if one of them `is_decisive`.
-    pub(crate) fn refuse_if(&self, is_decisive: fn(&Finding) -> bool) -> Result<()> {
+    pub(crate) fn refuse_if(&self, is_decisive: fn(&Objection) -> bool) -> Result<()> {
         let Some(first) = self.findings.iter().find(|finding| is_decisive(finding)) else {
             return Ok(());
         };

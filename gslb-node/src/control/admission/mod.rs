@@ -22,10 +22,11 @@ use crate::context::Principal;
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::error::EMERGENCY_HINT;
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Context, Operator, Result, now_ms};
 use crate::control::changes::{Changes, Turn, node_names};
 use crate::trial::runner::{LargeChange, Purpose};
-use findings::Finding;
+use findings::Objection;
 use gslb_api::{ConfigApplied, ConfigParams, Consistency, ErrorCode};
 use gslb_consensus::raft::Acceptance;
 use gslb_state::command::PutConfig;
@@ -35,9 +36,6 @@ use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, Served
 use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
-
-const FOUNDER_NOTE: &str = "no majority of the initial members has joined this node. If the cluster already existed, \
-    this node has lost its data, and the cluster will not get this change";
 
 #[derive(Clone, Copy)]
 enum Check {
@@ -96,10 +94,10 @@ pub(crate) struct Case {
     /// The rights that the caller of a preview lacks.
     pub(crate) forbidden: Option<String>,
     /// The finding of `protect-regions` in a cluster without that rule. It leads the reply.
-    pub(crate) warning: Option<String>,
+    pub(crate) warning: Option<Finding>,
     /// Whether the request has `--emergency`, even if a quorum commits it.
     pub(crate) is_urgent: bool,
-    findings: Vec<Finding>,
+    findings: Vec<Objection>,
 }
 
 /// Checks and commits a command. Returns its revision and the ID that it assigned, if any.
@@ -267,9 +265,9 @@ impl Case {
         if !self.is_preview() || self.params.probe {
             return Err(error);
         }
-        let note = format!("you cannot make this change: {}", error.message());
-        self.report.notes.push(note.clone());
-        self.forbidden = Some(note);
+        let note = Finding::reply(format!("you cannot make this change: {}", error.message()));
+        self.forbidden = Some(note.text());
+        self.add_note(note);
         Ok(())
     }
 
@@ -292,7 +290,10 @@ impl Case {
     /// Predicts the refusals that a commit gets from Raft.
     async fn check_quorum(&mut self, Context { cluster, heartbeats, .. }: &Context) {
         if cluster.acceptance() == Acceptance::Unconfirmed {
-            self.report.notes.push(FOUNDER_NOTE.to_owned());
+            let problem = "no majority of the initial members has joined this node";
+            let advice = "If the cluster already existed, this node has lost its data, and the cluster will not get \
+                          this change";
+            self.add_note(Finding::reply(problem).advice(advice));
         }
         if !self.is_preview() || self.is_emergency {
             return;

@@ -1,6 +1,7 @@
 //! Resolves the new host names of a configuration and probes its new endpoints, for the safety rule `probe-first`.
 
 use super::Case;
+use crate::context::finding::Finding;
 use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
 use crate::hosts::own_names::new_flattening_error;
@@ -45,10 +46,10 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         case.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
         case.proposal.details.hosts.apply(&before, &mut after);
     }
-    case.report.notes.extend(waiting_notes(&after, &lookups));
+    case.add_notes(waiting_notes(&after, &lookups));
     let (next, node) = (after.clone(), context.node_id());
     let overload = case.compute(move || overload_note(&next, node)).await?;
-    case.report.notes.extend(overload);
+    case.add_notes(overload);
     if case.is_revert() {
         return Ok(());
     } else if let Some(error) = new_flattening_error(&before, &after) {
@@ -64,7 +65,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         case.proposal.details.probes = found.first_probes;
     }
     let lines = Vec::from_iter(found.report.iter().flat_map(ProbeSummary::result_lines));
-    case.report.notes.extend(lines.clone());
+    case.add_notes(lines.iter().map(Finding::reply));
     case.report.probes = found.report;
     if let Some(problem) = found.violation {
         let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));

@@ -2,6 +2,7 @@
 
 use super::Case;
 use crate::context::ApiError;
+use crate::context::finding::Finding;
 use crate::context::text::without_dot;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId, SteeredName};
@@ -19,7 +20,7 @@ pub(super) fn check(case: &mut Case) {
         case.protect_regions(Risk::SwitchesSite, problem);
     }
     let inherited = inherited_sites(case).unwrap_or_default();
-    case.report.notes.extend(inherited);
+    case.add_notes(inherited);
     if needs_finished_upgrade(case) {
         let advice = "a region that fails its probes can become active only after gslbctl cluster finish-upgrade";
         return case.block(ApiError::conflict(advice));
@@ -32,7 +33,7 @@ pub(super) fn check(case: &mut Case) {
         let note = format!(
             "{region} takes over automatically only once it is in service and passes its probes, even if it is forced up"
         );
-        return case.report.notes.push(note);
+        return case.add_note(Finding::reply(note));
     }
     let problem = format!(
         "region {region} fails its probes in {} {}, so its clients may get failed endpoints. Unless the probes pass \
@@ -50,13 +51,13 @@ pub(super) fn check(case: &mut Case) {
     let is_permitted = !before.has(Feature::Switchovers)
         || (matches!(case.command, Command::Resume(_)) && pools.iter().all(is_vouched_for));
     match is_permitted || case.accepts(Risk::FailingEndpoints) {
-        true => case.report.notes.push(problem),
+        true => case.add_note(Finding::reply(problem)),
         false => case.flag(Risk::FailingEndpoints, problem),
     }
 }
 
 /// Describes the new names with `single_site` that continue an earlier name in another pool.
-fn inherited_sites(case: &Case) -> Option<Vec<String>> {
+fn inherited_sites(case: &Case) -> Option<Vec<Finding>> {
     let (before, after) = (&case.before, case.after.as_ref().filter(|_| case.put().is_some())?);
     let (mut starts, mut copies) = (Vec::new(), Vec::new());
     for (name, Inheritance { origin, sites }) in before.inheritances(&after.config) {
@@ -73,9 +74,17 @@ fn inherited_sites(case: &Case) -> Option<Vec<String>> {
         }
         copies.extend(is_copy.then(|| format!("{name} has the servers of {origin}")));
     }
-    let advice = ", but another pool, so they switch separately. Give the names of one database the same pool";
-    let notes = [(starts, ""), (copies, advice)].into_iter().filter(|(all, _)| !all.is_empty());
-    Some(notes.map(|(all, end)| abbreviated_list(all.iter(), LISTED_POOLS_MAX) + end).collect())
+
+    let mut notes = Vec::new();
+    if !starts.is_empty() {
+        notes.push(Finding::reply(abbreviated_list(&starts, LISTED_POOLS_MAX)));
+    }
+    if !copies.is_empty() {
+        let copies = abbreviated_list(&copies, LISTED_POOLS_MAX);
+        let problem = format!("{copies}, but another pool, so they switch separately");
+        notes.push(Finding::reply(problem).advice("Give the names of one database the same pool"));
+    }
+    Some(notes)
 }
 
 /// Describes the names with `single_site` that an ordinary `force down` takes away from a working site.

@@ -1,6 +1,7 @@
 //! Notes for the caller that drains, forces or clears an address or prefix.
 
 use super::weights_and_overrides::describe_override;
+use crate::context::finding::Finding;
 use gslb_model::{EndpointId, RegionId};
 use gslb_state::command::{AddressAction, OverrideAddresses};
 use gslb_state::{AddressMatch, Command, Override, OverrideKind, OverrideTarget, State};
@@ -19,7 +20,7 @@ pub(crate) fn covered_endpoints(state: &State, command: &Command) -> Vec<String>
 
 /// Returns notes that list the covered endpoints, the overrides that end, and anything that limits the effect of the
 /// change.
-pub(crate) fn address_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
+pub(crate) fn address_notes(state: &State, after: &State, command: &Command) -> Vec<Finding> {
     let Command::OverrideAddresses(change) = command else { return Vec::new() };
     let (covered, shared): (Vec<_>, Vec<_>) =
         change.matches(state).into_iter().partition(AddressMatch::is_covered);
@@ -30,11 +31,11 @@ pub(crate) fn address_notes(state: &State, after: &State, command: &Command) -> 
     let mut ids: Vec<&EndpointId> = shared.iter().map(|found| &found.endpoint.id).collect();
     ids.retain(|id| !is_clear || own_override(state, id).is_some());
     if !ids.is_empty() {
-        notes.push(format!(
-            "not covered, because the host name also has other addresses: {}. To change the override \
-             of all its addresses, name the endpoint",
-            OverrideAddresses::list(&ids)
-        ));
+        let listed = OverrideAddresses::list(&ids);
+        let problem =
+            format!("not covered, because the host name also has other addresses: {listed}");
+        let advice = "To change the override of all its addresses, name the endpoint";
+        notes.push(Finding::reply(problem).advice(advice));
     }
     match change.action {
         AddressAction::Set { kind: OverrideKind::ForceUp, .. } => {
@@ -55,18 +56,19 @@ pub(crate) fn address_notes(state: &State, after: &State, command: &Command) -> 
 }
 
 /// Returns a note if a request clears an address whose endpoints have no override.
-pub(crate) fn already_cleared_note(state: &State, change: &OverrideAddresses) -> Option<String> {
+pub(crate) fn already_cleared_note(state: &State, change: &OverrideAddresses) -> Option<Finding> {
     let is_clear = change.action == AddressAction::Clear
         && change.endpoints(state).is_empty()
         && change.matches(state).iter().any(AddressMatch::is_covered);
-    is_clear.then(|| format!("there is no override on {}", change.describe_target()))
+    is_clear
+        .then(|| Finding::reply(format!("there is no override on {}", change.describe_target())))
 }
 
 fn own_override<'s>(state: &'s State, id: &EndpointId) -> Option<&'s Override> {
     state.overrides.get(&OverrideTarget::Endpoint(id.clone()))
 }
 
-fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Vec<String> {
+fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Vec<Finding> {
     let describe = |id: &EndpointId| {
         let (pool, endpoint) = state.config.endpoint(id)?;
         Some(format!("{id} ({}, pool {} in {})", endpoint.target, pool.id, endpoint.region))
@@ -76,18 +78,18 @@ fn endpoint_list(state: &State, endpoints: &[EndpointId]) -> Vec<String> {
     let heading = format!("this covers {} {noun}:", described.len());
     match described.len() {
         0 => Vec::new(),
-        1..=IN_ONE_NOTE_MAX => vec![format!("{heading} {}", described.join(", "))],
+        1..=IN_ONE_NOTE_MAX => vec![Finding::reply(format!("{heading} {}", described.join(", ")))],
         count => {
             let listed = described.iter().take(LISTED_MAX).map(|text| format!("- {text}"));
             let rest = (count > LISTED_MAX).then(|| format!("- and {} more", count - LISTED_MAX));
-            [heading].into_iter().chain(listed).chain(rest).collect()
+            [heading].into_iter().chain(listed).chain(rest).map(Finding::reply).collect()
         }
     }
 }
 
-/// Describes the overrides of the endpoints in a region or site: one text for each change that set some, with the
+/// Describes the overrides of the endpoints in a region or site: one note for each change that set some, with the
 /// command that ends or lists them.
-pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<String> {
+pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<Finding> {
     let mut changes: BTreeMap<_, Vec<&EndpointId>> = BTreeMap::new();
     for (_, endpoint) in state.config.endpoints().filter(|(_, own)| own.is_in(region)) {
         if let Some(set) = own_override(state, &endpoint.id) {
@@ -100,18 +102,18 @@ pub(super) fn endpoint_overrides_in(state: &State, region: &RegionId) -> Vec<Str
     let describe = |ids: Vec<&EndpointId>| {
         let set = own_override(state, ids.first()?)?;
         let (subject, command) = match ids.as_slice() {
-            [id] => (format!("endpoint {id}"), format!("clear {id}")),
+            [id] => (format!("endpoint {id}"), format!("gslbctl clear {id}")),
             // The change may also cover endpoints in other regions.
-            _ => (format!("{} endpoints", ids.len()), "overrides".to_owned()),
+            _ => (format!("{} endpoints", ids.len()), "gslbctl overrides".to_owned()),
         };
-        let text = describe_override(set, &format!("{subject} remains"));
-        Some(format!("{text}: gslbctl {command}"))
+        let problem = describe_override(set, &format!("{subject} remains"));
+        Some(Finding::reply(problem).bare_command(command))
     };
     changes.into_values().filter_map(describe).collect()
 }
 
 /// Returns notes about the overrides that a change of several targets ends, and about those that remain in `after`.
-pub(super) fn ended_and_remaining(state: &State, after: &State, command: &Command) -> Vec<String> {
+pub(super) fn ended_and_remaining(state: &State, after: &State, command: &Command) -> Vec<Finding> {
     let (mut ended, mut remaining) = (Vec::new(), Vec::new());
     for target in command.override_targets(state) {
         let staying = after.overrides_on(&target);
@@ -121,8 +123,10 @@ pub(super) fn ended_and_remaining(state: &State, after: &State, command: &Comman
         }
     }
     let verb = if command.clears_overrides() { "ends" } else { "replaces" };
-    let ended = by_override(ended).map(|text| format!("this {verb} {text}"));
-    ended.chain(by_override(remaining).map(|text| format!("{text} remains"))).collect()
+    let ended = by_override(ended).map(|text| Finding::reply(format!("this {verb} {text}")));
+    ended
+        .chain(by_override(remaining).map(|text| Finding::reply(format!("{text} remains"))))
+        .collect()
 }
 
 /// Describes each distinct override together with its endpoints, such as `the drain on a, b (by ann: CHG-1)`.
@@ -136,29 +140,33 @@ fn by_override(overrides: Vec<(String, Override)>) -> impl Iterator<Item = Strin
     })
 }
 
-fn failing(state: &State, covered: &[AddressMatch<'_>], consequence: &str) -> Option<String> {
+fn failing(state: &State, covered: &[AddressMatch<'_>], consequence: &str) -> Option<Finding> {
     let ids = covered.iter().map(|found| &found.endpoint.id);
     let down: Vec<&EndpointId> = ids.filter(|id| !state.health.is_up(id)).collect();
     (!down.is_empty()).then(|| {
-        format!("the health checks of {} fail: {consequence}", OverrideAddresses::list(&down))
+        Finding::reply(format!(
+            "the health checks of {} fail: {consequence}",
+            OverrideAddresses::list(&down)
+        ))
     })
 }
 
 /// Returns a note for each override of a region or pool that keeps covered endpoints out of service.
-fn wider_overrides(state: &State, covered: &[AddressMatch<'_>]) -> Vec<String> {
+fn wider_overrides(state: &State, covered: &[AddressMatch<'_>]) -> Vec<Finding> {
     let wider = covered.iter().flat_map(|found| {
         OverrideTarget::covering(found.pool, found.endpoint).skip(1).map(|(target, _)| target)
     });
     let note = |target: OverrideTarget| {
         let set = state.overrides.get(&target).filter(|set| set.kind != OverrideKind::ForceUp)?;
-        Some(describe_override(set, &format!("{target} still keeps its endpoints out")))
+        let clause = format!("{target} still keeps its endpoints out");
+        Some(Finding::reply(describe_override(set, &clause)))
     };
     wider.collect::<BTreeSet<_>>().into_iter().filter_map(note).collect()
 }
 
 /// Returns notes about the overrides that were set together with the cleared ones, but remain. Their endpoints lie
 /// outside the range, or have changed their address since.
-fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<String> {
+fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<Finding> {
     let revisions: BTreeSet<_> =
         cleared.iter().filter_map(|id| Some(own_override(state, id)?.changed)).collect();
     let rest = state.overrides.iter().filter_map(|(target, set)| match target {
@@ -167,21 +175,22 @@ fn rest_of_change(state: &State, cleared: &[EndpointId]) -> Vec<String> {
     });
     let rest = rest.filter(|(id, _)| cleared.binary_search(id).is_err());
     let rest = rest.map(|(id, set)| (id.to_string(), set.clone())).collect();
-    by_override(rest).map(|text| format!("{text} remains")).collect()
+    by_override(rest).map(|text| Finding::reply(format!("{text} remains"))).collect()
 }
 
 /// Returns a note about the policies whose `fallback` has an address within the range.
-fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<String> {
+fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<Finding> {
     let policies = state.fallbacks_at(change.range).into_iter();
     let policies: Vec<String> = policies.map(|id| format!("policy {id}")).collect();
-    (!policies.is_empty()).then(|| {
-        format!(
-            "{} also matches the `fallback` of {}. A fallback address is not an endpoint, so it is still \
-             returned while all regions are down",
-            change.range,
-            OverrideAddresses::list(&policies)
-        )
-    })
+    if policies.is_empty() {
+        return None;
+    }
+
+    let policies = OverrideAddresses::list(&policies);
+    let problem = format!("{} also matches the `fallback` of {policies}", change.range);
+    let advice =
+        "A fallback address is not an endpoint, so it is still returned while all regions are down";
+    Some(Finding::reply(problem).advice(advice))
 }
 
 #[cfg(test)]

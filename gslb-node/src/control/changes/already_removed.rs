@@ -7,6 +7,7 @@ use super::Changes;
 use super::address_overrides::{already_cleared_note, endpoint_overrides_in};
 use super::make::{notes, proposal};
 use super::weights_and_overrides::region_and_pool;
+use crate::context::finding::{Finding, texts};
 use crate::context::{ApiError, Result};
 use gslb_api::{Applied, ChangeRequest, Consistency, ErrorCode, PlanReply, Settings};
 use gslb_consensus::raft::Origin;
@@ -26,12 +27,12 @@ pub(crate) struct AlreadyRemoved {
     /// The proposal that would have removed the object. The caller must have the role that this proposal requires.
     pub(crate) proposal: Proposal,
     pub(crate) revision: Revision,
-    pub(crate) notes: Vec<String>,
+    pub(crate) notes: Vec<Finding>,
 }
 
 impl AlreadyRemoved {
     pub(crate) fn into_applied(self) -> Applied {
-        Applied { notes: self.notes, ..Applied::new(self.revision, NO_CHANGES.to_owned()) }
+        Applied { notes: texts(&self.notes), ..Applied::new(self.revision, NO_CHANGES.to_owned()) }
     }
 
     pub(crate) fn into_plan(self) -> PlanReply {
@@ -39,7 +40,7 @@ impl AlreadyRemoved {
             change: NO_CHANGES.to_owned(),
             revision: self.revision,
             settings: Some(Settings { now: "none".to_owned(), after: "none".to_owned() }),
-            notes: self.notes,
+            notes: texts(&self.notes),
             ..PlanReply::default()
         }
     }
@@ -61,7 +62,7 @@ pub(crate) async fn already_cleared(
     let unseen = "there is no quorum: unreachable nodes may have an override that this node has not seen, and this \
                   command does not clear it";
     let mut notes = [vec![note(&state).await?], notes(&state, None, &proposal.command)].concat();
-    notes.push(unseen.to_owned());
+    notes.push(Finding::reply(unseen));
     let cancels = note(&cluster.state_with_unconfirmed()).await.is_none();
     Some((
         AlreadyRemoved { proposal: proposal.clone(), revision: state.revision(), notes },
@@ -119,7 +120,7 @@ async fn repeated_clear_note(
     state: &State,
     actor: &str,
     command: &Command,
-) -> Option<String> {
+) -> Option<Finding> {
     let Command::ClearOverride(ClearOverride { target, .. }) = command else { return None };
     let (region, pool) =
         region_and_pool(target).filter(|_| !state.overrides.contains_key(target))?;
@@ -137,8 +138,8 @@ async fn repeated_clear_note(
             )?
         }
     };
-    (last == Setting::Override)
-        .then(|| format!("there is no override on {target}, and another author's weight stays"))
+    let problem = format!("there is no override on {target}, and another author's weight stays");
+    (last == Setting::Override).then(|| Finding::reply(problem))
 }
 
 /// Returns the details of a `set-weight --clear` that finds no runtime weight.
@@ -157,7 +158,7 @@ pub(crate) async fn already_declared(
     };
     changes_nothing(&changes.context.cluster.served_state()).then_some(())?;
     let (state, _) = changes.context.read_served(Consistency::Linearizable).await.ok()?;
-    let notes = vec!["there is no runtime weight to clear".to_owned()];
+    let notes = vec![Finding::reply("there is no runtime weight to clear")];
     changes_nothing(&state).then_some(())?;
     Some(AlreadyRemoved { proposal, revision: state.revision(), notes })
 }
@@ -168,7 +169,7 @@ fn clear_refusal(state: &State, command: &Command) -> Option<String> {
     let Command::ClearOverride(clear) = command else { return None };
     let target @ OverrideTarget::Region(region) = &clear.target else { return None };
     let is_drilled = state.drills.running.values().any(|drill| drill.region == *region);
-    let remaining = endpoint_overrides_in(state, region);
+    let remaining = texts(&endpoint_overrides_in(state, region));
     (!is_drilled && !remaining.is_empty()).then(|| {
         format!("there is no override on {target}; {}", OverrideAddresses::list(&remaining))
     })
@@ -180,7 +181,7 @@ async fn find_node_removal(
     changes: &Changes,
     state: &State,
     name_or_id: &str,
-) -> Option<(Proposal, String)> {
+) -> Option<(Proposal, Finding)> {
     let removed_id = |entry: &AuditEntry| match entry.removal()? {
         Removal::Node { id, name } if name == name_or_id || id.to_string() == name_or_id => {
             Some(id)
@@ -200,7 +201,7 @@ async fn already_removed_note(
     changes: &Changes,
     state: &State,
     proposal: &Proposal,
-) -> Option<String> {
+) -> Option<Finding> {
     let expired = match &proposal.command {
         Command::RemoveToken(remove) => Some(Removal::ExpiredToken(&remove.name)),
         Command::RemoveInvite(remove) => Some(Removal::ExpiredInvite(&remove.name)),
@@ -224,21 +225,23 @@ async fn already_removed_note(
     };
     let entry = find_newest(&changes.features.audit.trail, &state.audit, is_removal).await?;
     Some(match proposal.command {
-        Command::ConfirmConfig(_) => {
-            format!("{} confirmed the change at revision {}", entry.actor, entry.revision())
-        }
+        Command::ConfirmConfig(_) => Finding::reply(format!(
+            "{} confirmed the change at revision {}",
+            entry.actor,
+            entry.revision()
+        )),
         _ => removal_note(&entry),
     })
 }
 
 /// Returns a note if a command tries to end something that is not active: an override, a shift, a probe pause, a drill
 /// or the signing of a zone. Only checks that the command's target exists, and does not search the audit trail.
-fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
+fn already_ended_note(state: &State, proposal: &Proposal) -> Option<Finding> {
     let unsigned = |zone| {
         let is_unsigned = state.config.zones.contains_key(zone) && !state.dnssec.contains_key(zone);
         is_unsigned.then(|| format!("{zone} is not signed"))
     };
-    match &proposal.command {
+    let problem = match &proposal.command {
         Command::ClearOverride(clear) => {
             let target = &clear.target;
             let hint = state.hint_for_clear(target);
@@ -251,7 +254,7 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
             (is_clear && !keeps_refusal)
                 .then(|| format!("there is no override on {target}{}", hint.unwrap_or_default()))
         }
-        Command::OverrideAddresses(change) => already_cleared_note(state, change),
+        Command::OverrideAddresses(change) => return already_cleared_note(state, change),
         Command::OverrideApp(change) => change
             .has_nothing_to_clear(state)
             .then(|| format!("there is no override on {}", change.describe_target())),
@@ -275,7 +278,8 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<String> {
         Command::DisableZone(disable) => unsigned(&disable.zone),
         Command::UnsignZone(unsign) => unsigned(&unsign.zone),
         _ => None,
-    }
+    };
+    problem.map(Finding::reply)
 }
 
 fn has_weight(state: &State, target: &OverrideTarget) -> bool {
@@ -298,9 +302,12 @@ async fn find_newest(
     trail.newest(0, SEARCH_LIMIT).await.ok()?.into_iter().rfind(predicate)
 }
 
-fn removal_note(entry: &AuditEntry) -> String {
+fn removal_note(entry: &AuditEntry) -> Finding {
     let AuditEntry { change, actor, .. } = entry;
-    format!("it is gone already (revision {}, by {actor}: {change})", entry.revision())
+    Finding::reply(format!(
+        "it is gone already (revision {}, by {actor}: {change})",
+        entry.revision()
+    ))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use super::staying::staying_after;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::capacity::projection::settled;
 use crate::capacity::uniform::UniformDemand;
+use crate::context::finding::Finding;
 use crate::context::now_ms;
 use crate::context::text::awaits_failback;
 use crate::control::admission::Case;
@@ -243,8 +244,8 @@ impl Movement {
     }
 
     /// Describes the movement if it concerns only some names, which the totals of a plan would hide.
-    pub(super) fn note(&self) -> Option<String> {
-        self.names.as_ref().map(|_| self.total())
+    pub(super) fn note(&self) -> Option<Finding> {
+        self.names.as_ref().map(|_| Finding::reply(self.total()))
     }
 
     fn total(&self) -> String {

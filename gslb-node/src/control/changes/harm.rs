@@ -4,6 +4,7 @@
 use super::Changes;
 use super::failing_requests::FailingBalancers;
 use crate::capacity::projection::settled;
+use crate::context::finding::{Finding, texts};
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::compare::{Destination, new_dead_ends};
@@ -13,8 +14,8 @@ use gslb_state::Command;
 /// Maximum number of destinations that the warning lists.
 const LISTED_MAX: usize = 3;
 
-/// Returns the slow work that finds the warning for a checked change.
-pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Option<String> + use<> {
+/// Returns the slow work that finds the warnings for a checked change.
+pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Vec<Finding> + use<> {
     let states = case.settled();
     // The checks do not apply a command that moves no traffic, so that its commit stays fast.
     let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
@@ -36,15 +37,11 @@ pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Opti
         let more = parts.len().saturating_sub(LISTED_MAX);
         parts.truncate(LISTED_MAX);
         parts.extend((more > 0).then(|| format!("and {more} more")));
-        (!parts.is_empty()).then(|| format!("with this change, {}", parts.join("; ")))
+        (!parts.is_empty())
+            .then(|| Finding::reply(format!("with this change, {}", parts.join("; "))))
     };
     let warning = case.warning.clone();
-    move || {
-        warning
-            .into_iter()
-            .chain(dead_ends())
-            .reduce(|first, next| format!("{first}. Also, {next}"))
-    }
+    move || warning.into_iter().chain(dead_ends()).collect()
 }
 
 /// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.
@@ -67,10 +64,15 @@ fn describe(end: &Destination) -> String {
     }
 }
 
-/// Puts the warning at the start of `notes`, where the console shows it, and returns the warning.
-pub(crate) fn lead_with(harm: Option<String>, notes: &mut Vec<String>) -> Option<String> {
-    notes.splice(..0, harm.clone());
-    harm
+/// Puts the warnings in one line at the start of `notes`, where the console shows them, and returns that line.
+pub(crate) fn lead_with(harm: &[Finding], notes: &mut Vec<String>) -> Option<String> {
+    if harm.is_empty() {
+        return None;
+    }
+
+    let line = texts(harm).join(". Also, ");
+    notes.insert(0, line.clone());
+    Some(line)
 }
 
 #[cfg(test)]

@@ -12,11 +12,13 @@ use super::node_names;
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
-use super::summaries::OMITTED;
+use super::summaries::omitted_note;
 use super::weights_and_overrides::{override_notes, weight_notes};
+use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result};
 use crate::control::admission::{Case, propose};
 use crate::control::cluster::access::grant_notes;
+use crate::control::warnings::staying::staying_notes;
 use crate::dnssec::disable::disable_notes;
 use crate::dnssec::key_generation::KeyGenerator;
 use crate::emergency::caveats;
@@ -27,7 +29,7 @@ use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::members::alarms::time_note;
 use crate::takeover::overview::split_note;
 use axum::Json;
-use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext, StayingNames};
+use gslb_api::{Accepted, Applied, ChangeRequest, Consistency, RequestContext};
 use gslb_consensus::raft::EmergencyRequest;
 use gslb_state::emergency::check_emergency_proposal;
 use gslb_state::safety::Risk;
@@ -60,7 +62,8 @@ pub(crate) async fn change(
             Err(error) if is_quorum_failure(&error) => {}
             done => {
                 let Json(mut applied) = done?;
-                applied.notes.extend(unreachable_members(&changes.context));
+                let unreachable = unreachable_members(&changes.context);
+                applied.notes.extend(unreachable.as_ref().map(Finding::text));
                 return Ok(Json(applied));
             }
         }
@@ -97,11 +100,13 @@ pub(crate) async fn emergency_change(
         changes.summaries.compute(find_harm(changes, &case)),
         changes.static_note(Arc::clone(&before), &case.command)
     );
-    case.report.notes.extend(static_note);
+    case.add_notes(static_note);
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
-    applied.harm = lead_with(harm.flatten(), &mut applied.notes);
-    applied.notes.extend((!receipt.is_stored).then(|| caveats::NOT_STORED.to_owned()));
-    applied.notes.extend(caveats::notes(&changes.context));
+    applied.harm = lead_with(&harm.unwrap_or_default(), &mut applied.notes);
+    if !receipt.is_stored {
+        applied.notes.push(caveats::not_stored().text());
+    }
+    applied.notes.extend(texts(&caveats::notes(&changes.context)));
     Ok(Applied { emergency: Some(delivery(receipt.plan.change.id, receipt.nodes)), ..applied })
 }
 
@@ -161,16 +166,17 @@ async fn commit_change(
     let mut case = Case::new(before.clone(), proposal, operator);
     case.is_urgent = request.is_emergency();
     let (revision, id) = case.commit(changes).await?;
-    case.report.notes.extend(split_note(&changes.context));
+    case.add_notes(split_note(&changes.context));
     let (summary, harm, static_note) = tokio::join!(
         changes.summary(before, &case, revision),
         changes.summaries.compute(find_harm(changes, &case)),
         changes.static_note(Arc::clone(&case.before), &case.command)
     );
-    case.report.notes.extend(static_note);
+    case.add_notes(static_note);
     let is_incomplete = summary.is_incomplete || harm.is_none();
     let mut applied = reply(case, revision, Summary { is_incomplete, ..summary });
-    Ok(Json(Applied { id, harm: lead_with(harm.flatten(), &mut applied.notes), ..applied }))
+    applied.harm = lead_with(&harm.unwrap_or_default(), &mut applied.notes);
+    Ok(Json(Applied { id, ..applied }))
 }
 
 fn reply(
@@ -179,10 +185,13 @@ fn reply(
     Summary { effect, stays, is_incomplete }: Summary,
 ) -> Applied {
     let Case { before, after, command, proposal, report, .. } = case;
-    let mut notes =
-        [notes(&before, after.as_ref(), &command), report.notes, StayingNames::describe(&stays)]
-            .concat();
-    notes.extend(is_incomplete.then(|| OMITTED.to_owned()));
+    let mut notes = texts(&notes(&before, after.as_ref(), &command));
+    notes.extend(report.notes);
+    notes.extend(texts(&staying_notes(&stays)));
+    if is_incomplete {
+        notes.push(omitted_note().text());
+    }
+
     let endpoints = covered_endpoints(&before, &command);
     let change = node_names::summary(&before, &command).unwrap_or_else(|| proposal.summary());
     Applied { effect, notes, stays, endpoints, ..Applied::new(revision, change) }
@@ -224,21 +233,24 @@ pub(crate) fn notes(
     state: &ServedState,
     after: Option<&ServedState>,
     command: &Command,
-) -> Vec<String> {
+) -> Vec<Finding> {
     // A command without a result is refused or repeated, so it ends no override.
     let after = after.unwrap_or(state);
-    let of_overrides = [
+    let lists = [
+        permanent_notes(state, after),
+        switched_notes(state, after),
         override_notes(state, after, command),
         address_notes(state, after, command),
         failback_notes(state, after, command),
         diversion_notes(state, after, command),
         shift_notes(state, after, command),
         accepted_error_notes(state, after, command),
+        weight_notes(state, command),
+        site_notes(state, command),
+        shared_notes(state, command),
+        disable_notes(state, command),
+        grant_notes(state, command),
     ];
-    let others = [weight_notes, site_notes, shared_notes, disable_notes, grant_notes];
-    let of_forcing = [permanent_notes(state, after), switched_notes(state, after)];
     let time_note = time_note(state.time_ms, state.calendar_ms(state.time_ms));
-    let of_time = Vec::from_iter(time_note.map(|note| note.text()));
-    let others = others.map(|notes| notes(state, command));
-    of_forcing.into_iter().chain(of_overrides).chain(others).chain([of_time]).flatten().collect()
+    lists.into_iter().flatten().chain(time_note).collect()
 }

@@ -5,20 +5,21 @@ use super::already_removed::already_declared;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after};
 use super::harm::{find_harm, lead_with};
-use super::safety_rule::freeze_warnings;
 use super::staying::staying_after;
-use super::{Changes, make, node_names};
+use super::{Changes, make, node_names, safety_rule};
 use crate::anycast::arrivals::clients_of_site;
 use crate::capacity::demand::ClusterDemand;
 use crate::capacity::loads::moves_clients;
 use crate::context::budget::run_low_priority;
+use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result, now_ms};
 use crate::control::admission::Case;
+use crate::control::warnings::staying::staying_notes;
 use crate::emergency::caveats;
 use crate::emergency::submit::{api_error, has_quorum};
 use crate::health::detours;
 use axum::Json;
-use gslb_api::{ChangeRequest, PlanReply, Settings, StayingNames};
+use gslb_api::{ChangeRequest, PlanReply, Settings};
 use gslb_consensus::raft::EmergencyRequest;
 use gslb_data_path::compare::compare_all_answers;
 use gslb_data_path::demand::{self, Cells, capacities};
@@ -60,11 +61,11 @@ pub(crate) async fn emergency_plan(
         Some((cleared, false)) => cleared.into_plan(),
         Some((cleared, true)) => PlanReply {
             change: proposal.summary(),
-            notes: vec![CANCELS_NOTE.to_owned()],
+            notes: vec![Finding::reply(CANCELS_NOTE).text()],
             ..cleared.into_plan()
         },
     };
-    plan.notes.extend(caveats::notes(&changes.context));
+    plan.notes.extend(texts(&caveats::notes(&changes.context)));
     Ok(plan)
 }
 
@@ -96,17 +97,19 @@ async fn preview(
         let request = EmergencyRequest { proposal: case.proposal.clone(), origin, own_verdicts };
         case.refuse_if(|finding| finding.is_replicated)?;
         cluster.plan_emergency(&request).map_err(api_error)?;
-        case.report.notes.push(EMERGENCY_NOTE.to_owned());
+        case.report.notes.push(Finding::reply(EMERGENCY_NOTE).text());
     }
     if moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
     {
         plan = forecast(changes, &case, turn).await?;
-        plan.notes.extend(changes.static_note(Arc::clone(&case.before), command).await);
+        let note = changes.static_note(Arc::clone(&case.before), command).await;
+        plan.notes.extend(note.as_ref().map(Finding::text));
     } else if let Some(after) = &case.after {
         if let Command::SetSiteRoute(set) = command
             && set.kind.is_some()
         {
-            plan.notes.extend(clients_of_site(&changes.features.capacity, &now, &set.site).await);
+            let note = clients_of_site(&changes.features.capacity, &now, &set.site).await;
+            plan.notes.extend(note.as_ref().map(Finding::text));
         }
         plan.notes.extend(case.refusal_notes());
         let (now, after) = node_names::before_and_after(command, &now, after);
@@ -114,7 +117,7 @@ async fn preview(
     }
     let find = find_harm(changes, &case);
     let harm = run_low_priority("cannot preview the change: see the node's log", find).await?;
-    plan.harm = lead_with(harm, &mut plan.notes);
+    plan.harm = lead_with(&harm, &mut plan.notes);
     plan.notes.extend(case.report.notes);
     Ok(plan)
 }
@@ -124,14 +127,12 @@ fn verdict(case: &Case) -> Result<PlanReply> {
     case.refuse_if(|finding| finding.fails_plan())?;
     let Case { before, command, .. } = case;
     let proposal = Proposal { command: command.clone(), ..case.proposal.clone() };
+    let mut notes = make::notes(before, case.after.as_ref(), command);
+    notes.extend(safety_rule::findings(before, now_ms(before)));
     Ok(PlanReply {
         change: node_names::summary(before, command).unwrap_or_else(|| proposal.summary()),
         revision: before.revision(),
-        notes: [
-            make::notes(before, case.after.as_ref(), command),
-            freeze_warnings(before, now_ms(before)),
-        ]
-        .concat(),
+        notes: texts(&notes),
         endpoints: covered_endpoints(before, command),
         refused: case.refused(),
         forbidden: case.forbidden.clone(),
@@ -151,8 +152,8 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
     let uniform = Arc::clone(&changes.features.capacity.uniform_demand);
     let work = move || {
         plan.stays = staying_after(&now, &after, region.as_ref());
-        plan.notes.extend(StayingNames::describe(&plan.stays));
-        plan.notes.extend(detours::preview_notes(&now, &after));
+        let mut notes = staying_notes(&plan.stays);
+        notes.extend(detours::preview_notes(&now, &after));
         let has_same_config = Arc::ptr_eq(&now.config, &after.config);
         let measured = Arc::new(Cells::new(&tally, &now));
         let is_measured = measured.queries() > 0.0;
@@ -163,12 +164,14 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
             (false, false) => &Cells::uniform(&after),
         };
         let (_, failing) = failing_after([(&cells, &now), (later, &after)]);
-        plan.notes.extend(failing.map(|failing| format!("after this change, {failing}")));
+        notes
+            .extend(failing.map(|failing| Finding::reply(format!("after this change, {failing}"))));
         plan.forecast = demand::forecast(&tally, &now, &after);
         if has_same_config {
-            plan.notes
+            notes
                 .extend(Movement::new(is_measured.then_some(cells), &uniform, &now, &after).note());
         }
+        plan.notes.extend(texts(&notes));
         // Clients can get other addresses without changing their region.
         if has_same_config && plan.forecast.moved.is_empty() {
             let answers = compare_all_answers(&now, &after).with_demand(&tally, [&now, &after]);

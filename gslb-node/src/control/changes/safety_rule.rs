@@ -39,11 +39,6 @@ pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
     warnings
 }
 
-/// Returns the texts of [`findings`], for the reply to a change.
-pub(crate) fn freeze_warnings(state: &State, now_ms: u64) -> Vec<String> {
-    findings(state, now_ms).iter().map(Finding::text).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -61,12 +56,10 @@ mod tests {
         let rules = [("end", rule("freeze 5000/9000")), ("two", rule("at-least 2 of fra,iad,sin"))];
         let rules = rules.into_iter().map(|(name, rule)| (name.to_owned(), rule)).collect();
         let state = State { rules: Arc::new(rules), ..State::default() };
+        assert!(findings(&state, 4_999).is_empty() && findings(&state, 9_000).is_empty());
+        let warnings = findings(&state, 5_000);
         assert!(
-            freeze_warnings(&state, 4_999).is_empty() && freeze_warnings(&state, 9_000).is_empty()
-        );
-        let warnings = freeze_warnings(&state, 5_000);
-        assert!(
-            warnings.len() == 1 && warnings[0].contains("rule end (by ann: year's end)"),
+            warnings.len() == 1 && warnings[0].problem.contains("rule end (by ann: year's end)"),
             "{warnings:?}"
         );
     }

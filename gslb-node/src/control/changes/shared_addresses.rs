@@ -2,6 +2,7 @@
 //! move the clients of such an address from one region to another.
 
 use super::weights_and_overrides::region_and_pool;
+use crate::context::finding::Finding;
 use gslb_model::{Config, PoolId, RegionId, Target};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, OverrideKind, State};
@@ -10,7 +11,7 @@ use std::net::IpAddr;
 
 /// Returns notes for a command that reduces a region's traffic. There is one note for each address that the region
 /// shares with other regions, because such an address keeps routing clients to the region.
-pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
+pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<Finding> {
     let reduced = match command {
         Command::SetOverride(set) if set.kind != OverrideKind::ForceUp => {
             region_and_pool(&set.target)
@@ -23,10 +24,11 @@ pub(crate) fn shared_notes(state: &State, command: &Command) -> Vec<String> {
     let Some((region, pool)) = reduced else { return Vec::new() };
     let note = |(address, others): (IpAddr, BTreeSet<&RegionId>)| {
         let others = others.into_iter().map(RegionId::as_str).collect::<Vec<_>>().join(", ");
-        format!(
-            "{address} also belongs to {others}: DNS cannot move its clients. To move them, withdraw \
-             its route at {region}, in the router or load balancer that announces it"
-        )
+        let problem = format!("{address} also belongs to {others}: DNS cannot move its clients");
+        let advice = format!(
+            "To move them, withdraw its route at {region}, in the router or load balancer that announces it"
+        );
+        Finding::reply(problem).advice(advice)
     };
     shared_addresses(&state.config, region, pool).into_iter().map(note).collect()
 }
@@ -76,7 +78,7 @@ mod tests {
         let state = declared(&file.finish());
         let notes = shared_notes(&state, &set_weight("iad", 0));
         assert!(
-            notes.len() == 1 && notes[0].starts_with("192.0.2.1 also belongs to fra:"),
+            notes.len() == 1 && notes[0].problem.starts_with("192.0.2.1 also belongs to fra:"),
             "{notes:?}"
         );
         assert_eq!(shared_notes(&state, &set_weight("fra", 0)).len(), 1);

@@ -1,5 +1,6 @@
 //! Notes on a shift: the resulting shares, the pools that cannot take their share, and the other names of the pools.
 
+use crate::context::finding::Finding;
 use gslb_api::shell::quoted;
 use gslb_data_path::compile::{Group, pool_shares};
 use gslb_model::document::units::format_ms;
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 /// Maximum number of other names that get a command, and of names in one note.
 const LISTED_MAX: usize = 10;
 
-pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Vec<String> {
+pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Vec<Finding> {
     let Command::ShiftPool(shift) = command else { return Vec::new() };
     let Some(name) = state.config.names.get(&shift.name) else {
         return Vec::new();
@@ -27,12 +28,16 @@ pub(super) fn shift_notes(state: &State, after: &State, command: &Command) -> Ve
             format!("{pool} gets {} (was {})", percent(*new), percent(*old))
         };
         let clients = group.sources.first().map(|it| format!("for {it}, ")).unwrap_or_default();
-        notes.push(clients + &Vec::from_iter(pools.iter().map(describe)).join(", "));
+        let shares = Vec::from_iter(pools.iter().map(describe)).join(", ");
+        notes.push(Finding::reply(format!("{clients}{shares}")));
         let used = pools.iter().filter(|(_, (_, new))| *new > 0.0);
         for pool in used.filter_map(|(id, _)| state.config.pools.get(*id)) {
             if !state.regions_in(pool).values().any(|region| region.is_up()) {
                 let id = &pool.id;
-                notes.push(format!("no region of pool {id} is up: pools that are up take its share until it recovers"));
+                let problem = format!(
+                    "no region of pool {id} is up: pools that are up take its share until it recovers"
+                );
+                notes.push(Finding::reply(problem));
             }
         }
     }
@@ -53,7 +58,7 @@ fn share_of(state: &State, name: &SteeredName, pool: &PoolId) -> u16 {
 
 /// Lists the names that do not follow a shift, each with the command that repeats the shift or leaves an emptied pool.
 /// Also lists the names that cannot be shifted, and stay on a pool that the shift reduces or empties.
-fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredName) -> Vec<String> {
+fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredName) -> Vec<Finding> {
     let pool = &shift.pool;
     let (per_mille, for_ms) = match shift.to {
         ShiftTo::Share { per_mille, for_ms } => (Some(per_mille), for_ms),
@@ -76,12 +81,15 @@ fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredNam
         let mut notes = Vec::from_iter(names.iter().take(LISTED_MAX).map(|it| {
             let (name, share) = (plain(it), percent(f64::from(share_of(state, it, pool)) / 1e3));
             let command = format!("gslbctl shift {} {pool} {to}{app}{reason}", quoted(&name));
-            format!("{name} still gives pool {pool} {share}: {command}")
+            Finding::reply(format!("{name} still gives pool {pool} {share}")).bare_command(command)
         }));
         let more = names.len().saturating_sub(LISTED_MAX);
-        notes.extend((more > 0).then(|| {
-            format!("and {} more with pool {pool}: gslbctl names{app} lists the pools", count(more))
-        }));
+        if more > 0 {
+            let more = count(more);
+            let problem =
+                format!("and {more} more with pool {pool}: gslbctl names{app} lists the pools");
+            notes.push(Finding::reply(problem));
+        }
         notes
     };
     let differing = others().filter(|it| can_shift(it, pool)).filter(|it| match per_mille {
@@ -97,9 +105,12 @@ fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredNam
             let (movable, fixed): (Vec<_>, Vec<_>) = users.partition(|it| can_shift(it, left));
             notes.extend(commands(movable, left, Some(0)));
             let names = abbreviated_list(fixed.into_iter().map(plain), LISTED_MAX);
-            notes.extend((!names.is_empty()).then(|| {
-                format!("pool {left} still serves {names}: to move these clients, change the pools in the traffic file")
-            }));
+            if !names.is_empty() {
+                let problem = format!(
+                    "pool {left} still serves {names}: to move these clients, change the pools in the traffic file"
+                );
+                notes.push(Finding::reply(problem));
+            }
         }
     }
     notes

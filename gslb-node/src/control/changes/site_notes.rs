@@ -1,12 +1,13 @@
 //! Notes for a change that reaches only some regions of a site.
 
 use super::weights_and_overrides::{describe_override, is_targeted};
+use crate::context::finding::Finding;
 use gslb_model::RegionId;
 use gslb_state::command::{OverrideAddresses, SetWeight};
 use gslb_state::{Command, OverrideTarget, State};
 use std::collections::BTreeSet;
 
-pub(super) fn site_notes(state: &State, command: &Command) -> Vec<String> {
+pub(super) fn site_notes(state: &State, command: &Command) -> Vec<Finding> {
     match command {
         Command::SetWeight(set) => {
             Vec::from_iter(set.parts(state).iter().find_map(|part| missed_regions(state, part)))
@@ -17,31 +18,34 @@ pub(super) fn site_notes(state: &State, command: &Command) -> Vec<String> {
 }
 
 /// Names the other regions with endpoints of a site, to which only a weight of 0 extends.
-fn missed_regions(state: &State, set: &SetWeight) -> Option<String> {
+fn missed_regions(state: &State, set: &SetWeight) -> Option<Finding> {
     set.weight.filter(|weight| *weight > 0)?;
     let site = &set.region;
     let missed = state.config.endpoints().filter(|(pool, endpoint)| {
         endpoint.has_site(site) && set.pool.as_ref().is_none_or(|only| *only == pool.id)
     });
     let regions: BTreeSet<&RegionId> = missed.map(|(_, endpoint)| &endpoint.region).collect();
-    (!regions.is_empty()).then(|| {
-        format!(
-            "this weight does not apply to the endpoints of site {site} in {}: only weight 0 or a drain covers the \
-             whole site",
-            OverrideAddresses::list(&Vec::from_iter(regions))
-        )
-    })
+    if regions.is_empty() {
+        return None;
+    }
+
+    let problem = format!(
+        "this weight does not apply to the endpoints of site {site} in {}: only weight 0 or a drain covers the whole \
+         site",
+        OverrideAddresses::list(&Vec::from_iter(regions))
+    );
+    Some(Finding::reply(problem))
 }
 
 /// Returns a note for each override of a site that still applies to endpoints of a cleared target.
-fn site_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
+fn site_overrides(state: &State, target: &OverrideTarget) -> Vec<Finding> {
     let cleared = state.config.endpoints().filter(|(pool, own)| is_targeted(target, pool, own));
     let sites: BTreeSet<&RegionId> = cleared.filter_map(|(_, own)| own.site.as_ref()).collect();
     let note = |site: &RegionId| {
         let wider = OverrideTarget::Region(site.clone());
         let set = state.overrides.get(&wider).filter(|_| wider != *target)?;
-        let text = describe_override(set, &format!("site {site} still applies"));
-        Some(format!("{text}: gslbctl clear {site}"))
+        let problem = describe_override(set, &format!("site {site} still applies"));
+        Some(Finding::reply(problem).bare_command(format!("gslbctl clear {site}")))
     };
     sites.into_iter().filter_map(note).collect()
 }

@@ -3,6 +3,7 @@
 
 use super::Changes;
 use crate::capacity::loads::DEMAND_TIMEOUT;
+use crate::context::finding::Finding;
 use gslb_data_path::demand::QueryRates;
 use gslb_model::host_name::HostName;
 use gslb_model::record::rtype;
@@ -24,7 +25,11 @@ type Found = BTreeMap<(DnsName, u16), String>;
 
 impl Changes {
     /// Returns a note on the records whose clients stay on the targets of a command, if there are any.
-    pub(super) async fn static_note(&self, state: Arc<State>, command: &Command) -> Option<String> {
+    pub(super) async fn static_note(
+        &self,
+        state: Arc<State>,
+        command: &Command,
+    ) -> Option<Finding> {
         let targets = Some(taken_out(&state, command)).filter(|it| !it.is_empty())?;
         let command = command.clone();
         let found = self.summaries.compute(move || records_into(&state, &targets, &command));
@@ -109,7 +114,7 @@ fn records_into(state: &State, targets: &BTreeSet<OverrideTarget>, command: &Com
 }
 
 /// Lists the records that had recent queries, busiest first. Lists all records if the rates are unknown.
-fn describe(found: &Found, rates: Option<&QueryRates>) -> Option<String> {
+fn describe(found: &Found, rates: Option<&QueryRates>) -> Option<Finding> {
     let rate = |(name, of_type): &(DnsName, u16)| match rates {
         Some(rates) if *of_type == rtype::CNAME => rates.name_rate(name),
         Some(rates) => rates.rate(name, *of_type),
@@ -122,9 +127,9 @@ fn describe(found: &Found, rates: Option<&QueryRates>) -> Option<String> {
         format!("{} ({} {data})", name.to_string().trim_end_matches('.'), type_mnemonic(*of_type))
     });
     let records = abbreviated_list(records, LISTED_MAX);
-    (!used.is_empty()).then(|| {
-        format!("clients of these records stay, because the records are not steered: {records}")
-    })
+    let problem =
+        format!("clients of these records stay, because the records are not steered: {records}");
+    (!used.is_empty()).then(|| Finding::reply(problem))
 }
 
 #[cfg(test)]
@@ -204,11 +209,11 @@ mod tests {
         let rates = QueryRates::from_iter(rates.map(|(label, of_type, rate)| {
             (format!("{label}.g.example").parse().unwrap(), of_type, rate)
         }));
-        let note = describe(&found, Some(&rates)).unwrap();
+        let note = describe(&found, Some(&rates)).unwrap().text();
         let expected =
             ": alias.g.example (CNAME four.g.example.), six.g.example (AAAA 2001:db8::1)";
         assert!(note.ends_with(expected), "{note}");
         assert_eq!(describe(&found, Some(&QueryRates::default())), None);
-        assert!(describe(&found, None).unwrap().contains("*.any.g.example (A 192.0.2.1)"));
+        assert!(describe(&found, None).unwrap().text().contains("*.any.g.example (A 192.0.2.1)"));
     }
 }

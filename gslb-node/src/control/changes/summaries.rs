@@ -3,6 +3,7 @@
 //!
 //! A summary is computed after the change is committed, and the reply omits one that is late or fails.
 
+use crate::context::finding::Finding;
 use gslb_consensus::background::{Priority, on_thread};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,9 +17,12 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(3);
 /// threads that late summaries occupy.
 const CONCURRENT_MAX: usize = 4;
 
-/// The note that replaces an omitted summary.
-pub(crate) const OMITTED: &str =
-    "the change is committed, but its summary was not ready in time: see gslbctl status";
+/// Returns the note that replaces an omitted summary.
+pub(crate) fn omitted_note() -> Finding {
+    let problem =
+        "the change is committed, but its summary was not ready in time: see gslbctl status";
+    Finding::reply(problem)
+}
 
 pub(crate) struct Summaries(Arc<Semaphore>);
 
@@ -69,13 +73,19 @@ mod tests {
         node.control.changes.summaries.0.close();
         let weight = json!({ "weight": { "region": "fra", "weight": 50 } });
         let reply = node.request_ok("POST", "/v1/changes", &weight.to_string()).await;
-        assert!(reply["effect"].is_null() && reply["notes"] == json!([OMITTED]), "{reply}");
+        assert!(
+            reply["effect"].is_null() && reply["notes"] == json!([omitted_note().text()]),
+            "{reply}"
+        );
         assert_eq!(node.cluster.state().region_weight(&"fra".parse().unwrap()), 50);
 
         let reply =
             node.request_ok("PUT", "/v1/config", &traffic_file().replace("2.21", "2.22")).await;
         assert_eq!(reply["changes"].as_array().unwrap().len(), 1, "{reply}");
-        assert!(reply["notes"].as_array().unwrap().contains(&json!(OMITTED)), "{reply}");
+        assert!(
+            reply["notes"].as_array().unwrap().contains(&json!(omitted_note().text())),
+            "{reply}"
+        );
 
         let drill = json!({ "region": "fra", "for": "1h", "reason": "x" });
         let reply = node.request_ok("POST", "/v1/drills", &drill.to_string()).await;

@@ -1,6 +1,7 @@
 //! Notes for the caller that sets a weight or an override.
 
 use super::address_overrides::{ended_and_remaining, endpoint_overrides_in};
+use crate::context::finding::{Finding, distinct};
 use crate::context::now_ms;
 use crate::context::text::awaits_failback;
 use crate::context::text::format_span;
@@ -12,7 +13,6 @@ use gslb_state::command::{AfterExpiry, OverrideAddresses, OverrideApp, SetWeight
 use gslb_state::{
     Command, EndpointState, Override, OverrideKind, OverrideTarget, ServedState, State,
 };
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Maximum number of notes on the single pools of an app.
@@ -20,7 +20,7 @@ const POOL_NOTES_MAX: usize = 10;
 
 /// Returns notes for a caller that sets a weight. The notes name the runtime weight that is replaced, and anything that
 /// limits the effect of the new weight.
-pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
+pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<Finding> {
     let Command::SetWeight(set) = command else { return Vec::new() };
     if let Some(app) = &set.app {
         let parts = set
@@ -30,39 +30,38 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<String> {
         let covered = pools_note(&state.app_pools_in(app, &set.region));
         return [covered]
             .into_iter()
-            .chain(BTreeSet::from_iter(parts).into_iter().take(POOL_NOTES_MAX))
+            .chain(distinct(parts.collect()).into_iter().take(POOL_NOTES_MAX))
             .collect();
     }
-    let mut notes: Vec<String> = ended_weight_note(state, set).into_iter().collect();
+    let mut notes: Vec<Finding> = ended_weight_note(state, set).into_iter().collect();
     notes.extend(expiry_note(state, set));
     notes.extend(pool_weights_note(state, set));
     if set.pool.is_none() {
         let pools = state.weights.pools.iter().filter(|((_, region), _)| *region == set.region);
         notes.extend(pools.map(|((pool, region), own)| {
             let own = own.weight;
-            format!("pool {pool} has its own runtime weight {own} for {region}, which stays")
+            Finding::reply(format!(
+                "pool {pool} has its own runtime weight {own} for {region}, which stays"
+            ))
         }));
     }
     let declared = state.config.regions.get(&set.region).map(|it| it.weight);
     if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared)
     {
-        let note = format!(
-            "pool {pool} now ignores later weights of the whole region. To return it to normal instead: gslbctl \
-             set-weight {} --clear --pool {pool}",
-            set.region
-        );
-        notes.push(note);
+        let problem = format!("pool {pool} now ignores later weights of the whole region");
+        let command = format!("gslbctl set-weight {} --clear --pool {pool}", set.region);
+        notes.push(Finding::reply(problem).change("To return it to normal instead", command));
     }
     if set.weight.is_some() && !set.dial {
         let note = "the cluster is being upgraded: this weight only works among regions that a policy ranks \
                     equally, until you set it again after the upgrade";
-        notes.push(note.to_owned());
+        notes.push(Finding::reply(note));
     }
     notes
 }
 
 /// Describes the runtime weight that a change ends, with its author, age and reason.
-fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
+fn ended_weight_note(state: &State, set: &SetWeight) -> Option<Finding> {
     let previous = set.current(state)?;
     let since = format_span(now_ms(state).saturating_sub(previous.at_ms) / 1_000);
     let record = state.audit.at(previous.changed);
@@ -72,13 +71,13 @@ fn ended_weight_note(state: &State, set: &SetWeight) -> Option<String> {
     let is_suspended =
         set.returning_weight(state).is_some_and(|next| next.runtime.changed == previous.changed);
     let verb = if is_suspended { "suspends" } else { "ends" };
-    Some(format!(
+    Some(Finding::reply(format!(
         "this {verb} the runtime weight {weight} set by {actor} {since} ago{reason_suffix}"
-    ))
+    )))
 }
 
 /// Explains how a runtime weight scales the weight that a pool declares for the region. Names only the first such pool.
-fn pool_weights_note(state: &State, set: &SetWeight) -> Option<String> {
+fn pool_weights_note(state: &State, set: &SetWeight) -> Option<Finding> {
     let (region, weight) = (&set.region, set.weight.filter(|weight| *weight > 0)?);
     let declared = state.config.regions.get(region)?.weight;
     let mut pools = state.config.pools.values();
@@ -89,21 +88,24 @@ fn pool_weights_note(state: &State, set: &SetWeight) -> Option<String> {
     if declared == 0 {
         return None;
     }
-    Some(format!(
-        "pool {pool} declares the weight {own} for {region}. The runtime weight does not replace it, but \
-         multiplies it by {weight}/{declared}, because the region's declared weight is {declared}"
-    ))
+    let problem = format!("pool {pool} declares the weight {own} for {region}");
+    let advice = format!(
+        "The runtime weight does not replace it, but multiplies it by {weight}/{declared}, because the region's \
+         declared weight is {declared}"
+    );
+    Some(Finding::reply(problem).advice(advice))
 }
 
 /// Describes the weight that returns after a temporary weight, or the expiry that a change cancels.
-fn expiry_note(state: &State, set: &SetWeight) -> Option<String> {
+fn expiry_note(state: &State, set: &SetWeight) -> Option<Finding> {
     let (key, region) = (set.key(), &set.region);
     let Some(limit) = &set.limit else {
         let (at_ms, after) = (state.weights.expiry(&key)?.at_ms, state.weight_after_expiry(&key)?);
         let left = format_span(at_ms.saturating_sub(now_ms(state)).div_ceil(1_000));
         let changes_outcome = set.weight.is_some() || state.lasting_weight(&key).is_some();
-        return changes_outcome
-            .then(|| format!("this cancels the return to the weight {after} in {left}"));
+        return changes_outcome.then(|| {
+            Finding::reply(format!("this cancels the return to the weight {after} in {left}"))
+        });
     };
     let previous = match (set.returning_weight(state), &set.pool) {
         (Some(previous), _) => {
@@ -122,12 +124,16 @@ fn expiry_note(state: &State, set: &SetWeight) -> Option<String> {
         // An undo restores the remaining time, which is not a round number.
         AfterExpiry::Fixed(_) => format_span(limit.for_ms.div_ceil(1_000)),
     };
-    Some(format!("after {duration}, {region} returns to {previous}"))
+    Some(Finding::reply(format!("after {duration}, {region} returns to {previous}")))
 }
 
 /// Returns notes for a caller that sets or clears an override. The notes name the overrides that end or remain in the
 /// resulting state `after`, and anything that limits the effect of the change.
-pub(crate) fn override_notes(state: &ServedState, after: &State, command: &Command) -> Vec<String> {
+pub(crate) fn override_notes(
+    state: &ServedState,
+    after: &State,
+    command: &Command,
+) -> Vec<Finding> {
     let (target, verb, set) = match command {
         Command::SetOverride(set) => (&set.target, "replaces", Some(set)),
         Command::ClearOverride(clear) => (&clear.target, "ends", None),
@@ -141,12 +147,13 @@ pub(crate) fn override_notes(state: &ServedState, after: &State, command: &Comma
             existing.expires_ms.map(|at| format_span(at.saturating_sub(now_ms).div_ceil(1_000)));
         let remaining =
             remaining.map_or_else(|| "no end".to_owned(), |span| format!("{span} left"));
-        match staying.contains(&existing) {
-            true => format!("the {kind} by {owner} ({remaining}) remains: {reason}"),
-            false => format!("this {verb} the {kind} by {owner} ({remaining}): {reason}"),
-        }
+        Finding::reply(if staying.contains(&existing) {
+            format!("the {kind} by {owner} ({remaining}) remains: {reason}")
+        } else {
+            format!("this {verb} the {kind} by {owner} ({remaining}): {reason}")
+        })
     };
-    let mut notes: Vec<String> = state.overrides_on(target).into_iter().map(describe).collect();
+    let mut notes: Vec<Finding> = state.overrides_on(target).into_iter().map(describe).collect();
     match set {
         Some(set) if set.kind == OverrideKind::ForceUp => {
             notes.extend(wider_override(state, target));
@@ -166,7 +173,12 @@ pub(crate) fn override_notes(state: &ServedState, after: &State, command: &Comma
 }
 
 /// Returns notes that list the pools of an app, the overrides that end or remain, and a drain of the whole region.
-fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Command) -> Vec<String> {
+fn app_notes(
+    state: &State,
+    after: &State,
+    change: &OverrideApp,
+    command: &Command,
+) -> Vec<Finding> {
     let pools = change.pools(state);
     let Some(first) = pools.first() else { return Vec::new() };
     let mut notes = vec![pools_note(&pools)];
@@ -177,9 +189,9 @@ fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Comma
             .iter()
             .any(|pool| state.weights.pools.contains_key(&(pool.clone(), region.clone())))
     {
-        notes.push(format!(
+        notes.push(Finding::reply(format!(
             "a runtime weight remains: gslbctl set-weight {region} --clear --app {app} ends it"
-        ));
+        )));
     }
     if change.kind.is_none_or(|kind| kind == OverrideKind::ForceUp) {
         notes.extend(wider_override(
@@ -190,9 +202,9 @@ fn app_notes(state: &State, after: &State, change: &OverrideApp, command: &Comma
     notes
 }
 
-fn pools_note(pools: &[PoolId]) -> String {
+fn pools_note(pools: &[PoolId]) -> Finding {
     let noun = if pools.len() == 1 { "pool" } else { "pools" };
-    format!("this covers the {noun} {}", OverrideAddresses::list(pools))
+    Finding::reply(format!("this covers the {noun} {}", OverrideAddresses::list(pools)))
 }
 
 /// Describes an override and its author. `clause` starts with the target, as in `region fra remains`.
@@ -209,7 +221,7 @@ pub(super) fn region_and_pool(target: &OverrideTarget) -> Option<(&RegionId, Opt
     }
 }
 
-fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
+fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<Finding> {
     let (region, only) = region_and_pool(target)?;
     let waiting = state
         .awaiting_failback
@@ -217,20 +229,23 @@ fn awaiting_failback(state: &State, target: &OverrideTarget) -> Option<String> {
         .filter(|(pool, left)| left == region && only.is_none_or(|it| it == pool));
     let pools = Vec::from_iter(waiting.map(|(pool, _)| pool));
     (!pools.is_empty()).then(|| {
-        format!("{region} failed over and still {}", awaits_failback(state, region, pools))
+        Finding::reply(format!(
+            "{region} failed over and still {}",
+            awaits_failback(state, region, pools)
+        ))
     })
 }
 
-fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<String> {
+fn narrower_overrides(state: &State, target: &OverrideTarget) -> Vec<Finding> {
     let OverrideTarget::Region(region) = target else { return Vec::new() };
     let is_in_region = |candidate: &OverrideTarget| matches!(candidate, OverrideTarget::Pool(_, own) if own == region);
     let remaining = state.all_overrides().filter(|(target, _)| is_in_region(target));
     let notes = remaining.map(|(target, set)| describe_override(set, &format!("{target} remains")));
-    notes.chain(endpoint_overrides_in(state, region)).collect()
+    notes.map(Finding::reply).chain(endpoint_overrides_in(state, region)).collect()
 }
 
 /// Returns a note for each runtime weight that remains on a region after its override ends.
-fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String> {
+fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<Finding> {
     let Some((region, only_pool)) = region_and_pool(target) else { return Vec::new() };
     let remaining = state.weights.iter().filter(|((pool, own), _)| {
         own == region && (only_pool.is_none() || only_pool == pool.as_ref())
@@ -243,7 +258,7 @@ fn remaining_weight_notes(state: &State, target: &OverrideTarget) -> Vec<String>
             "{target} still has the weight {} set by {}: gslbctl set-weight {region} --clear{flag} ends it",
             weight.weight, weight.actor
         );
-        notes.push(note);
+        notes.push(Finding::reply(note));
     }
     notes
 }
@@ -281,21 +296,26 @@ pub(super) fn is_targeted(target: &OverrideTarget, pool: &Pool, endpoint: &Endpo
 
 /// Returns a note if endpoints of an override's target fail their health checks. `consequence` describes the effect on
 /// the answers.
-fn still_down(state: &State, target: &OverrideTarget, consequence: &str) -> Option<String> {
+fn still_down(state: &State, target: &OverrideTarget, consequence: &str) -> Option<Finding> {
     let targeted = || state.config.endpoints().filter(|(pool, it)| is_targeted(target, pool, it));
     let down = targeted().filter(|(_, endpoint)| !state.health.is_up(&endpoint.id)).count();
-    (down > 0)
-        .then(|| format!("{down} of its {} endpoints are down: {consequence}", targeted().count()))
+    if down == 0 {
+        return None;
+    }
+
+    let all = targeted().count();
+    Some(Finding::reply(format!("{down} of its {all} endpoints are down: {consequence}")))
 }
 
 /// Returns a note if a forced-up target stays out of service because a wider override, on its region or pool, takes
 /// precedence.
-fn wider_override(state: &State, target: &OverrideTarget) -> Option<String> {
+fn wider_override(state: &State, target: &OverrideTarget) -> Option<Finding> {
     let wider = target.wider(&state.config);
     let mut overrides =
         wider.iter().filter_map(|target| Some((target, state.overrides.get(target)?)));
     let (target, set) = overrides.find(|(_, candidate)| candidate.kind != OverrideKind::ForceUp)?;
-    Some(format!("it stays out: {}", describe_override(set, &format!("{target} takes precedence"))))
+    let cause = describe_override(set, &format!("{target} takes precedence"));
+    Some(Finding::reply(format!("it stays out: {cause}")))
 }
 
 #[cfg(test)]

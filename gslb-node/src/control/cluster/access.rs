@@ -1,5 +1,6 @@
 //! API handlers that list users and tokens, and identify the caller.
 
+use crate::context::finding::Finding;
 use crate::context::{Principal, Read};
 use axum::{Extension, Json};
 use gslb_api::{GrantShape, PersonLine, TokenLine, TokensReply, UserLine, UsersReply, WhoReply};
@@ -47,29 +48,33 @@ pub(crate) async fn tokens(Read { state, read }: Read) -> Json<TokensReply> {
 }
 
 /// Returns notes about the tokens of a user who is to be removed, and about identities that may be the same person.
-fn removal_notes(state: &State, RemoveUser { name, with_tokens, .. }: &RemoveUser) -> Vec<String> {
+fn removal_notes(state: &State, RemoveUser { name, with_tokens, .. }: &RemoveUser) -> Vec<Finding> {
     let tokens = Vec::from_iter(state.tokens_of(name)).join(", ");
     let tokens = match with_tokens {
         _ if tokens.is_empty() => None,
-        true => Some(format!("this also removes the tokens {tokens}")),
-        false => Some(format!(
-            "these tokens have the name of {name} or were created by that user, and still work: {tokens}. To remove \
-             them, repeat the command with --with-tokens"
-        )),
+        true => Some(Finding::reply(format!("this also removes the tokens {tokens}"))),
+        false => {
+            let problem = format!(
+                "these tokens have the name of {name} or were created by that user, and still work: {tokens}"
+            );
+            let advice = "To remove them, repeat the command with --with-tokens";
+            Some(Finding::reply(problem).advice(advice))
+        }
     };
     let is_namesake = |(identity, person): &(&String, &Person)| {
         person.label.split('@').next().is_some_and(|start| start.eq_ignore_ascii_case(name))
             && !state.access.users.contains_key(*identity)
     };
     let namesakes = state.people.iter().filter(is_namesake);
-    let namesakes = namesakes.map(|(identity, it)| {
-        format!("{} can still sign in: gslbctl user remove {identity}", it.label)
+    let namesakes = namesakes.map(|(identity, person)| {
+        let problem = format!("{} can still sign in", person.label);
+        Finding::reply(problem).bare_command(format!("gslbctl user remove {identity}"))
     });
     tokens.into_iter().chain(namesakes).collect()
 }
 
 /// Returns a note for each region or zone of a grant that is not in the configuration, and suggests a similar name.
-pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
+pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<Finding> {
     let grant = match command {
         Command::PutUser(PutUser { grant, .. }) | Command::PutToken(PutToken { grant, .. }) => {
             grant
@@ -84,7 +89,7 @@ pub(crate) fn grant_notes(state: &State, command: &Command) -> Vec<String> {
         let suggestion = closest(name, known.iter().map(String::as_str));
         let suggestion = suggestion
             .map_or_else(String::new, |suggestion| format!("; did you mean {suggestion}?"));
-        notes.push(format!("there is no {kind} {name}{suggestion}"));
+        notes.push(Finding::reply(format!("there is no {kind} {name}{suggestion}")));
     };
     for region in grant.regions.iter().filter(|id| !config.regions.contains_key(*id)) {
         note_unknown(

@@ -11,16 +11,17 @@ use super::taken_back::reverted_changes;
 use super::{apply, apps, history, rollback};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
-use crate::context::finding::Finding;
+use crate::context::finding::{Finding, texts};
 use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::control::changes::effect::affected_region;
 use crate::control::changes::forcing::switched_notes;
 use crate::control::changes::harm::{find_harm, lead_with};
-use crate::control::changes::safety_rule::freeze_warnings;
+use crate::control::changes::safety_rule;
 use crate::control::changes::staying::staying_after;
-use crate::control::changes::summaries::OMITTED;
+use crate::control::changes::summaries::omitted_note;
 use crate::control::changes::{Changes, node_names, plan};
+use crate::control::warnings::staying::staying_notes;
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
 use crate::health::site_warnings::site_loss_notes;
@@ -29,7 +30,7 @@ use crate::trial::witnesses::memory_notes;
 use crate::tsig;
 use crate::zones::HiddenReport;
 use axum::Json;
-use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine, StayingNames};
+use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine};
 use gslb_model::Config;
 use gslb_model::check::{aliases_to_sources, risks};
 use gslb_model::document::units::format_ms;
@@ -204,13 +205,13 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     );
     let summary = summary.filter(|_| is_described);
     let is_harm_omitted = harm.is_none() && summary.is_some();
-    case.report.notes.extend(summary.is_none().then(|| OMITTED.to_owned()));
+    case.add_notes(summary.is_none().then(omitted_note));
     let is_config = case.put().is_some();
     let mut reply =
         ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
     reply.movement = movement;
-    reply.notes.extend(is_harm_omitted.then(|| OMITTED.to_owned()));
-    reply.harm = lead_with(harm.flatten(), &mut reply.notes);
+    reply.notes.extend(is_harm_omitted.then(|| omitted_note().text()));
+    reply.harm = lead_with(&harm.unwrap_or_default(), &mut reply.notes);
     let earlier =
         RollbackLine::from_state(&case.before, case.params.app.as_ref()).filter(|_| is_config);
     rollback::report(&changes.context, earlier, &case.params, &mut reply).await;
@@ -223,7 +224,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
     let harm = run_low_priority("cannot preview the change", find_harm(changes, &case)).await?;
-    reply.harm = lead_with(harm, &mut reply.notes);
+    reply.harm = lead_with(&harm, &mut reply.notes);
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
         Some(put) => {
@@ -237,11 +238,9 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         }
         reply.plan = Some(plan::forecast(changes, &case, ()).await?);
     } else {
-        reply.notes.extend(
-            freeze_warnings(before, now_ms(before))
-                .into_iter()
-                .filter(|_| !reply.changes.is_empty()),
-        );
+        if !reply.changes.is_empty() {
+            reply.notes.extend(texts(&safety_rule::findings(before, now_ms(before))));
+        }
         reply.notes.extend(case.refusal_notes());
     }
     if let Some(Rollback::After(ms)) = case.proposal.details.rollback
@@ -273,8 +272,8 @@ async fn describe(case: &mut Case) -> Result<()> {
             hidden_notes(&state, next),
             lines(&risks(&state.config, next)),
             lines(&aliases_to_sources(&state.config, next)),
-            site_loss_notes(&state, next).iter().map(Finding::text).collect(),
-            memory_notes(&state, next).iter().map(|note| note.text()).collect(),
+            texts(&site_loss_notes(&state, next)),
+            texts(&memory_notes(&state, next)),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
             untested_notes(&state, &put),
@@ -306,13 +305,13 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             let lines = vec![format!("- {old}"), format!("+ {new}")];
             reply.changes.push(ObjectChange { change: ChangeKind::Changed, path, lines });
             if !has_plan {
-                reply.notes.extend(switched_notes(&before, after));
-                reply.notes.extend(failback_notes(&before, after, &command));
-                reply.notes.extend(diversion_notes(&before, after, &command));
+                reply.notes.extend(texts(&switched_notes(&before, after)));
+                reply.notes.extend(texts(&failback_notes(&before, after, &command)));
+                reply.notes.extend(texts(&diversion_notes(&before, after, &command)));
             }
         }
         reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());
-        reply.notes.extend(StayingNames::describe(&reply.stays));
+        reply.notes.extend(texts(&staying_notes(&reply.stays)));
         let changed = reply.changes.iter().map(|change| change.path.clone()).collect();
         match reverted_changes(&before.view_of(app.as_ref()), &actor, exported.as_deref(), &changed)
         {

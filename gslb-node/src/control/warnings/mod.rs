@@ -9,7 +9,7 @@ pub(crate) mod fences;
 pub(super) mod overrides;
 pub(super) mod pools;
 mod regions;
-mod staying;
+pub(super) mod staying;
 pub(crate) mod suspects;
 
 use super::changes::safety_rule;

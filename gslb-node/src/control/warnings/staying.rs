@@ -7,11 +7,16 @@ use gslb_model::{DnsName, PoolId, RegionId};
 use gslb_state::State;
 
 pub(super) fn findings(state: &State, stays: &[StayingNames]) -> Vec<Finding> {
-    let mut findings: Vec<Finding> = StayingNames::groups(stays).map(staying_names).collect();
+    let mut findings = staying_notes(stays);
     for ((pool, region), own) in state.weights.pools.iter() {
         findings.extend(kept_by_pool_weight(state, pool, region, own.weight));
     }
     findings
+}
+
+/// Returns one finding for each combination of region and resulting answer, worst first.
+pub(crate) fn staying_notes(stays: &[StayingNames]) -> Vec<Finding> {
+    StayingNames::groups(stays).map(staying_names).collect()
 }
 
 /// Returns a note if the owner of the names has asked for them to stay, and otherwise a warning.

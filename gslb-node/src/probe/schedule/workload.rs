@@ -3,6 +3,7 @@
 use super::Scheduler;
 use super::check::CheckKey;
 use super::turns::period;
+use crate::context::finding::Finding;
 use crate::probe::Measures;
 use crate::probe::stopwatch::stretch;
 use crate::probe::target::targets_of;
@@ -144,7 +145,7 @@ impl Demand {
 }
 
 /// Returns a note if this node probably cannot keep the probe intervals of `state` through a site failure.
-pub(crate) fn overload_note(state: &State, node: u64) -> Option<String> {
+pub(crate) fn overload_note(state: &State, node: u64) -> Option<Finding> {
     note_within(state, node, threads(), sockets_max())
 }
 
@@ -153,7 +154,7 @@ pub(super) fn note_within(
     node: u64,
     threads: usize,
     sockets_max: usize,
-) -> Option<String> {
+) -> Option<Finding> {
     let config = &state.config;
     let monitored =
         || config.endpoints().filter_map(|(pool, it)| Some((it, config.monitor_of(pool, it)?)));
@@ -166,9 +167,12 @@ pub(super) fn note_within(
     let targets = Vec::from_iter(targets.filter(|it| seen.insert(CheckKey::new(it))));
     let demand = Demand::of(targets.iter().map(|it| &*it.monitor));
     let (factor, remedy) = demand.excess(threads, sockets_max)?;
-    Some(format!(
-        "the monitors need {:.0} probes per second, so this node may take {factor:.1} times as long to detect the failure \
-         of a site. Give the nodes {remedy}, raise `interval`, or divide the probes with `vantages`",
+    let problem = format!(
+        "the monitors need {:.0} probes per second, so this node may take {factor:.1} times as long to detect the \
+         failure of a site",
         demand.per_second
-    ))
+    );
+    let advice =
+        format!("Give the nodes {remedy}, raise `interval`, or divide the probes with `vantages`");
+    Some(Finding::reply(problem).advice(advice))
 }

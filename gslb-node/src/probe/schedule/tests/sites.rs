@@ -261,6 +261,7 @@ async fn late_probes_are_predicted_and_reported() {
     assert!(
         note_within(&state, 1, 1, 20)
             .unwrap()
+            .problem
             .contains("21 probes per second, so this node may take 3.2 times")
     );
     assert_eq!(note_within(&state, 1, 1, 65), None);
