@@ -68,7 +68,7 @@ pub(super) fn stalled_rollover_warnings(state: &State, now_ms: u64) -> Vec<Findi
             let problem = format!(
                 "the key of {zone} is being replaced: its parent should have the DS record of key {key} and no other"
             );
-            let advice = format!("Give the parent the output of `gslbctl dnssec ds {zone}`. Then continue");
+            let advice = "Give the parent the output of `dnssec ds` for this zone. Then continue";
             Finding::warning(WarningCode::ZoneKeys, "rollover-stalled", problem)
                 .object(zone)
                 .change(advice, format!("gslbctl dnssec roll {zone} --reason \"...\""))

@@ -50,7 +50,7 @@ fn frozen_warning(state: &State, pool: &PoolId, suspect: Option<Finding>) -> Fin
         let warning = Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem).pool(pool);
         return Finding { advice: change.advice, ..warning };
     }
-    let advice = "If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by itself. If they \
+    let advice = "If `health` shows that a monitor is wrong, correct and apply it; this then ends by itself. If they \
                   are really down";
     Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem)
         .pool(pool)
@@ -70,7 +70,7 @@ fn kept_pool_warning(pool: &PoolId) -> Finding {
     let problem = format!(
         "mass-failure brake: pool {pool} stays in the answers, because all pools of a name failed at once"
     );
-    let advice = "If a monitor is wrong (see gslbctl health), correct and apply it. If the pool is really down";
+    let advice = "If `health` shows that a monitor is wrong, correct and apply it. If the pool is really down";
     Finding::warning(WarningCode::VerdictsFrozen, "kept_pool", problem)
         .pool(pool)
         .change(advice, unfreeze_command(pool))

@@ -139,8 +139,8 @@ impl Members<'_> {
     fn recovery(&self, lost: &[u64], voters: usize) -> Recovery {
         if voters == 0 {
             let cause = "This node has not joined: it waits until the other nodes reach it";
-            let advice = "Check that they run, and that its address in [raft] is the one that `gslbctl node add` was \
-                          given. If all members have lost their data, restore a backup (docs/backup-and-upgrade.md)";
+            let advice = "Check that they run, and that its address in [raft] is the one with which it was added. \
+                          If all members have lost their data, restore a backup (docs/backup-and-upgrade.md)";
             return Recovery::new(cause.to_owned(), advice.to_owned());
         }
         if !self.other_side.is_empty() {
@@ -221,8 +221,8 @@ impl Members<'_> {
         let distrusted = Vec::from_iter(lost.iter().copied().filter(fails_tls));
         let remedy = if !distrusted.is_empty() {
             format!(
-                "TLS fails with {}: check the clocks. If they are right, replace expired certificates with gslbctl \
-                 node renew (docs/certificates.md)",
+                "TLS fails with {}: check the clocks. If they are right, replace expired certificates with \
+                 `node renew` (docs/certificates.md)",
                 self.names(&distrusted)
             )
         } else if lost.len() == 1 {

@@ -103,9 +103,10 @@ fn halted(report: &NodeReport) -> Option<Finding> {
     if report.role == NodeRole::Stopped {
         let problem =
             format!("node {name} has stopped Raft, but still answers DNS queries: {reason}");
-        let advice = "It retries at least once a minute; if this persists, check the disk of its data directory \
-                      (dmesg, smartctl -a, gslb-node data verify)";
-        return Some(node_alarm(name, "stopped", problem).advice(advice));
+        let advice = "It retries at least once a minute; if this persists, check its disk (dmesg, smartctl) and its \
+                      data directory";
+        let command = "gslb-node data verify --config node.toml";
+        return Some(node_alarm(name, "stopped", problem).command(advice, command));
     }
 
     let problem =
@@ -121,8 +122,8 @@ fn slow_disk(name: &str, disk: &DiskPace) -> Option<Finding> {
              cannot vote",
             format_span(disk.waiting_ms / 1_000)
         );
-        let advice = "Check the storage of its data directory (dmesg, iostat -x 1)";
-        return Some(node_alarm(name, "disk_hangs", problem).advice(advice));
+        let advice = "Check dmesg, and the storage of its data directory";
+        return Some(node_alarm(name, "disk_hangs", problem).command(advice, "iostat -x 1"));
     }
     if !disk.is_slow() {
         return None;
@@ -132,8 +133,8 @@ fn slow_disk(name: &str, disk: &DiskPace) -> Option<Finding> {
         "node {name}: its disk is slow: in the last minute {slow} of {last_minute} log writes took more than \
          {limit_ms} ms, the slowest {slowest_ms} ms. This delays changes and can cost a leader its role"
     );
-    let advice = "Check what else uses the disk (iostat -x 1), or put `data` on a faster one";
-    Some(node_alarm(name, "disk_slow", problem).advice(advice))
+    let advice = "Put `data` on a faster disk, or check what else uses this one";
+    Some(node_alarm(name, "disk_slow", problem).command(advice, "iostat -x 1"))
 }
 
 fn subtracted(NodeReport { name, subtracted, feed, .. }: &NodeReport) -> Option<Finding> {
@@ -178,10 +179,10 @@ fn sealed(NodeReport { name, sealed, .. }: &NodeReport) -> Option<Finding> {
         "node {name} cannot decrypt the cluster's keys: {reason}. No node can join through it, and signed zones may \
          get SERVFAIL from it, at the latest after a restart"
     );
-    let advice = "Copy cluster.key to its identity directory (mode 0600): from a healthy node or, after gslbctl \
-                  cluster rotate-key, from the cluster directory. If the keys were lost in a restore: gslbctl cluster \
-                  issuer, and for each signed zone gslbctl dnssec disable ZONE --force";
-    Some(node_alarm(name, "sealed", problem).advice(advice))
+    let advice = "Copy cluster.key to its identity directory (mode 0600): from a healthy node or, after `cluster \
+                  rotate-key`, from the cluster directory. If the keys were lost in a restore, run `dnssec disable \
+                  --force` for each signed zone, and replace the issuer";
+    Some(node_alarm(name, "sealed", problem).change(advice, "gslbctl cluster issuer"))
 }
 
 fn old_signatures(NodeReport { name, signing, .. }: &NodeReport) -> Option<Finding> {

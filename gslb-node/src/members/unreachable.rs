@@ -18,6 +18,13 @@ use gslb_consensus::raft::Timers;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// Why a node is unreachable, and what to do about it.
+struct Diagnosis {
+    cause: String,
+    advice: String,
+    command: Option<&'static str>,
+}
+
 impl Members<'_> {
     /// Returns alarms for nodes that cannot reach each other, with the likely cause.
     pub(crate) fn connectivity_alarms(&self) -> Vec<Finding> {
@@ -44,40 +51,48 @@ impl Members<'_> {
             Some(ms) => format!("has been unreachable for {}", format_span(ms / 1_000)),
             None => "is unreachable".to_owned(),
         };
-        let (cause, advice) = self.cause_and_advice(id);
+        let Diagnosis { cause, advice, command } = self.diagnose(id);
         // Without a quorum, the alarm about the quorum is the critical one.
         let spare = self.spare_voters().filter(|_| status.node.member == MemberKind::Voter);
         let problem = match spare {
             Some(0) => format!("node {name} {since}: {cause}. {NO_MARGIN}"),
             _ => format!("node {name} {since}: {cause}"),
         };
-        Some(node_alarm(name, "unreachable", problem).advice(advice).critical_if(spare.is_some()))
+        let alarm = node_alarm(name, "unreachable", problem).critical_if(spare.is_some());
+        Some(match command {
+            Some(command) => alarm.command(advice, command),
+            None => alarm.advice(advice),
+        })
     }
 
     /// Returns why this node cannot reach node `id`, and what to do about it.
-    fn cause_and_advice(&self, id: u64) -> (String, String) {
+    fn diagnose(&self, id: u64) -> Diagnosis {
         let address = self.address(id);
         let own_report = self.reports().find(|report| report.id == self.raft.node_id);
         match own_report.and_then(|report| report.ways.get(&id)) {
             Some(Way { missed: Some(Miss::Refused), .. }) => {
                 let advice = "Start it; if it exits at once, its log says why (exit code 3: run gslb-node data verify)";
-                ("gslb-node is not running there".to_owned(), advice.to_owned())
+                let cause = "gslb-node is not running there".to_owned();
+                Diagnosis { cause, advice: advice.to_owned(), command: None }
             }
             Some(Way { missed: Some(Miss::Distrust), why, .. }) => {
                 let reason = why.as_deref().unwrap_or("the certificates do not match");
                 let advice =
                     "Check the clocks (timedatectl) and identity directories of both nodes";
-                (format!("{address} answers, but {reason}"), advice.to_owned())
+                let cause = format!("{address} answers, but {reason}");
+                Diagnosis { cause, advice: advice.to_owned(), command: None }
             }
-            Some(Way { missed: Some(Miss::Silence), pings: true, .. }) => {
-                let cause = "it answers only small requests, so it is alive but may be behind";
-                let advice = "Check its load, and the MTU of its links (gslbctl doctor)";
-                (cause.to_owned(), advice.to_owned())
-            }
-            _ => {
-                let advice = format!("Check the machine, then routes and firewalls to {address}");
-                ("it is down or hangs, or the network is broken".to_owned(), advice)
-            }
+            Some(Way { missed: Some(Miss::Silence), pings: true, .. }) => Diagnosis {
+                cause: "it answers only small requests, so it is alive but may be behind"
+                    .to_owned(),
+                advice: "Check its load, and the MTU of its links".to_owned(),
+                command: Some("gslbctl doctor"),
+            },
+            _ => Diagnosis {
+                cause: "it is down or hangs, or the network is broken".to_owned(),
+                advice: format!("Check the machine, then routes and firewalls to {address}"),
+                command: None,
+            },
         }
     }
 
@@ -124,19 +139,21 @@ impl Members<'_> {
         };
         let links = slow_links.iter().map(describe).collect::<Vec<_>>().join(", ");
         let (timers, limit) = (self.timers.name(), limit.as_millis());
-        let advice = match Timers::for_round_trip(Duration::from_millis(worst)) {
-            Some(fit) => format!(
-                "set timers = \"{}\" in [raft] of every node, and restart them one by one",
-                fit.name()
-            ),
-            None => "make these nodes non-voting (gslbctl node demote)".to_owned(),
-        };
+
         let problem = format!(
             "high round-trip time between {links}: the timers \"{timers}\" allow at most {limit} ms, \
              so the leader may change needlessly"
         );
         let alarm = Finding::warning(WarningCode::Node, "slow_links", problem);
-        Some(alarm.advice(format!("Check the network, or {advice}")))
+        let Some(fit) = Timers::for_round_trip(Duration::from_millis(worst)) else {
+            let advice = "Check the network, or make these nodes non-voting";
+            return Some(alarm.change(advice, "gslbctl node demote NODE"));
+        };
+        let advice = format!(
+            "Check the network, or set timers = \"{}\" in [raft] of every node, and restart them one by one",
+            fit.name()
+        );
+        Some(alarm.advice(advice))
     }
 
     /// Returns whether any reachable node reports that it reaches node `id`.

@@ -40,7 +40,7 @@ fn steps_of_rotate_ca_recover_from_an_expired_ca() {
         assert!(out.contains("a removed node stays refused"), "{out}");
     };
     renew(&cluster.nodes[0]);
-    operator.wait_for("status --json", "replace expired certificates with gslbctl node renew");
+    operator.wait_for("status --json", "replace expired certificates with `node renew`");
     renew(&cluster.nodes[1]);
     wait_for_all_nodes(operator);
     operator.retry("cluster issuer", &[]);

@@ -14,8 +14,8 @@ use gslb_state::State;
 use std::collections::BTreeMap;
 use tokio::time::Instant;
 
-const INSTALL_KEY: &str =
-    "Install the current key on the secondary, or import its key with gslbctl key add --import";
+const INSTALL_KEY: &str = "Install the current key on the secondary, or import its key";
+const IMPORT_KEY: &str = "gslbctl key add NAME --import FILE";
 const FORCE_TRANSFER: &str = "Check that it has no other primary, and that no unreachable member has taken over. \
                               Then force a full transfer there, such as with rndc retransfer";
 
@@ -162,7 +162,7 @@ fn describe(
         (ProblemKind::Behind, Some(request)) if problem.notify != Some(Response::NotAuth) => {
             with_own_refusal(warning, request)
         }
-        _ => warning.advice(notify_advice(problem.notify)),
+        _ => with_notify_advice(warning, problem.notify),
     }
 }
 
@@ -171,7 +171,9 @@ fn with_own_refusal(warning: Finding, request: RefusedRequest) -> Finding {
     let (source, reason) = (request.source, request.cause.description());
     let refusal = format!("This node refused its request from {source}, because {reason}");
     let remedy = match request.cause {
-        Cause::BadKey | Cause::BadSignature => INSTALL_KEY,
+        Cause::BadKey | Cause::BadSignature => {
+            return warning.change(format!("{refusal}. {INSTALL_KEY}"), IMPORT_KEY);
+        }
         Cause::BadTime => "Synchronize the clocks",
         Cause::NotAllowed => {
             let advice = format!("{refusal}. Compare its key and address with KEY and FROM");
@@ -183,14 +185,15 @@ fn with_own_refusal(warning: Finding, request: RefusedRequest) -> Finding {
     warning.advice(format!("{refusal}. {remedy}"))
 }
 
-/// Explains the response to a NOTIFY. `None` stands for a secondary without a NOTIFY address.
-fn notify_advice(response: Option<Response>) -> String {
+/// Adds the advice for the response to a NOTIFY. `None` stands for a secondary without a NOTIFY address.
+fn with_notify_advice(warning: Finding, response: Option<Response>) -> Finding {
     let advice = match response {
         Some(Response::BadSignature) => {
-            return format!("It has another secret (BADSIG). {INSTALL_KEY}");
+            return warning
+                .change(format!("It has another secret (BADSIG). {INSTALL_KEY}"), IMPORT_KEY);
         }
         Some(Response::Error(code)) => {
-            return format!("It answers NOTIFY with RCODE {code}. Check its log");
+            return warning.advice(format!("It answers NOTIFY with RCODE {code}. Check its log"));
         }
         Some(Response::BadKey) => {
             "It lacks the key, has another algorithm, or does not accept the key from this node (BADKEY). \
@@ -201,8 +204,7 @@ fn notify_advice(response: Option<Response>) -> String {
             "It answers NOTIFY with REFUSED. Configure the zone there, with the voters as its primaries"
         }
         Some(Response::NotAuth) => {
-            "It answers NOTIFY with NOTAUTH. Configure the zone there, or limit the zones with gslbctl \
-             secondary add --zone"
+            "It answers NOTIFY with NOTAUTH. Configure the zone there, or limit the zones with `secondary add --zone`"
         }
         Some(Response::Silent) => "It does not respond. Check that it runs and is reachable",
         Some(Response::Accepted) => {
@@ -210,7 +212,7 @@ fn notify_advice(response: Option<Response>) -> String {
         }
         None => "It gets no NOTIFY, and has missed its refresh. Check its log",
     };
-    advice.to_owned()
+    warning.advice(advice)
 }
 
 #[cfg(test)]
