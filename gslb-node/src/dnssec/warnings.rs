@@ -49,11 +49,13 @@ fn signature_warning(context: &Context, nodes: &[NodeStatus]) -> Option<Finding>
 
     let (names, now) = (format_list(&names, "and", "nodes"), utc(now_ms));
     let problem = format!(
-        "the DNSSEC signatures of {names} are invalid by the voters' clocks, which show {now}. If that time is \
-         right, validating resolvers reject these answers"
+        "the DNSSEC signatures of {names} are invalid by the voters' clocks, which show {now}, so resolvers may \
+         reject answers"
     );
     let warning = Finding::warning(WarningCode::InvalidSignatures, "invalid", problem);
-    Some(warning.advice("Check the clocks and logs of the nodes"))
+    let advice = "If that time is right, validating resolvers reject these answers. Check the clocks and logs of the \
+                  nodes";
+    Some(warning.advice(advice))
 }
 
 /// Returns a warning for each rollover that has waited a day for the new DS record. A scheduled rollover would

@@ -73,13 +73,14 @@ fn failed_site_warning(
 }
 
 fn unseen_site_warning(pool: &PoolId, region: &RegionId, switchover: &str) -> Finding {
-    let problem = format!(
-        "the active site {region} of pool {pool} has been silent since the nodes started. It may still serve \
-         clients behind a broken link, so its names stay"
+    let problem =
+        format!("the active site {region} of pool {pool} has been silent since the nodes started");
+    let advice = format!(
+        "It may still serve clients behind a broken link, so its names stay. If {region} has really failed"
     );
     Finding::warning(WarningCode::RegionLeft, "unseen_site", problem)
         .critical_if(true)
-        .change(format!("If {region} has really failed"), format!("gslbctl {switchover}"))
+        .change(advice, format!("gslbctl {switchover}"))
 }
 
 /// Explains why a pool has not left its failed site. Returns `None` if all sites of an ordinary pool have failed.

@@ -1,6 +1,6 @@
 //! Warnings about the pools in which the mass-failure brake keeps failed endpoints.
 
-use crate::context::finding::Finding;
+use crate::context::finding::{Advice, Finding};
 use gslb_api::WarningCode;
 use gslb_data_path::compile::names_by_group;
 use gslb_model::PoolId;
@@ -28,10 +28,29 @@ pub(crate) fn findings(
 }
 
 fn frozen_warning(state: &State, pool: &PoolId, suspect: Option<Finding>) -> Finding {
+    let problem = format!(
+        "mass-failure brake: the health of pool {pool} is frozen after failures in every region"
+    );
+    let warning = Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem).pool(pool);
+    let held = describe_held(state, pool);
+
+    if let Some(Finding { problem: change, advice: Some(way_back), .. }) = suspect {
+        let cause = format!("{held}. The failures began after {change}");
+        let words = way_back.words.as_ref().map(|words| format!("{cause}. {words}"));
+        return Finding { advice: Some(Advice { words, ..way_back }), ..warning };
+    }
+    let advice = format!(
+        "{held}. If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by itself. If they \
+         are really down"
+    );
+    warning.change(advice, unfreeze_command(pool))
+}
+
+/// Describes the failed endpoints that the brake keeps in the answers of a pool.
+fn describe_held(state: &State, pool: &PoolId) -> String {
     let held = state.held_by_brake(pool);
-    let mut problem = format!(
-        "mass-failure brake: the health of pool {pool} is frozen after failures in every region. {} failed endpoints \
-         stay in the answers ({}), unless a name has another region that passes the same check",
+    let mut text = format!(
+        "{} failed endpoints stay in the answers ({}), unless a name has another region that passes the same check",
         held.len(),
         abbreviated_list(&held, NAMED_ENDPOINTS_MAX)
     );
@@ -39,22 +58,12 @@ fn frozen_warning(state: &State, pool: &PoolId, suspect: Option<Finding>) -> Fin
     let failures = held.iter().filter_map(|id| state.held.get(id.as_str()));
     let confirmed = failures.filter(|failure| failure.is_confirmed).count();
     if confirmed > 0 {
-        problem += &format!(
+        text += &format!(
             ". {confirmed} of these failures are confirmed, and have left the names with a working endpoint or a \
              fallback"
         );
     }
-
-    if let Some(change) = suspect {
-        problem += &format!(". The failures began after {}", change.problem);
-        let warning = Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem).pool(pool);
-        return Finding { advice: change.advice, ..warning };
-    }
-    let advice = "If `health` shows that a monitor is wrong, correct and apply it; this then ends by itself. If they \
-                  are really down";
-    Finding::warning(WarningCode::VerdictsFrozen, "frozen", problem)
-        .pool(pool)
-        .change(advice, unfreeze_command(pool))
+    text
 }
 
 /// Returns the pools that are down, but that a name keeps because its check fails everywhere.

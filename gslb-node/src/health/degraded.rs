@@ -151,12 +151,11 @@ fn shedding_warnings(state: &State) -> Vec<Finding> {
         let kept = format_per_mille(share.kept);
         let kept = if is_uniform { kept } else { format!("as little as {kept}") };
 
-        let problem = format!(
-            "{region} keeps {kept} of its traffic in pool {pools}, because {share}. The rest returns in steps once \
-             the errors stop"
-        );
+        let problem =
+            format!("{region} keeps {kept} of its traffic in pool {pools}, because {share}");
         let warning = Finding::warning(WarningCode::Degraded, "shedding", problem);
-        warnings.push(warning.pool(&pool.id).region(region));
+        let advice = "The rest returns in steps once the errors stop";
+        warnings.push(warning.pool(&pool.id).region(region).advice(advice));
     }
     warnings
 }

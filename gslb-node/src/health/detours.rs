@@ -27,6 +27,8 @@ fn finding(state: &State, detour: &Detour<'_>) -> Finding {
         DetourEffect::MovedWithinRegion => Finding::note(code, "moved_within_region", problem),
         DetourEffect::Unused => Finding::note(code, "unused", problem),
     };
+    let finding = with_obstacle(finding, state, detour);
+
     finding.object(format!("{}/{}", cause.endpoint, detour.continent.name()))
 }
 
@@ -35,8 +37,22 @@ pub(crate) fn preview_notes(before: &ServedState, after: &ServedState) -> Vec<Fi
     let all = detours(after, changed_pools(before, after).as_ref());
     all.iter()
         .filter(|detour| detour.effect <= DetourEffect::Moved)
-        .map(|detour| Finding::reply(format!("after this change, {}", describe(after, detour))))
+        .map(|detour| {
+            let problem = format!("after this change, {}", describe(after, detour));
+            with_obstacle(Finding::reply(problem), after, detour)
+        })
         .collect()
+}
+
+/// Adds the reason why stuck clients cannot move.
+fn with_obstacle(finding: Finding, state: &State, detour: &Detour<'_>) -> Finding {
+    if detour.effect != DetourEffect::Stuck {
+        finding
+    } else if state.has_manual_failback(detour.cause.pool) {
+        finding.advice("Names with manual failback do not switch")
+    } else {
+        finding.advice("Their other endpoints are missing, unreachable, full or not permitted")
+    }
 }
 
 /// Returns the error of a node that cannot reach an endpoint. An observer has none.
@@ -54,14 +70,7 @@ fn describe(state: &State, detour: &Detour<'_>) -> String {
         format!("{}, which {} ({}{error})", cause.region, cause.reason, first_and_more(endpoints));
 
     match effect {
-        DetourEffect::Stuck => {
-            let obstacle = if state.has_manual_failback(cause.pool) {
-                "Names with manual failback do not switch"
-            } else {
-                "Their other endpoints are missing, unreachable, full or not permitted"
-            };
-            format!("{clients} still get {region}. {obstacle}")
-        }
+        DetourEffect::Stuck => format!("{clients} still get {region}"),
         DetourEffect::Moved => {
             let instead = format_list(&Vec::from_iter(instead), "or", "regions");
             format!("{clients} get {instead} instead of {region}. Other clients stay")

@@ -23,8 +23,11 @@ pub(crate) fn warnings<'e>(
         let Some(&first) = pools.first() else { continue };
         let listed = first_and_more(&pools);
         let problem = format!(
-            "{region} fails this node's probes in pool {listed}, but a majority of the nodes probably still serves it, \
-             so names with manual failback or a declared all_down stay there"
+            "{region} fails this node's probes in pool {listed}, but names with manual failback or a declared all_down \
+             stay there"
+        );
+        let advice = format!(
+            "A majority of the nodes probably still serves it. If {region} has really failed"
         );
 
         let scope = if pools.len() == 1 { format!(" --pool {first}") } else { String::new() };
@@ -34,7 +37,7 @@ pub(crate) fn warnings<'e>(
             .critical_if(true)
             .pool(first)
             .region(region)
-            .command(format!("If {region} has really failed"), command);
+            .command(advice, command);
         warnings.push(warning);
     }
     warnings

@@ -142,11 +142,10 @@ fn prober_note(state: &State, monitor: &Monitor, sites: &BTreeSet<&String>) -> O
         .iter()
         .find(|site| !sites.iter().any(|known| known.eq_ignore_ascii_case(site)))?;
     let problem = format!(
-        "monitor {id}: no probing node has site = {unknown:?}, and endpoints without a prober lose their clients. \
-         Known sites: {:?}",
-        Vec::from_iter(sites)
+        "monitor {id}: no probing node has site = {unknown:?}, and endpoints without a prober lose their clients"
     );
-    Some(Finding::note(WarningCode::SiteLoss, "unknown_site", problem).object(id))
+    let advice = format!("Known sites: {:?}", Vec::from_iter(sites));
+    Some(Finding::note(WarningCode::SiteLoss, "unknown_site", problem).object(id).advice(advice))
 }
 
 fn obstacle_note(obstacle: SiteLossObstacle) -> Finding {

@@ -15,12 +15,10 @@ pub(crate) fn time_note(cluster_ms: u64, voters_ms: u64) -> Option<Finding> {
         return None;
     }
 
-    let problem = format!(
-        "the clocks are {} behind cluster time, which never goes back. Until they meet, end \
-         times are ahead by that much, and durations such as --for last 5 % longer",
-        format_span(ahead_s)
-    );
-    Some(Finding::note(WarningCode::ClusterTime, "ahead", problem))
+    let behind = format_span(ahead_s);
+    let problem = format!("the clocks are {behind} behind cluster time, which never goes back");
+    let advice = "Until they meet, end times are ahead by that much, and durations such as --for last 5 % longer";
+    Some(Finding::note(WarningCode::ClusterTime, "ahead", problem).advice(advice))
 }
 
 /// Returns a warning about one member.
@@ -49,13 +47,11 @@ impl Members<'_> {
         let mut alarms = Vec::new();
         for id in lost {
             let node = self.name(id);
-            let problem = format!(
-                "node {node} lost changes that it had already confirmed. The leader has sent them again, \
-                 but the next loss could undo a change for the whole cluster"
-            );
-            let advice = "Either its disk loses writes when the power fails: turn off the write cache (hdparm -W 0) \
-                          or use a disk with power-loss protection. Or an old copy of its data directory was \
-                          restored: never do that";
+            let problem = format!("node {node} lost changes that it had already confirmed");
+            let advice = "The leader has sent them again, but the next loss could undo a change for the whole \
+                          cluster. Either its disk loses writes when the power fails: turn off the write cache \
+                          (hdparm -W 0) or use a disk with power-loss protection. Or an old copy of its data \
+                          directory was restored: never do that";
             alarms.push(node_alarm(&node, "lost_entries", problem).advice(advice));
         }
         alarms

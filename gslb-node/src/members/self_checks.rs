@@ -35,12 +35,14 @@ impl Members<'_> {
                 None => format!("the node with ID {id}"),
             };
             let problem = format!(
-                "{node} still runs although it was removed, or dates from before the cluster was restored. It \
-                 contacts {} and may give outdated answers",
+                "{node} still runs although it was removed, or dates from before the cluster was restored"
+            );
+            let advice = format!(
+                "It contacts {} and may give outdated answers. Stop it and empty its directories",
                 members.join(", ")
             );
             let alarm = Finding::warning(WarningCode::Node, "stray", problem).object(id);
-            alarm.advice("Stop it and empty its directories")
+            alarm.advice(advice)
         };
         contacted.into_iter().map(alarm).collect()
     }
@@ -131,9 +133,10 @@ fn slow_disk(name: &str, disk: &DiskPace) -> Option<Finding> {
 
     let problem = format!(
         "node {name}: its disk is slow: in the last minute {slow} of {last_minute} log writes took more than \
-         {limit_ms} ms, the slowest {slowest_ms} ms. This delays changes and can cost a leader its role"
+         {limit_ms} ms, the slowest {slowest_ms} ms"
     );
-    let advice = "Put `data` on a faster disk, or check what else uses this one";
+    let advice = "This delays changes and can cost a leader its role. Put `data` on a faster disk, or check what else \
+                  uses this one";
     Some(node_alarm(name, "disk_slow", problem).command(advice, "iostat -x 1"))
 }
 
@@ -148,10 +151,10 @@ fn subtracted(NodeReport { name, subtracted, feed, .. }: &NodeReport) -> Option<
     };
     let problem = format!(
         "node {name} removed {} from its answers without a quorum, because {source} fail (when_stale in \
-         node.toml). They remain a last resort",
+         node.toml)",
         subtracted.join(", ")
     );
-    let advice = "This ends once the nodes agree on it again";
+    let advice = "They remain a last resort. This ends once the nodes agree on it again";
     Some(node_alarm(name, "subtracted", problem).advice(advice))
 }
 
@@ -175,13 +178,11 @@ fn failed_backup(NodeReport { name, backup_failed, .. }: &NodeReport) -> Option<
 
 fn sealed(NodeReport { name, sealed, .. }: &NodeReport) -> Option<Finding> {
     let reason = sealed.as_ref()?;
-    let problem = format!(
-        "node {name} cannot decrypt the cluster's keys: {reason}. No node can join through it, and signed zones may \
-         get SERVFAIL from it, at the latest after a restart"
-    );
-    let advice = "Copy cluster.key to its identity directory (mode 0600): from a healthy node or, after `cluster \
-                  rotate-key`, from the cluster directory. If the keys were lost in a restore, run `dnssec disable \
-                  --force` for each signed zone, and replace the issuer";
+    let problem = format!("node {name} cannot decrypt the cluster's keys: {reason}");
+    let advice = "No node can join through it, and signed zones may get SERVFAIL from it, at the latest after a \
+                  restart. Copy cluster.key to its identity directory (mode 0600): from a healthy node or, after \
+                  `cluster rotate-key`, from the cluster directory. If the keys were lost in a restore, run `dnssec \
+                  disable --force` for each signed zone, and replace the issuer";
     Some(node_alarm(name, "sealed", problem).change(advice, "gslbctl cluster issuer"))
 }
 

@@ -25,12 +25,12 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<F
     };
     let behind: Vec<String> = members().filter_map(blocking_reason).collect();
     if newest > current && !behind.is_empty() {
-        let problem = format!(
-            "the upgrade is not finished: {}. Until all nodes run the new version, its new features \
-             are refused, and you can still go back to the old version",
-            behind.join(", ")
-        );
-        return vec![Finding::warning(WarningCode::Node, "upgrade_blocked", problem)];
+        let problem = format!("the upgrade is not finished: {}", behind.join(", "));
+        let advice = "Until all nodes run the new version, its new features are refused, and you can still go back to \
+                      the old version";
+        return vec![
+            Finding::warning(WarningCode::Node, "upgrade_blocked", problem).advice(advice),
+        ];
     }
     let too_old = nodes.iter().filter(|status| reads(status).is_some_and(|reads| reads < current));
     let mut alarms = Vec::new();

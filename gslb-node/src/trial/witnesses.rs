@@ -28,12 +28,14 @@ pub(crate) fn memory_notes(state: &State, config: &Config) -> Vec<Finding> {
             let name = &node.name;
             let problem = format!(
                 "witness {name} may run out of memory: it needs about {} MiB to store the cluster's state, and its \
-                 budget is {} MiB. While it is down, the loss of a site can cost the quorum",
+                 budget is {} MiB",
                 needed.div_ceil(1 << 20),
                 allowed >> 20
             );
             let note = Finding::note(WarningCode::WitnessMemory, "too_small", problem);
-            notes.push(note.node(name).advice("Give it more memory"));
+            let advice =
+                "While it is down, the loss of a site can cost the quorum. Give it more memory";
+            notes.push(note.node(name).advice(advice));
         }
     }
     notes
