@@ -54,11 +54,15 @@ impl State {
         sizes.values().all(|size| size.unsigned_abs() * 2 < voters.len())
     }
 
-    /// Returns whether all nodes at a region's site are silent or lost. That site is the region's `uplink`, or else the
-    /// site with the region's name.
-    pub(crate) fn has_lost_site_of(&self, region: &RegionId) -> bool {
+    /// Returns the name of a region's site, which is the region's `uplink`, or else the region's own name.
+    pub fn site_of_region<'s>(&'s self, region: &'s RegionId) -> &'s str {
         let uplink = self.config.regions.get(region).and_then(|region| region.uplink.as_deref());
-        let site = uplink.unwrap_or(region.as_str());
+        uplink.unwrap_or(region.as_str())
+    }
+
+    /// Returns whether all nodes at a region's site are silent or lost.
+    pub(crate) fn has_lost_site_of(&self, region: &RegionId) -> bool {
+        let site = self.site_of_region(region);
         let here = self.sites.iter().filter(|(id, name)| *name == site && !self.is_witness(**id));
         let is_gone = |id| {
             self.is_silent(id) || self.is_lost(id) || self.lone_voter.is_some_and(|own| own != id)

@@ -54,12 +54,10 @@ impl<'a> Causes<'a> {
     }
 }
 
-/// Returns whether the cause of an incident is a region at a site of nodes. The site of a region is its `uplink`, or
-/// else the site with the region's name.
+/// Returns whether the cause of an incident is a region at a site of nodes.
 fn is_at(state: &State, incident: &Incident, site: &str) -> bool {
     let Cause::Site(id) = &incident.cause else { return false };
-    let uplink = state.config.regions.get(id).and_then(|region| region.uplink.as_deref());
-    uplink.unwrap_or(id.as_str()) == site
+    state.site_of_region(id) == site
 }
 
 #[cfg(test)]
