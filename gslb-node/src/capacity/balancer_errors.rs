@@ -71,7 +71,7 @@ fn region_warning(
         Finding::warning(WarningCode::BalancerErrors, "errors", problem)
             .pool(&pool.id)
             .region(endpoint.physical_region())
-            .object(region)
+            .group(region)
     };
 
     if reported.contains(&(pool.id.clone(), region.clone())) {

@@ -30,6 +30,9 @@ pub(crate) struct Subject {
     pub(crate) region: Option<RegionId>,
     /// Any other object, such as a zone, an endpoint or a webhook.
     pub(crate) object: Option<String>,
+    /// What the members of a group have in common. It replaces the other parts in the ID, because those describe one
+    /// member, which can leave the group.
+    pub(crate) group: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -104,6 +107,12 @@ impl Finding {
         self
     }
 
+    /// Sets the key that identifies a finding about several endpoints or pools.
+    pub(crate) fn group(mut self, key: impl Display) -> Self {
+        self.subject.group = Some(key.to_string());
+        self
+    }
+
     /// Sets advice that has no command.
     pub(crate) fn advice(mut self, words: impl Display) -> Self {
         self.advice =
@@ -174,6 +183,10 @@ impl Finding {
 impl Subject {
     /// Returns the last part of a finding's ID.
     fn path(&self) -> String {
+        if let Some(group) = &self.group {
+            return format!("/group={group}");
+        }
+
         let nodes = (!self.nodes.is_empty()).then(|| self.nodes.join(","));
         let parts = [
             ("node", nodes),
@@ -235,6 +248,17 @@ mod tests {
     fn command_without_words_follows_the_problem() {
         let note = Finding::reply("the drain remains").bare_command("gslbctl clear fra");
         assert_eq!(note.text(), "the drain remains: gslbctl clear fra");
+    }
+
+    #[test]
+    fn id_of_a_group_does_not_follow_its_first_member() {
+        let render = |pool: &str| {
+            let finding = Finding::warning(WarningCode::Degraded, "shedding", "requests fail");
+            finding.pool(&pool.parse().unwrap()).group("fra").render(Quorum::Present)
+        };
+        assert_eq!(render("api").id, "degraded/shedding/group=fra");
+        assert_eq!(render("api").id, render("web").id);
+        assert_ne!(render("api").pool, render("web").pool);
     }
 
     #[test]

@@ -155,7 +155,7 @@ fn shedding_warnings(state: &State) -> Vec<Finding> {
             format!("{region} keeps {kept} of its traffic in pool {pools}, because {share}");
         let warning = Finding::warning(WarningCode::Degraded, "shedding", problem);
         let advice = "The rest returns in steps once the errors stop";
-        warnings.push(warning.pool(&pool.id).region(region).advice(advice));
+        warnings.push(warning.pool(&pool.id).region(region).group(region).advice(advice));
     }
     warnings
 }
@@ -453,7 +453,10 @@ impl GroupKey<'_> {
             // The endpoints fail requests and keep their clients.
             _ => Finding::warning(WarningCode::DegradedServed, topic, problem),
         };
-        let finding = finding.pool(&pool.id).region(endpoint.physical_region()).object(first);
+        let finding = finding
+            .pool(&pool.id)
+            .region(endpoint.physical_region())
+            .group(format!("{region},{cause:?}"));
         if effect != Effect::ManualFailback {
             return Some(finding);
         }

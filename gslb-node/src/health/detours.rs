@@ -29,7 +29,7 @@ fn finding(state: &State, detour: &Detour<'_>) -> Finding {
     };
     let finding = with_obstacle(finding, state, detour);
 
-    finding.object(format!("{}/{}", cause.endpoint, detour.continent.name()))
+    finding.group(format!("{},{:?}", cause.region, cause.reason))
 }
 
 /// Returns the notes on the broken paths that affect the names of a change.

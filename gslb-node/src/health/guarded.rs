@@ -37,6 +37,7 @@ pub(crate) fn warnings<'e>(
             .critical_if(true)
             .pool(first)
             .region(region)
+            .group(region)
             .command(advice, command);
         warnings.push(warning);
     }

@@ -124,12 +124,12 @@ impl<'p> Remarks<'p> {
         for ((warning, has_tls), ids) in groups {
             let Some(first) = ids.first() else { continue };
             let problem = format!("endpoint {}: {warning}", first_and_more(&ids));
-            let finding = if has_tls {
-                Finding::warning(WarningCode::Probe, "tls", problem)
+            findings.push(if has_tls {
+                // The warning counts the days until the expiry, so it changes more often than the group does.
+                Finding::warning(WarningCode::Probe, "tls", problem).object(first)
             } else {
-                Finding::note(WarningCode::Probe, "remark", problem)
-            };
-            findings.push(finding.object(first));
+                Finding::note(WarningCode::Probe, "remark", problem).group(warning)
+            });
         }
         findings
     }
@@ -153,10 +153,9 @@ impl<'p> Remarks<'p> {
 
         let mut notes = Vec::new();
         for (reason, subjects) in by_reason {
-            let Some(first) = subjects.first() else { continue };
             let listed = abbreviated_list(&subjects, NAMED_ENDPOINTS_MAX);
             let problem = format!("endpoint {listed}: in service without a verdict: {reason}");
-            notes.push(Finding::note(WarningCode::Probe, "no_verdict", problem).object(first));
+            notes.push(Finding::note(WarningCode::Probe, "no_verdict", problem).group(reason));
         }
         notes
     }

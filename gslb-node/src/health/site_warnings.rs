@@ -237,7 +237,8 @@ impl Split<'_> {
             Finding::warning(WarningCode::FailoverSplit, "overruled", problem)
                 .advice("Check the standby for writes")
         };
-        Some(warning.node(node).object(format!("{}/{region}", first.id)))
+        let key = format!("{node},{region},{}-{}", self.since_ms, self.until_ms);
+        Some(warning.node(node).group(key))
     }
 
     fn period(&self) -> String {

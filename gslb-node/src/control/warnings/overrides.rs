@@ -143,8 +143,10 @@ fn forced_warning(
         "{count} {noun} of region {region} {are} forced up despite failing health checks: clients of pool {listed} \
          {verb} sent there{by}"
     );
-    let warning =
-        Finding::warning(WarningCode::ForcedUp, "failing", problem).pool(first.pool).region(region);
+    let warning = Finding::warning(WarningCode::ForcedUp, "failing", problem)
+        .pool(first.pool)
+        .region(region)
+        .group(region);
 
     // Advise `clear` only if one override is the cause, and its end moves the clients of no other pool.
     let is_only_override = endpoints.iter().all(|forced| forced.target == first.target);

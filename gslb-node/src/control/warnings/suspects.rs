@@ -75,7 +75,7 @@ impl Suspects {
             }
         };
         Finding::warning(WarningCode::SuspectChange, "answers_worse", problem)
-            .object(suspect.revision)
+            .group(suspect.revision)
             .change(advice, self.command(suspect))
     }
 
