@@ -60,6 +60,20 @@ pub(crate) enum Subject {
     Catalog(DnsName),
 }
 
+impl Subject {
+    /// Returns the part of a finding's ID that names the change.
+    fn id(&self) -> String {
+        match self {
+            Self::Configuration => "configuration".to_owned(),
+            Self::GeoIp(_) => "geoip".to_owned(),
+            Self::Latency => "latency".to_owned(),
+            Self::Keys(zone) => format!("keys:{zone}"),
+            Self::Transfer(zone) => format!("transfer:{zone}"),
+            Self::Catalog(zone) => format!("catalog:{zone}"),
+        }
+    }
+}
+
 impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -159,13 +173,15 @@ impl Refusals {
         };
     }
 
-    /// Returns the refusal reasons that `status` shows. Refused zone transfers are left out, because they are reported
-    /// with their zones.
-    fn reported(&self) -> Vec<String> {
+    /// Returns the ID of the subject and the reason for each refusal that `status` shows. Refused zone transfers are
+    /// left out, because they are reported with their zones.
+    fn reported(&self) -> Vec<(String, String)> {
         let mut all = self.lock();
         all.retain(|_, (_, at)| at.elapsed() < REPORTED_FOR);
         let own = all.iter().filter(|(subject, _)| !matches!(subject, Subject::Transfer(_)));
-        own.take(REPORTED_MAX).map(|(_, (reason, _))| reason.clone()).collect()
+        own.take(REPORTED_MAX)
+            .map(|(subject, (reason, _))| (subject.id(), reason.clone()))
+            .collect()
     }
 
     /// Records the result of a trial, and returns whether the change passed.
@@ -200,10 +216,12 @@ impl LatencyOverride {
 pub(super) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for report in reachable_reports(nodes) {
-        // A report has only the text of each refusal, so its position identifies it.
         for (position, reason) in report.refused_changes.iter().enumerate() {
+            // A node of version 0.8 sends no subjects, so only the position identifies its refusals.
+            let subject = report.refused_subjects.get(position).cloned();
+            let subject = subject.unwrap_or_else(|| position.to_string());
             let warning = Finding::warning(WarningCode::OverBudget, "refused", reason);
-            warnings.push(warning.object(format!("{}:{position}", report.name)));
+            warnings.push(warning.object(format!("{}:{subject}", report.name)));
         }
     }
     warnings
@@ -236,7 +254,8 @@ impl TrialRunner {
         Self { context, geoip, trials, refusals: Refusals::default() }
     }
 
-    pub(crate) fn refused_changes(&self) -> Vec<String> {
+    /// Returns the ID of the subject and the reason for each of the leader's own changes that was refused.
+    pub(crate) fn refused_changes(&self) -> Vec<(String, String)> {
         if self.context.cluster.status().role != Role::Leader {
             return Vec::new();
         }
@@ -317,5 +336,32 @@ impl TrialRunner {
             trials.check(&change)
         };
         run_low_priority(FAILED, check).await?.map_err(ApiError::from)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_api::{NodeLine, NodeReport};
+
+    #[test]
+    fn refusal_keeps_its_id_when_an_earlier_one_ends() {
+        let refusals = Refusals::default();
+        let last_object = || {
+            let (refused_subjects, refused_changes) = refusals.reported().into_iter().unzip();
+            let name = "n1".to_owned();
+            let report =
+                NodeReport { name, refused_changes, refused_subjects, ..NodeReport::default() };
+            let node = NodeLine::default();
+            let status = NodeStatus { node, heard: true, heard_ms_ago: None, report: Some(report) };
+            refusal_warnings(&[status]).pop().unwrap().subject.object.unwrap()
+        };
+        for subject in [Subject::Latency, Subject::Keys("a.example.".parse().unwrap())] {
+            refusals.record(subject, Err(ApiError::conflict("too large")));
+        }
+        assert_eq!(last_object(), "n1:keys:a.example.");
+
+        refusals.record(Subject::Latency, Ok(()));
+        assert_eq!(last_object(), "n1:keys:a.example.");
     }
 }

@@ -18,6 +18,8 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
     let raft = context.cluster.status();
     let state = context.cluster.state();
     let [subtracted, rescued] = removed_and_returned(&context.cluster.emergency_view());
+    let (refused_subjects, refused_changes) =
+        features.trial_runner.refused_changes().into_iter().unzip();
     NodeReport {
         id: context.node_id(),
         name: context.identity.name.clone(),
@@ -77,7 +79,8 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         signing: features.dnssec.keys.report(),
         zones_without_key: features.dnssec.zones_without_key(&state),
         budget: own_budget(&context.budget),
-        refused_changes: features.trial_runner.refused_changes(),
+        refused_changes,
+        refused_subjects,
         settings: context.settings.clone(),
     }
 }
