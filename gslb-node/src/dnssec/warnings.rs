@@ -68,7 +68,8 @@ pub(super) fn stalled_rollover_warnings(state: &State, now_ms: u64) -> Vec<Findi
         let is_served = state.config.zones.contains_key(zone);
         (rollover.stage == Stage::Previous && is_late && is_served).then(|| {
             let problem = format!(
-                "the key of {zone} is being replaced: its parent should have the DS record of key {key} and no other"
+                "the key of {zone} is being replaced: \
+                 its parent should have the DS record of key {key} and no other"
             );
             let advice = "Give the parent the output of `dnssec ds` for this zone. Then continue";
             Finding::warning(WarningCode::ZoneKeys, "rollover-stalled", problem)

@@ -86,8 +86,8 @@ impl HiddenReport {
             let noun = if steered.len() == 1 { "name" } else { "names" };
             let names = list(steered);
             let problem = format!(
-                "{by} in secondary zone {apex} hides the steered {noun} {names}, so drains and failover have no \
-                 effect there"
+                "{by} in secondary zone {apex} hides the steered {noun} {names}, \
+                 so drains and failover have no effect there"
             );
             Finding::warning(WarningCode::SteeredHidden, "hidden", problem)
                 .object(format!("{by} in {apex}"))

@@ -114,7 +114,7 @@ fn drop_in_grants_the_privileges_for_xdp(machine: &Machine) {
     let settings = format!("\nxdp = ['wire0']\nlisten = ['{server}', ");
     std::fs::write(&path, original.replacen("\nlisten = [", &settings, 1)).unwrap();
     let answers_with_status = |text: &str| {
-        let status = || machine.attempt(&format!("gslbctl --context {CONTEXT} status")).out;
+        let status = || machine.attempt(&format!("gslbctl --context {CONTEXT} status --wide")).out;
         wait::until_matches(text, status, |status| status.contains(text));
         wire.as_client(|| wait_for_answer(server));
     };

@@ -45,7 +45,7 @@ Examples:
   gslbctl status
   gslbctl status --watch                     # refresh every 2 s
   gslbctl status --app shop --check          # judge only one app
-  gslbctl status --wide                      # show every finding, endpoint and node
+  gslbctl status --wide                      # show every fact
   gslbctl status --json | jq '.warnings'
   gslbctl status --consistency linearizable  # fails without a quorum
   gslbctl status --check                     # as a Nagios or Icinga plugin")]
