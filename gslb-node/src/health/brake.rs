@@ -40,8 +40,7 @@ fn frozen_warning(state: &State, pool: &PoolId, suspect: Option<Finding>) -> Fin
         return Finding { advice: Some(Advice { words, ..way_back }), ..warning };
     }
     let advice = format!(
-        "{held}. If a monitor is wrong (see gslbctl health), correct and apply it; this then ends by itself. If they \
-         are really down"
+        "{held}. If a monitor is wrong, correct and apply it; this then ends by itself. If they are really down"
     );
     warning.change(advice, unfreeze_command(pool))
 }

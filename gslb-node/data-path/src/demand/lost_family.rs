@@ -130,8 +130,7 @@ pools = [{ pool = "blue", weight = 1 }, { pool = "green", weight = 1 }]
             (&[][..], ""),
             (&["blue-6"][..], "flat ipv6, one ipv6, outer ipv6"),
             (&["blue-6", "green-6"][..], "flat ipv6, one ipv6, outer ipv6, two ipv6"),
-            // Without IPv4, the alias of `flat` is down as a whole.
-            (&["blue-4"][..], "one ipv4, outer ipv4"),
+            (&["blue-4"][..], "flat ipv4, one ipv4, outer ipv4"),
             (&["blue-4", "blue-6"][..], ""),
         ] {
             let mut state = dual_stack();

@@ -466,7 +466,7 @@ async fn v1_replies_keep_their_fields() {
     assert_eq!(keys(&report), expected);
     assert_eq!(keys(&status["nodes"][0]["report"]), expected);
     let expected = "answers_last_minute answers_per_second capacity declared id kept_per_mille \
-                    overridden pools runtime share_percent state used_percent weight";
+                    level overridden pools runtime share_percent state used_percent weight";
     assert_eq!(keys(&status["regions"][0]), expected);
     let (_, nodes) = node.request("GET", "/v1/nodes", "").await;
     assert_eq!(keys(&nodes["nodes"][0]), "api id leads member name raft seat version");

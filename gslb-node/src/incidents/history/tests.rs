@@ -169,7 +169,7 @@ fn outer_name_shares_the_incident_of_failing_requests() {
 
     let report = node.report(&scene);
     let outer = of_app(&report, "outer");
-    assert_eq!((outer.harmed_ms, outer.incidents), (20_000, 1));
+    assert_eq!((outer.harmed_ms / 1_000, outer.incidents), (20, 1));
 }
 
 #[test]

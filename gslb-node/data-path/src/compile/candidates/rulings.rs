@@ -111,6 +111,9 @@ fn service(candidate: &Candidate<'_>) -> Service {
         Service::Failing
     } else if candidate.is_fallback() {
         Service::Fallback
+    } else if facts.is_nested && facts.failed_ms.is_some() {
+        // The alias itself can be up, because the other address family works.
+        Service::Failing
     } else if facts.path >= Some(PathState::JustBroken) {
         Service::Unreachable { is_confirmed: facts.path == Some(PathState::Broken) }
     } else if candidate.severity().is_some() {
