@@ -32,4 +32,14 @@ pub struct ReadLabel {
     /// The maximum staleness of the response, in ms. The response includes every change that is older than this. The
     /// value is null if the node has not reached a quorum since it started.
     pub age_ms: Option<u64>,
+    /// The age of measurements such as query rates and node reports, in ms. Only a large cluster reuses them, and the
+    /// field is absent below 1 s.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub measured_ms_ago: Option<u64>,
+}
+
+impl ReadLabel {
+    pub fn new(consistency: Consistency, age_ms: Option<u64>) -> Self {
+        Self { consistency, age_ms, measured_ms_ago: None }
+    }
 }

@@ -70,6 +70,9 @@ pub(crate) fn print_staleness(o: Output, revision: Revision, read: &ReadLabel) {
         }
         Consistency::Local | Consistency::Linearizable => {}
     }
+    if let Some(age) = read.measured_ms_ago {
+        o.paragraph(Tone::Faint, &format!("rates and node reports are {} old", span(age)));
+    }
 }
 
 fn label(revision: Revision, read: &ReadLabel) -> String {
@@ -96,7 +99,7 @@ mod tests {
     fn only_stale_results_get_a_warning() {
         let printed = |consistency, age_ms| {
             let (o, page) = Output::on_page(None);
-            print_staleness(o, Revision::default(), &ReadLabel { consistency, age_ms });
+            print_staleness(o, Revision::default(), &ReadLabel::new(consistency, age_ms));
             page.take()
         };
         assert_eq!(printed(Consistency::Local, Some(STALE_AFTER_MS)), "");
@@ -108,7 +111,7 @@ mod tests {
     #[test]
     fn label_shows_revision_consistency_and_age() {
         let line = |consistency, age_ms| {
-            label("1.42".parse().unwrap(), &ReadLabel { consistency, age_ms })
+            label("1.42".parse().unwrap(), &ReadLabel::new(consistency, age_ms))
         };
         let linearizable = line(Consistency::Linearizable, Some(3));
         assert!(linearizable.starts_with("revision 1.42, linearizable"), "{linearizable}");

@@ -26,13 +26,13 @@ impl Context {
                 // Read the age before the state. An update between the two reads then makes the state newer than the
                 // reported age, never older.
                 let age_ms = cluster.status().quorum_age_ms;
-                Ok((cluster.state(), ReadLabel { consistency, age_ms }))
+                Ok((cluster.state(), ReadLabel::new(consistency, age_ms)))
             }
             Consistency::Linearizable => {
                 let start = Instant::now();
                 let state = cluster.linearizable().await.map_err(leader_unreachable)?;
                 let age_ms = u64::try_from(start.elapsed().as_millis()).ok();
-                Ok((state, ReadLabel { consistency, age_ms }))
+                Ok((state, ReadLabel::new(consistency, age_ms)))
             }
         }
     }

@@ -32,15 +32,44 @@ type PollResult = Result<(String, String), String>;
 /// The age up to which a polled status may be rendered.
 const POLLED_AGE_MAX: Duration = Duration::from_millis(250);
 
-/// The status of the last poll. The page update that the poll triggers reuses it, which halves the load on the node.
+/// The age up to which the other pages of a session use a poll. It is below the interval, so that one page polls each time.
+const SHARED_AGE_MAX: Duration = Duration::from_millis(900);
+
 #[derive(Default)]
-pub(super) struct PolledStatus(Mutex<Option<(Instant, StatusReply)>>);
+pub(super) struct PolledStatus {
+    /// The status of the last poll. The page update that the poll triggers reuses it, which halves the load on the node.
+    status: Mutex<Option<(Instant, StatusReply)>>,
+    /// Locked during a poll.
+    last_poll: tokio::sync::Mutex<Option<Poll>>,
+}
+
+struct Poll {
+    started: Instant,
+    ended: Instant,
+    result: PollResult,
+}
 
 impl PolledStatus {
     pub(super) fn take(&self) -> Option<StatusReply> {
-        let (at, status) = self.0.lock().take()?;
+        let (at, status) = self.status.lock().take()?;
         (at.elapsed() < POLLED_AGE_MAX).then_some(status)
     }
+}
+
+/// Returns the result of a recent or running poll, or else polls. All open pages of a session thereby cost one request.
+async fn shared_poll(console: &Console) -> Result<PollResult> {
+    let arrived = Instant::now();
+    let mut last_poll = console.polled.last_poll.lock().await;
+    if let Some(last) = &*last_poll
+        && (last.ended > arrived || last.started.elapsed() < SHARED_AGE_MAX)
+    {
+        return Ok(last.result.clone());
+    }
+
+    let started = Instant::now();
+    let result = poll(console).await?;
+    *last_poll = Some(Poll { started, ended: Instant::now(), result: result.clone() });
+    Ok(result)
 }
 
 /// Polls the cluster status once.
@@ -62,7 +91,7 @@ async fn poll(console: &Console) -> Result<PollResult> {
     let summary =
         format!("{revision} {summary} {warnings:?} {regions:?} {leader:?} {failed} {period}");
     let time = clock(status.now_ms);
-    *console.polled.0.lock() = Some((Instant::now(), status));
+    *console.polled.status.lock() = Some((Instant::now(), status));
     Ok(Ok((summary, time)))
 }
 
@@ -73,7 +102,7 @@ pub(super) async fn live(
     State(console): State<Arc<Console>>,
 ) -> Result<impl IntoResponse, Failure> {
     // The first poll is the baseline, which matches the page that was just rendered.
-    let first = poll(&console).await?;
+    let first = shared_poll(&console).await?;
     let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let initial = (Arc::downgrade(&console), ticks, first);
@@ -81,7 +110,7 @@ pub(super) async fn live(
         ticks.tick().await;
         let is_over = |console: &Console| console.until.is_some_and(|end| end <= Instant::now());
         let console = session.upgrade().filter(|console| !is_over(console))?;
-        let now = poll(&console).await.ok()?;
+        let now = shared_poll(&console).await.ok()?;
         let (name, data) = match (&now, &last) {
             (Ok((now, time)), Ok((last, _))) if now == last => ("alive", time),
             (Ok((_, time)), _) => ("changed", time),

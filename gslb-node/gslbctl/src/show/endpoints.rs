@@ -401,7 +401,7 @@ mod tests {
             "since_ms":1000,"expires_ms":121000,"changed":"1.41"}"#;
         HealthReply {
             revision: "1.42".parse().unwrap(),
-            read: ReadLabel { consistency: Consistency::Local, age_ms: Some(90) },
+            read: ReadLabel::new(Consistency::Local, Some(90)),
             time_ms: 61_000,
             now_ms: 61_000,
             vantages: (1..=3)

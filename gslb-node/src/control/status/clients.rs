@@ -11,6 +11,9 @@
 //! queries of the last minute, or else equal demand per country -------+
 //! ```
 
+use super::names::Listing;
+use super::overview::StatusKey;
+use super::shared::SharedViews;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::now_ms;
@@ -21,7 +24,7 @@ use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{Conditions, with_only};
 use crate::outcomes::names::{Outcomes, Shares, to_percent};
 use crate::outcomes::requests::Requests;
-use gslb_api::{ClientsNow, ClientsState};
+use gslb_api::{ClientsNow, ClientsState, StatusReply, TrafficReply};
 use gslb_data_path::demand::{
     AffectedNames, Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
 };
@@ -217,17 +220,27 @@ impl Inputs {
     }
 }
 
-/// Computes the answers that clients get now, and caches the last result.
+/// Computes the answers that clients get now, and keeps the last result and the views that follow from it.
 pub(crate) struct Clients {
     features: Arc<Features>,
     /// The last result, because console pages, terminals and Prometheus request it at the same time.
     last_answers: Mutex<Option<(Inputs, Arc<CurrentAnswers>)>>,
     pub(crate) recent_changes: Arc<Mutex<RecentChanges>>,
+    pub(super) statuses: SharedViews<StatusKey, StatusReply>,
+    pub(super) listings: SharedViews<(), Listing>,
+    pub(super) flows: SharedViews<(), TrafficReply>,
 }
 
 impl Clients {
     pub(crate) fn new(features: Arc<Features>) -> Self {
-        Self { features, last_answers: Mutex::default(), recent_changes: Arc::default() }
+        Self {
+            features,
+            last_answers: Mutex::default(),
+            recent_changes: Arc::default(),
+            statuses: SharedViews::default(),
+            listings: SharedViews::default(),
+            flows: SharedViews::default(),
+        }
     }
 
     /// Returns the result that was computed last, for a metrics scrape.

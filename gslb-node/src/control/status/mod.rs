@@ -6,6 +6,8 @@
 //!         |                              `-> wait
 //!         `-> clients, flows, names, explain, ready, metrics
 //! ```
+//!
+//! The readers of the overview, the names and the flows share each result through `shared`.
 
 pub(crate) mod affected_names;
 pub(crate) mod clients;
@@ -26,6 +28,7 @@ pub(crate) mod own_report;
 pub(crate) mod ready;
 pub(crate) mod regions;
 pub(crate) mod settings;
+mod shared;
 pub(crate) mod summary;
 mod summary_harm;
 mod summary_moves;

@@ -9,10 +9,10 @@ use crate::context::{Params, Result};
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use axum::Json;
-use gslb_api::{AnswerStatus, NamesParams, NamesReply, PoolsReply, ReadLabel};
+use gslb_api::{AnswerStatus, NameLine, NamesParams, NamesReply, PoolLine, PoolsReply, ReadLabel};
 use gslb_data_path::demand::{Cells, measured_name_shares};
 use gslb_model::PoolId;
-use gslb_state::Revision;
+use gslb_state::{Revision, ServedState};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,12 +24,12 @@ pub(crate) async fn names(
     clients: Arc<Clients>,
     Params(params): Params<NamesParams>,
 ) -> Result<Json<NamesReply>> {
-    let Listing { revision, read, complete, statuses, filter } =
-        Listing::new(features, &reports, &clients, &params).await?;
-    let mut names = statuses.names;
-    names.retain(|line| filter.matches(&line.name.to_string(), line.pool_ids(), &line.status));
+    let (listing, filter, read) = shared_listing(features, reports, clients, &params).await?;
+    let matches =
+        |line: &&NameLine| filter.matches(&line.name.to_string(), line.pool_ids(), &line.status);
+    let mut names: Vec<NameLine> = listing.statuses.names.iter().filter(matches).cloned().collect();
     names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
-    Ok(Json(NamesReply { revision, read, complete, names }))
+    Ok(Json(NamesReply { revision: listing.revision, read, complete: listing.complete, names }))
 }
 
 /// Handles the operation `ListPools`.
@@ -39,12 +39,34 @@ pub(crate) async fn pools(
     clients: Arc<Clients>,
     Params(params): Params<NamesParams>,
 ) -> Result<Json<PoolsReply>> {
-    let Listing { revision, read, complete, statuses, filter } =
-        Listing::new(features, &reports, &clients, &params).await?;
-    let mut pools = statuses.pools;
-    pools.retain(|line| filter.matches(&line.pool, [&line.pool].into_iter(), &line.status));
+    let (listing, filter, read) = shared_listing(features, reports, clients, &params).await?;
+    let matches =
+        |line: &&PoolLine| filter.matches(&line.pool, [&line.pool].into_iter(), &line.status);
+    let mut pools: Vec<PoolLine> = listing.statuses.pools.iter().filter(matches).cloned().collect();
     pools.sort_by(|a, b| worst_first(&a.status, &b.status));
-    Ok(Json(PoolsReply { revision, read, complete, pools }))
+    Ok(Json(PoolsReply { revision: listing.revision, read, complete: listing.complete, pools }))
+}
+
+/// Returns the listing that all readers share, with the filter and the label of one request.
+async fn shared_listing(
+    features: Arc<Features>,
+    reports: Arc<Reports>,
+    clients: Arc<Clients>,
+    params: &NamesParams,
+) -> Result<(Arc<Listing>, Filter, ReadLabel)> {
+    let context = Arc::clone(&features.context);
+    let (state, read) = context.read_served(params.consistency).await?;
+    let filter = Filter {
+        text: params.contains.trim().to_ascii_lowercase(),
+        pools: selected_pools(&state, &params.pool, params.app.as_ref())?,
+        only_problems: params.problems,
+    };
+
+    let compute = |served, ()| Listing::new(features, reports, Arc::clone(&clients), served);
+    let served = || context.cluster.served_state();
+    let view = clients.listings.get((), served, async {}, compute).await?;
+    let read = view.label(read);
+    Ok((view.value, filter, read))
 }
 
 fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
@@ -56,31 +78,25 @@ fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
         .then(b.queries.total_cmp(&a.queries))
 }
 
-/// The status of all names and pools, and the filter of a request.
-struct Listing {
+/// The status of all names and pools.
+pub(super) struct Listing {
     revision: Revision,
-    read: ReadLabel,
     complete: bool,
     statuses: Statuses,
-    filter: Filter,
 }
 
 impl Listing {
     async fn new(
         features: Arc<Features>,
-        reports: &Reports,
-        clients: &Arc<Clients>,
-        params: &NamesParams,
+        reports: Arc<Reports>,
+        clients: Arc<Clients>,
+        effective: ServedState,
     ) -> Result<Self> {
-        let (effective, read) = features.context.read_served(params.consistency).await?;
-        let filter = Filter {
-            text: params.contains.trim().to_ascii_lowercase(),
-            pools: selected_pools(&effective, &params.pool, params.app.as_ref())?,
-            only_problems: params.problems,
-        };
         let raft = features.context.cluster.status();
-        let (demand, (members, observers)) =
-            tokio::join!(features.capacity.fresh_demand(), known_nodes(reports, &effective, &raft));
+        let (demand, (members, observers)) = tokio::join!(
+            features.capacity.fresh_demand(),
+            known_nodes(&reports, &effective, &raft)
+        );
         let servfail = ClusterServfail::new(&[members, observers].concat());
         let (revision, complete) = (effective.revision(), demand.is_complete);
         let answers = clients.current_answers(effective).await;
@@ -101,7 +117,7 @@ impl Listing {
             inputs.statuses(|apex| dry_run.zone_failure(apex))
         };
         let statuses = run_low_priority("cannot list the names: see the node's log", work).await?;
-        Ok(Self { revision, read, complete, statuses, filter })
+        Ok(Self { revision, complete, statuses })
     }
 }
 

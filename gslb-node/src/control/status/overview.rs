@@ -7,6 +7,7 @@ use super::regions::{add_probe_times, regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::{ProbeResult, by_region};
 use crate::certificates::expiries::certificate_reports;
+use crate::context::consistency::has_lost_quorum;
 use crate::context::finding::Quorum;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
@@ -33,7 +34,7 @@ use gslb_api::{
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
 use gslb_model::AppId;
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, ServedState, State};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
@@ -84,13 +85,14 @@ impl Scope {
         }
         Ok(Self { answers, suspects, servfail, now_ms })
     }
+}
 
-    /// Examines the copies for secondary servers on the blocking pool.
-    async fn failed_copies(&self, features: &Features) -> Result<FailedCopies> {
-        let (zones, answers) = (Arc::clone(&features.zones), Arc::clone(&self.answers));
-        let find = move || FailedCopies::find(&zones, &answers.state, &answers.checks);
-        spawn_blocking(find).await.map_err(ApiError::internal)
-    }
+/// What a status depends on besides the state and the measurements.
+#[derive(PartialEq)]
+pub(super) struct StatusKey {
+    app: Option<AppId>,
+    leader: Option<u64>,
+    has_lost_quorum: bool,
 }
 
 /// Handles the operation `GetStatus`.
@@ -100,57 +102,116 @@ pub(crate) async fn status(
     clients: Arc<Clients>,
     Params(params): Params<StatusParams>,
 ) -> Result<Json<StatusReply>> {
-    let (context, app) = (&features.context, params.app.as_ref());
-    if let Some(app) = app {
-        context.cluster.state().check_app(app)?;
+    let (context, app) = (&features.context, params.app);
+    let (state, read) = context.read(params.consistency).await?;
+    if let Some(app) = &app {
+        state.check_app(app)?;
     }
 
-    // Each of these requests takes a round trip to the most distant node.
-    let (revision, lookups, measurements, read) = tokio::join!(
-        refresh_reports(context),
-        collect_lookups(context, &features.host_names),
-        covering_measurements(&features.probes),
-        context.read(params.consistency)
-    );
-    let (_, read) = read?;
-    let (served, raft) = (context.cluster.served_state(), context.cluster.status());
-    let (members, observers) = known_nodes(&reports, &served, &raft).await;
-    let answers = clients.current_answers(served).await;
-    let balancer_probes = features.capacity.balancer_probes(&answers.state).await;
-    let certificates = certificate_reports(&members).chain(certificate_reports(&observers));
-    let expiries = features.expiries.list(certificates);
-
-    let collected = Collected {
-        revision,
-        read,
-        raft,
-        voters_ms: context.cluster.voters_ms(),
-        members,
-        observers,
-        answers,
-        expiries,
-        lookups,
-        measurements,
-        own_probes: features.probes.lines(),
-        balancer_probes,
+    let raft = context.cluster.status();
+    let key = StatusKey {
+        app: app.clone(),
+        leader: raft.leader,
+        has_lost_quorum: has_lost_quorum(&raft),
     };
-    describe(&features, &clients, collected, app).await.map(Json)
+    let compute = |served, polled: Polled| {
+        let (features, clients) = (Arc::clone(&features), Arc::clone(&clients));
+        async move {
+            let collected = polled.with_answers(&features, &clients, served, read).await;
+            describe(&features, &clients, collected, app).await
+        }
+    };
+    let served = || context.cluster.served_state();
+    let view = clients.statuses.get(key, served, Polled::new(&features, &reports), compute).await?;
+
+    let mut reply = StatusReply { read: view.label(read), ..StatusReply::clone(&view.value) };
+    reply.judge();
+    Ok(Json(reply))
+}
+
+/// The inputs of a status that can need a round trip to the most distant node.
+struct Polled {
+    revision: Revision,
+    raft: RaftStatus,
+    members: Vec<NodeStatus>,
+    observers: Vec<NodeStatus>,
+    lookups: hosts::Reports,
+    measurements: Vec<ProbeLine>,
+    balancer_probes: Arc<Vec<ProbeResult>>,
+}
+
+impl Polled {
+    async fn new(features: &Features, reports: &Reports) -> Self {
+        let context = &features.context;
+        let (revision, lookups, measurements) = tokio::join!(
+            refresh_reports(context),
+            collect_lookups(context, &features.host_names),
+            covering_measurements(&features.probes),
+        );
+
+        let (state, raft) = (context.cluster.served_state(), context.cluster.status());
+        let (members, observers) = known_nodes(reports, &state, &raft).await;
+        let balancer_probes = features.capacity.balancer_probes(&state).await;
+        Self { revision, raft, members, observers, lookups, measurements, balancer_probes }
+    }
+
+    /// Adds the inputs that this node has itself.
+    async fn with_answers(
+        self,
+        features: &Features,
+        clients: &Arc<Clients>,
+        served: ServedState,
+        read: ReadLabel,
+    ) -> Collected {
+        let Self { revision, raft, members, observers, lookups, measurements, balancer_probes } =
+            self;
+        let answers = clients.current_answers(served).await;
+        let certificates = certificate_reports(&members).chain(certificate_reports(&observers));
+        let expiries = features.expiries.list(certificates);
+        Collected {
+            revision,
+            read,
+            raft,
+            voters_ms: features.context.cluster.voters_ms(),
+            members,
+            observers,
+            answers,
+            expiries,
+            lookups,
+            measurements,
+            own_probes: features.probes.lines(),
+            balancer_probes,
+        }
+    }
 }
 
 /// Builds the status of the cluster, or of one app, without contacting another node.
 pub(crate) async fn describe(
-    features: &Features,
+    features: &Arc<Features>,
     clients: &Clients,
     collected: Collected,
-    app: Option<&AppId>,
+    app: Option<AppId>,
 ) -> Result<StatusReply> {
-    let Collected { members, observers, own_probes, balancer_probes, .. } = collected;
-    let nodes = [&*members, &*observers].concat();
+    let nodes = [&*collected.members, &*collected.observers].concat();
+    let scope = Scope::new(clients, Arc::clone(&collected.answers), &nodes, app.as_ref()).await?;
 
-    let scope = Scope::new(clients, collected.answers, &nodes, app).await?;
+    // This takes long in a large cluster, and must not hold up a thread that runs the probes and Raft.
+    let features = Arc::clone(features);
+    let work = move || describe_scope(&features, collected, &nodes, &scope, app.as_ref());
+    spawn_blocking(work).await.map_err(ApiError::internal)
+}
+
+fn describe_scope(
+    features: &Features,
+    collected: Collected,
+    nodes: &[NodeStatus],
+    scope: &Scope,
+    app: Option<&AppId>,
+) -> StatusReply {
+    let Collected { members, observers, own_probes, balancer_probes, .. } = collected;
     let (answers, state, now_ms) = (&scope.answers, &scope.answers.state, scope.now_ms);
-    let failed_copies = scope.failed_copies(features).await?;
-    let mut regions = regions(answers, &nodes, &by_region(state, &balancer_probes));
+    let failed_copies = FailedCopies::find(&features.zones, state, &answers.checks);
+    let mut regions = regions(answers, nodes, &by_region(state, &balancer_probes));
     add_probe_times(&mut regions, state, &own_probes);
 
     let evidence = Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
@@ -164,8 +225,8 @@ pub(crate) async fn describe(
         regions: &regions,
         members: &members,
         observers: &observers,
-        nodes: &nodes,
-        serving: &serving_nodes(&nodes),
+        nodes,
+        serving: &serving_nodes(nodes),
         stays: &stuck_names(state),
         failing: &answers.failing,
         outcomes: &answers.outcomes,
@@ -186,7 +247,7 @@ pub(crate) async fn describe(
         reply = without_other_apps(reply, state);
     }
     reply.judge();
-    Ok(reply)
+    reply
 }
 
 /// Removes the parts of a status that do not concern the pools in `state`.

@@ -214,7 +214,7 @@ impl Stage {
         let lines = member_lines(state, &raft);
         let collected = Collected {
             revision: state.revision(),
-            read: ReadLabel { consistency: Consistency::Local, age_ms: raft.quorum_age_ms },
+            read: ReadLabel::new(Consistency::Local, raft.quorum_age_ms),
             voters_ms: state.time_ms,
             members: lines.into_iter().map(|line| self.node_status(line, &raft)).collect(),
             observers: Vec::new(),
