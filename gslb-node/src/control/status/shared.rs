@@ -19,9 +19,11 @@ const STATED_AGE_MS_MIN: u64 = 1_000;
 
 /// The recent views of one kind. `K` has the other inputs on which a view depends, such as its app.
 pub(super) struct SharedViews<K, V> {
-    recent: Arc<Mutex<Vec<(K, View<V>)>>>,
+    recent: Recent<K, V>,
     turn: Arc<tokio::sync::Mutex<()>>,
 }
+
+type Recent<K, V> = Arc<Mutex<Vec<(K, View<V>)>>>;
 
 pub(super) struct View<V> {
     pub(super) value: Arc<V>,
@@ -106,7 +108,7 @@ fn reuse_time(state: &State) -> Duration {
 }
 
 /// Replaces the view of a key, and frees its memory once nobody can use it.
-fn store<K, V>(recent: &Arc<Mutex<Vec<(K, View<V>)>>>, key: K, view: View<V>)
+fn store<K, V>(recent: &Recent<K, V>, key: K, view: View<V>)
 where
     K: PartialEq + Send + 'static,
     V: Send + Sync + 'static,
