@@ -250,7 +250,13 @@ fn parse(state: &State, text: &str) -> Option<Command> {
             let to = RevertTarget::Undo(revision.parse().unwrap());
             Command::Revert(Revert { to, expect: None, reason, overrules: false })
         }
-        ["undo", _, "--plan"] | ["names" | "health" | "overrides", ..] => return None,
+        ["apply", "--from-revision", revision] => {
+            let to = RevertTarget::At(revision.parse().unwrap());
+            Command::Revert(Revert { to, expect: None, reason, overrules: false })
+        }
+        ["apply", "--from-revision", _, "--plan"]
+        | ["undo", _, "--plan"]
+        | ["names" | "health" | "overrides", ..] => return None,
         _ => panic!("unknown advice: {text}"),
     })
 }

@@ -92,7 +92,8 @@ fn region_warning(
         let command = format!("gslbctl drain {first} --for 1h --reason \"...\"");
         return Some(warning(problem).change(format!("To move the clients of {first}"), command));
     }
-    Some(warning(problem).advice("Clients move only while that helps them"))
+    let advice = "If this lasts, roll back the release or add capacity. Clients move only while that helps them";
+    Some(warning(problem).advice(advice))
 }
 
 /// Returns a note for each region whose limit `relearn` has raised in a pool.

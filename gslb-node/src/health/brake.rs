@@ -58,8 +58,8 @@ fn describe_held(state: &State, pool: &PoolId) -> String {
     let confirmed = failures.filter(|failure| failure.is_confirmed).count();
     if confirmed > 0 {
         text += &format!(
-            ". {confirmed} of these failures are confirmed, and have left the names with a working endpoint or a \
-             fallback"
+            ". {confirmed} of these failures are confirmed, so names with a working endpoint or a fallback avoid \
+             them"
         );
     }
     text

@@ -27,7 +27,7 @@ impl Incident {
 
     /// Returns the time of the oldest failure, if the state has one.
     pub(super) fn since_ms(&self) -> Option<u64> {
-        Some(self.origin.since_ms).filter(|ms| *ms > 0)
+        Some(self.started_ms).filter(|ms| *ms > 0)
     }
 
     /// Returns the continents of an incident that consists only of broken paths.

@@ -72,6 +72,8 @@ pub(crate) struct Incident {
     pub(super) is_only_degraded: bool,
     /// The oldest failure of the cause. For an application, it may belong to the incident of a site.
     pub(super) origin: Failure,
+    /// The start of the incident's own oldest failure, in ms since 1970. 0 if the state has no time for it.
+    pub(super) started_ms: u64,
     /// The ID that the incident got when it opened. `None` while it is new.
     pub(super) known_id: Option<String>,
 }
@@ -166,6 +168,7 @@ impl Incident {
             extent: self.extent,
             is_only_degraded: self.is_only_degraded,
             origin: self.origin.clone(),
+            started_ms: self.started_ms,
             known_id: self.known_id.clone(),
         })
     }
@@ -284,6 +287,7 @@ pub(crate) fn group(
         incidents.push(Incident {
             cause,
             is_only_degraded,
+            started_ms: failures.first().map_or(0, |failure| failure.since_ms),
             failures,
             extent,
             origin,
@@ -408,6 +412,7 @@ mod tests {
             [0, 1, 1, 1].map(|at| incidents[at].id())
         );
         let site = &incidents[1];
+        assert_eq!(incidents[0].line().since_ms, site.line().since_ms + 1_000);
         assert_eq!(site.line().error.unwrap(), "HTTP 503");
         let clients = "clients of a0.g.example and 38 more are still served";
         assert_eq!(site.line().detail, format!("HTTP 503; {clients}"));

@@ -186,7 +186,7 @@ pub(crate) fn follow(
 fn unique_id(incident: &Incident, taken_ids: &[String], now_ms: u64) -> String {
     // A failure without a time, or one that has left another incident, would repeat an earlier ID.
     let id = incident.id();
-    let has_own_id = incident.known_id.is_some() || incident.since_ms().is_some();
+    let has_own_id = incident.known_id.is_some() || incident.origin.since_ms > 0;
     if has_own_id && !taken_ids.contains(&id) { id } else { format!("{id}-{now_ms:x}") }
 }
 

@@ -71,7 +71,7 @@ impl Members<'_> {
         let own_report = self.reports().find(|report| report.id == self.raft.node_id);
         match own_report.and_then(|report| report.ways.get(&id)) {
             Some(Way { missed: Some(Miss::Refused), .. }) => {
-                let advice = "Start it; if it exits at once, its log says why (exit code 3: run gslb-node data verify)";
+                let advice = "Start it; if it exits at once, its log says why (exit code 3 points to its data)";
                 let cause = "gslb-node is not running there".to_owned();
                 Diagnosis { cause, advice: advice.to_owned(), command: None }
             }

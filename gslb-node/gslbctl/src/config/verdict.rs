@@ -24,11 +24,20 @@ pub(super) fn of_preview(preview: &ConfigApplied) -> (Tone, String) {
     };
     let lacks_probes =
         preview.probes.as_ref().is_some_and(|probes| probes.changed > 0 && probes.probed == 0);
+    // On a terminal, the node takes these losses as confirmed, because the real command would ask.
+    let removal = preview.removal.as_ref().filter(|removal| removal.is_significant());
+    let breaks_answers =
+        preview.answers.as_ref().is_some_and(|answers| !answers.losses_in_use().is_empty());
 
     if let Some(reason) = refusal(preview) {
         (Tone::Bad, format!("{changes}; would be refused {reason}"))
     } else if preview.changes.is_empty() {
         (Tone::Strong, changes)
+    } else if let Some(removal) = removal {
+        let flag = format!("--accept removal={}", removal.names);
+        (Tone::Warn, format!("{changes}; would be accepted once you confirm it ({flag})"))
+    } else if breaks_answers {
+        (Tone::Warn, format!("{changes}; would be accepted, but breaks answers in use"))
     } else if lacks_probes {
         (Tone::Strong, format!("{changes}; would be accepted if the probes pass"))
     } else {
@@ -107,6 +116,16 @@ mod tests {
         let mut preview = one_change();
         preview.probes = Some(ProbeSummary { changed: 2, ..ProbeSummary::default() });
         assert!(of_preview(&preview).1.ends_with("; would be accepted if the probes pass"));
+    }
+
+    #[test]
+    fn preview_names_the_confirmation_that_it_assumes() {
+        let mut preview = one_change();
+        let removal = json!({ "names": 1, "of": 9, "queries": 1.0, "zones": [],
+            "queried": [{ "name": "old.a.example.", "queries": 1.0 }] });
+        preview.removal = serde_json::from_value(removal).unwrap();
+        let (_, line) = of_preview(&preview);
+        assert!(line.ends_with("accepted once you confirm it (--accept removal=1)"), "{line}");
     }
 
     #[test]

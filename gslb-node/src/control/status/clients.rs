@@ -91,7 +91,8 @@ impl CurrentAnswers {
     ) -> Self {
         let open = Arc::clone(&recorder.incidents);
         let requests = Arc::clone(&recorder.requests);
-        let inputs = Inputs { served, open, requests, ..Inputs::default() };
+        let stepping_down = served.leaders_in_switchover(now_ms);
+        let inputs = Inputs { served, stepping_down, open, requests, ..Inputs::default() };
         inputs.answers(None, now_ms, |_| Arc::clone(uniform_demand))
     }
 
@@ -136,6 +137,8 @@ impl CurrentAnswers {
 struct Inputs {
     served: ServedState,
     own_verdicts: BTreeMap<Subject, bool>,
+    /// The leaders that count as passing, because a clean switchover is no failure.
+    stepping_down: Vec<EndpointId>,
     cells: Option<Arc<Cells>>,
     /// The demand from which `cells` was computed.
     tally: Option<Arc<Tally>>,
@@ -154,6 +157,7 @@ impl Inputs {
     fn has_same_answers(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.served, &other.served)
             && self.own_verdicts == other.own_verdicts
+            && self.stepping_down == other.stepping_down
             && self.servfail == other.servfail
             && self.open == other.open
             && self.requests.differently_harmed(&other.requests).is_empty()
@@ -216,7 +220,8 @@ impl Inputs {
     }
 
     fn answers_for(&self, cells: &Cells, checks: &Checks) -> Option<ClientAnswers> {
-        ClientAnswers::new(cells, &self.served, checks, &self.servfail)
+        let state = self.served.with_passing_leaders(&self.stepping_down);
+        ClientAnswers::new(cells, &state, checks, &self.servfail)
     }
 }
 
@@ -266,6 +271,7 @@ impl Clients {
             false => dnssec.keys.zones_without_key().into_iter().collect(),
         };
         let inputs = Inputs {
+            stepping_down: served.leaders_in_switchover(now_ms(&served)),
             served,
             own_verdicts: own,
             cells,

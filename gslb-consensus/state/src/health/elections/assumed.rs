@@ -2,7 +2,7 @@
 
 use super::Election;
 use crate::{Health, HealthTable, State};
-use gslb_model::{Endpoint, Pool, RegionId};
+use gslb_model::{Endpoint, EndpointId, Pool, RegionId};
 use std::sync::Arc;
 
 /// Returns whether an endpoint is outside the `lost` region, or no region is lost.
@@ -35,6 +35,31 @@ impl State {
     /// Returns whether an endpoint works, and would get the clients if it won its pool's election.
     pub fn can_lead(&self, endpoint: &Endpoint) -> bool {
         self.health.is_up(&endpoint.id) && !self.is_offline(endpoint) && !self.is_excluded(endpoint)
+    }
+
+    /// Returns the leaders that have stepped down within the detection time, and have no successor yet.
+    pub fn leaders_in_switchover(&self, now_ms: u64) -> Vec<EndpointId> {
+        let pools = self.config.pools.values();
+        let pending =
+            pools.filter(|pool| pool.expects_one() && self.unclear_leader(pool, now_ms).is_none());
+        let leaderless = pending.filter(|pool| self.passing_as_leader(pool).is_empty());
+        let last_leaders = leaderless.filter_map(|pool| self.leader(pool));
+        last_leaders
+            .filter(|leader| self.can_lead(leader))
+            .map(|leader| leader.id.clone())
+            .collect()
+    }
+
+    /// Returns this state as if some `leaders` still passed. This is for reports.
+    #[must_use]
+    pub fn with_passing_leaders(&self, leaders: &[EndpointId]) -> Self {
+        let mut state = self.clone();
+        for id in leaders {
+            Arc::make_mut(&mut state.health)
+                .agreed
+                .insert(id.clone(), passing_leader(self.time_ms));
+        }
+        state
     }
 
     /// Chooses a leader for each pool that has none outside the `lost` region: its first endpoint outside that region

@@ -81,7 +81,8 @@ fn lost_quorum() -> Stage {
     stage
 }
 
-fn no_leader() -> Stage {
+/// Returns a cluster whose pool `db` has had the leader `db-fra` for an hour.
+fn elected_leader() -> Stage {
     let mut file = traffic_file(0);
     file.pool("db").monitor("m").string("expect", "one");
     for (at, site) in SITES.into_iter().enumerate() {
@@ -92,6 +93,11 @@ fn no_leader() -> Stage {
     let mut stage = Stage::new(file);
     stage.stand_by(&["db-iad", "db-sin"], UNAVAILABLE);
     stage.pass(3_600);
+    stage
+}
+
+fn no_leader() -> Stage {
+    let mut stage = elected_leader();
     stage.fail(&["db-fra"], TIMEOUT);
     stage.pass(120);
     stage
@@ -166,4 +172,18 @@ async fn status_stays_within_its_line_limits() {
         let text = stage.status_text(&node).await;
         assert!(text.lines().count() <= lines_max, "more than {lines_max} lines:\n{text}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn switchover_is_calm_until_the_detection_time_ends() {
+    let node = TestNode::start().await;
+    let mut stage = elected_leader();
+    stage.stand_by(&["db-fra"], UNAVAILABLE);
+    stage.pass(3);
+    let text = stage.status_text(&node).await;
+    assert!(text.starts_with("All well"), "{text}");
+
+    stage.pass(60);
+    let text = stage.status_text(&node).await;
+    assert!(text.starts_with("100 % of the clients of db.g.example"), "{text}");
 }
