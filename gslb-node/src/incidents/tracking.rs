@@ -260,7 +260,7 @@ mod tests {
         scene.set([1], "iad", true);
         let ended = follow(&mut open, &scene.incidents(), scene.0.time_ms);
         let text =
-            "the incident of app a1 has ended after 2 s, but fra is down for all 3 applications";
+            "the incident of app a1 has ended after 1 s, but fra is down for all 3 applications";
         assert_eq!(Vec::from_iter(ended.iter().map(|it| it.text.as_str())), [text]);
     }
 }

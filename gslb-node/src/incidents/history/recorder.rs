@@ -8,7 +8,7 @@ use crate::incidents::failures::error_of;
 use crate::incidents::grouping::{Failure, Incident, group, is_among};
 use crate::incidents::leaders::unclear_pools;
 use crate::incidents::relapses::Recoveries;
-use crate::incidents::tracking::{Basis, KnownIds, Phase, follow, identify};
+use crate::incidents::tracking::{Announcement, Basis, KnownIds, Phase, follow, identify};
 use crate::outcomes::Evidence;
 use crate::outcomes::balancers::RegionRates;
 use crate::outcomes::conditions::taken_out_since;
@@ -365,8 +365,14 @@ impl Recorder {
             }
         }
         for announcement in announcements {
-            let (id, text, started_ms) =
-                (announcement.id, announcement.text, announcement.started_ms);
+            let Announcement { id, text, mut started_ms, .. } = announcement;
+            // The report counts overlapping periods once. An application's period thus includes its failure at a lost site.
+            if let Some(incident) = self.incidents.iter().find(|incident| incident.id() == id)
+                && incident.origin.since_ms > 0
+            {
+                started_ms = started_ms.min(incident.origin.since_ms);
+            }
+
             let (phase, affected) = match announcement.phase {
                 Phase::Resolved => (Phase::Resolved, self.affected.remove(&id)),
                 _ if is_first => (Phase::Updated, self.affected.get(&id).cloned()),
