@@ -49,7 +49,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     case.add_notes(waiting_notes(&after, &lookups));
     let (next, node) = (after.clone(), context.node_id());
     let overload = case.compute(move || overload_note(&next, node)).await?;
-    case.add_notes(overload);
+    case.add_notes(overload.map(|note| Finding::reply(note.problem).advice(note.advice)));
     if case.is_revert() {
         return Ok(());
     } else if let Some(error) = new_flattening_error(&before, &after) {

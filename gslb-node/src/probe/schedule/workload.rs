@@ -3,7 +3,6 @@
 use super::Scheduler;
 use super::check::CheckKey;
 use super::turns::period;
-use crate::context::finding::Finding;
 use crate::probe::Measures;
 use crate::probe::stopwatch::stretch;
 use crate::probe::target::targets_of;
@@ -144,8 +143,14 @@ impl Demand {
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct OverloadNote {
+    pub(crate) problem: String,
+    pub(crate) advice: String,
+}
+
 /// Returns a note if this node probably cannot keep the probe intervals of `state` through a site failure.
-pub(crate) fn overload_note(state: &State, node: u64) -> Option<Finding> {
+pub(crate) fn overload_note(state: &State, node: u64) -> Option<OverloadNote> {
     note_within(state, node, threads(), sockets_max())
 }
 
@@ -154,7 +159,7 @@ pub(super) fn note_within(
     node: u64,
     threads: usize,
     sockets_max: usize,
-) -> Option<Finding> {
+) -> Option<OverloadNote> {
     let config = &state.config;
     let monitored =
         || config.endpoints().filter_map(|(pool, it)| Some((it, config.monitor_of(pool, it)?)));
@@ -174,5 +179,5 @@ pub(super) fn note_within(
     );
     let advice =
         format!("Give the nodes {remedy}, raise `interval`, or divide the probes with `vantages`");
-    Some(Finding::reply(problem).advice(advice))
+    Some(OverloadNote { problem, advice })
 }
