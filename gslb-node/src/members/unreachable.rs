@@ -71,9 +71,13 @@ impl Members<'_> {
         let own_report = self.reports().find(|report| report.id == self.raft.node_id);
         match own_report.and_then(|report| report.ways.get(&id)) {
             Some(Way { missed: Some(Miss::Refused), .. }) => {
-                let advice = "Start it; if it exits at once, its log says why (exit code 3 points to its data)";
+                let advice = "Start it. If it stops at once with exit code 3, check its data there";
                 let cause = "gslb-node is not running there".to_owned();
-                Diagnosis { cause, advice: advice.to_owned(), command: None }
+                Diagnosis {
+                    cause,
+                    advice: advice.to_owned(),
+                    command: Some("gslb-node data verify --config node.toml"),
+                }
             }
             Some(Way { missed: Some(Miss::Distrust), why, .. }) => {
                 let reason = why.as_deref().unwrap_or("the certificates do not match");
