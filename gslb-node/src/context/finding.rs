@@ -11,7 +11,7 @@ pub(crate) type MayDrain<'a> = &'a dyn Fn(&PoolId, &RegionId) -> bool;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Finding {
     pub(crate) code: WarningCode,
-    /// Tells the problems with one code apart, as in `unreachable`. It is part of the ID.
+    /// A word such as `unreachable` that distinguishes findings with the same code. It is part of the ID.
     pub(crate) topic: &'static str,
     pub(crate) severity: FindingSeverity,
     pub(crate) subject: Subject,

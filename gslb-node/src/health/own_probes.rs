@@ -280,7 +280,8 @@ impl OwnProbes {
         overdue
     }
 
-    /// Corrects what the cluster has concluded from receiving the failures of a whole outage at once.
+    /// Proposes corrections once the quorum has returned. The cluster then receives all failures of the outage at once,
+    /// and would otherwise treat them as simultaneous.
     fn propose_corrections(&mut self, survivor: &Survivor, state: &State) {
         while self.corrections.try_join_next().is_some() {}
         if !self.corrections.is_empty() {

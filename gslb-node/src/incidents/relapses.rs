@@ -149,7 +149,7 @@ pub(super) fn carry_over(evidence: Evidence<'_>, open: &[Incident], current: &mu
     }
 }
 
-/// Returns what remains of a region's shedding or harm while too many of its requests still fail.
+/// Continues an earlier failure of a region if too many of its requests still fail.
 fn failing_requests(evidence: Evidence<'_>, before: &Failure) -> Option<Failure> {
     if !matches!(before.kind, FailureKind::Degraded | FailureKind::Requests) {
         return None;
