@@ -110,8 +110,8 @@ impl NodeProblem {
             [name] => format!("node {name} is unreachable"),
             _ => format!("nodes {} are unreachable", names.join(", ")),
         };
-        let (mark, shown) =
-            (first.mark(), usize::from(first.is_critical && first.commands.is_empty()));
+        let mark = first.mark();
+        let shown = usize::from(first.is_critical);
         Some(Self { title, mark, warnings: Folded::new(warnings, shown) })
     }
 
