@@ -62,6 +62,7 @@ macro_rules! state {
             $($(#[$doc])* pub $field: $type,)+
             /// Whether an observer has skipped the large objects of the feed, such as zones. It is not stored.
             pub is_partial: bool,
+            pub memo: $crate::Memo,
         }
 
         impl State {

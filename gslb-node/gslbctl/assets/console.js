@@ -149,7 +149,7 @@ function follow() {
   events = new EventSource("/live");
   events.addEventListener("alive", (event) => { if (known(event.data)) refresh(); });
   events.addEventListener("changed", (event) => { known(event.data); refresh(); });
-  events.addEventListener("lost", (event) => unknown(event.data));
+  for (const name of ["busy", "lost"]) events.addEventListener(name, (event) => unknown(event.data));
   events.onopen = () => refresh();
 }
 document.addEventListener("visibilitychange", follow);

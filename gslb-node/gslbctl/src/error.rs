@@ -98,6 +98,11 @@ impl CtlError {
         matches!(self, Self::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
     }
 
+    /// Returns whether a node runs, but had no time for the request.
+    pub(crate) fn is_busy(&self) -> bool {
+        matches!(self, Self::Refused { body, .. } if body.code == ErrorCode::Busy)
+    }
+
     /// Returns whether the error is typical of a node that is crashing or starting, so that a retry may succeed.
     pub(crate) fn is_temporary(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::Refused { status: 503, .. })

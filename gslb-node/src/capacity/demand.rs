@@ -53,16 +53,22 @@ impl MemberDemandCache {
     }
 }
 
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct ClusterDemand {
-    pub(crate) tally: Tally,
-    pub(crate) arrivals: Arrivals,
+/// The nodes whose queries a demand has and lacks.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct DemandSources {
     /// Names of the members that reported their demand.
     pub(crate) nodes: Vec<String>,
     pub(crate) missing: Vec<String>,
     pub(crate) observers: usize,
     /// Number of observers that have not reported recently but may still be answering queries.
     pub(crate) missing_observers: usize,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct ClusterDemand {
+    pub(crate) tally: Tally,
+    pub(crate) arrivals: Arrivals,
+    pub(crate) sources: DemandSources,
     /// Whether a member did not respond, so that its cached report is used.
     is_fading: bool,
 }
@@ -88,9 +94,9 @@ impl ClusterDemand {
                     demand.is_fading |= age_ms > 0;
                     demand.arrivals.add(id, &tally);
                     demand.tally.add(tally);
-                    demand.nodes.push(node.name.clone());
+                    demand.sources.nodes.push(node.name.clone());
                 }
-                None => demand.missing.push(node.name.clone()),
+                None => demand.sources.missing.push(node.name.clone()),
             }
         }
         for id in state.observers.keys() {
@@ -99,9 +105,12 @@ impl ClusterDemand {
                 Some(tally) => {
                     demand.arrivals.add(*id, &tally);
                     demand.tally.add(tally);
-                    demand.observers += 1;
+                    demand.sources.observers += 1;
                 }
-                None => demand.missing_observers += usize::from(silent_ms < OBSERVER_GONE_AFTER_MS),
+                None => {
+                    demand.sources.missing_observers +=
+                        usize::from(silent_ms < OBSERVER_GONE_AFTER_MS)
+                }
             }
         }
         demand
@@ -109,7 +118,7 @@ impl ClusterDemand {
 
     /// Returns whether all nodes reported. A missing report must not be mistaken for zero demand.
     pub(crate) fn is_complete(&self) -> bool {
-        self.missing.is_empty() && self.missing_observers == 0 && !self.is_fading
+        self.sources.missing.is_empty() && self.sources.missing_observers == 0 && !self.is_fading
     }
 }
 
@@ -230,7 +239,10 @@ mod tests {
             [report(7, 40, 1_000), report(1, 0, 1), report(7, 3, 20), report(7, 9, 4_000)];
         let reports = reports.into_iter().chain([report(9, 1, 8_000), report(8, 5, 300)]);
         let demand = ClusterDemand::new(&state(), reports, 0);
-        assert_eq!((demand.tally.seen, demand.observers, demand.nodes.len()), (321, 2, 1));
+        assert_eq!(
+            (demand.tally.seen, demand.sources.observers, demand.sources.nodes.len()),
+            (321, 2, 1)
+        );
         assert!(demand.is_complete());
     }
 
@@ -250,7 +262,7 @@ mod tests {
             let last_report = silent_s.map(|silent_s| report(7, silent_s, 50));
             let reports = last_report.into_iter().chain([report(1, 0, 1), report(8, 0, 0)]);
             let demand = ClusterDemand::new(&state(), reports, up_s * 1_000);
-            let actual = (demand.observers - 1, demand.missing_observers);
+            let actual = (demand.sources.observers - 1, demand.sources.missing_observers);
             assert_eq!(actual, expected, "{silent_s:?} {up_s}");
             assert_eq!(
                 (demand.tally.seen, demand.is_complete()),
@@ -279,7 +291,7 @@ mod tests {
         for reports in [Vec::new(), vec![broken]] {
             let demand = ClusterDemand::new(&state(), reports.into_iter(), OBSERVER_GONE_AFTER_MS);
             assert_eq!(
-                (demand.missing.as_slice(), demand.is_complete()),
+                (demand.sources.missing.as_slice(), demand.is_complete()),
                 (&["n1".to_owned()][..], false)
             );
         }

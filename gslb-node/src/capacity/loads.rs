@@ -1,6 +1,7 @@
 //! Computes the load of the regions from the demand of all nodes.
 
 use super::Capacity;
+use super::demand::DemandSources;
 use gslb_data_path::demand::{Arrivals, Cells, Tally, overloaded};
 use gslb_state::{Command, State};
 use std::sync::Arc;
@@ -22,6 +23,9 @@ pub(crate) struct Demand {
     pub(crate) tally: Arc<Tally>,
     /// Which nodes the queries of each country reached.
     pub(crate) arrivals: Arc<Arrivals>,
+    pub(crate) sources: DemandSources,
+    /// The time at which the nodes were asked for their demand.
+    requested: Instant,
     /// Whether all nodes reported their demand. A missing report must not be mistaken for zero demand.
     pub(crate) is_complete: bool,
 }
@@ -35,9 +39,15 @@ impl Capacity {
         self.cached_demand_if(|_| true).await
     }
 
-    /// Like [`Self::demand`], but includes the queries that the members have answered until now.
-    pub(crate) async fn fresh_demand(&self) -> Demand {
-        self.cached_demand_if(|_| false).await
+    /// Like [`Self::demand`], but includes the queries that the members had answered at `moment`. Concurrent callers
+    /// share a result, so that they do not delay the check of a change.
+    pub(crate) async fn demand_since(&self, moment: Instant) -> Demand {
+        self.cached_demand_if(|demand| demand.requested > moment).await
+    }
+
+    /// Like [`Self::demand`], but the result is younger than `age_max`.
+    pub(crate) async fn demand_within(&self, age_max: Duration) -> Demand {
+        self.cached_demand_if(|demand| demand.requested.elapsed() < age_max).await
     }
 
     /// Returns the demand for a safety check. A cached demand with too few queries would pass the check although
@@ -48,7 +58,7 @@ impl Capacity {
     }
 
     /// Returns the cached demand if it is recent and usable. Otherwise collects the demand, and caches it.
-    async fn cached_demand_if(&self, is_usable: fn(&Demand) -> bool) -> Demand {
+    async fn cached_demand_if(&self, is_usable: impl Fn(&Demand) -> bool) -> Demand {
         let state = self.context.cluster.state();
         let mut cached = self.cached_demand.0.lock().await;
         if let Some((at, demand)) = cached.as_ref()
@@ -58,13 +68,16 @@ impl Capacity {
         {
             return demand.clone();
         }
+
+        let requested = Instant::now();
         let collected = self.collect_demand().await;
         let (is_complete, tally) = (collected.is_complete(), Arc::new(collected.tally));
         let shared_tally = Arc::clone(&tally);
         let cells = spawn_blocking(move || Cells::new(&shared_tally, &state)).await;
         let is_complete = is_complete && cells.is_ok();
         let (cells, arrivals) = (Arc::new(cells.unwrap_or_default()), Arc::new(collected.arrivals));
-        let demand = Demand { cells, tally, arrivals, is_complete };
+        let demand =
+            Demand { cells, tally, arrivals, sources: collected.sources, requested, is_complete };
         *cached = Some((Instant::now(), demand.clone()));
         demand
     }

@@ -7,6 +7,7 @@
 //!                                              `-> history -> history_files: each minute, for eight days
 //! demand, own probes -> last_hour: by name and pool, in memory
 //! demand, history -> region_loss: the forecast of losing each region
+//! state -> lineups: the decisions that all these predictions share
 //! ```
 
 mod abandoned;
@@ -17,6 +18,7 @@ pub(crate) mod history;
 mod history_files;
 pub(crate) mod last_hour;
 pub(crate) mod leader;
+mod lineups;
 pub(crate) mod loads;
 pub(crate) mod metrics;
 pub(crate) mod projection;

@@ -19,6 +19,7 @@ pub(crate) mod finding;
 mod lenient_json;
 pub(crate) mod peers;
 mod proposals;
+pub(crate) mod reads;
 pub(crate) mod reports;
 pub(crate) mod text;
 
@@ -53,6 +54,7 @@ pub(crate) struct Context {
     pub(crate) heartbeats: peers::Heartbeats,
     /// Per-caller queues for expensive requests, so that each caller runs only one such request at a time.
     pub(crate) queues: Queues<String>,
+    pub(crate) reads: reads::Reads,
     pub(crate) started: Instant,
 }
 

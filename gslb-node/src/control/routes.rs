@@ -12,7 +12,6 @@ use crate::control::http::authenticate::{Access, identify, limit_anonymous, wait
 use crate::control::http::contract::{Handles, serve};
 use crate::control::http::removed::mark_removed;
 use crate::control::http::repeats::assign_change_id;
-use crate::health::Probes;
 use crate::hosts::HostNames;
 use crate::latency::LatencyTables;
 use crate::zones::{NOTIFIED_PATH, SENT_PATH, Zones};
@@ -252,7 +251,7 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
             post(probe_first::round::probe_for_peer)
                 .layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX)),
         )
-        .route("/v1/probes", get(async |probes: Arc<Probes>| Json(probes.lines())))
+        .route("/v1/probes", get(health::routes::for_peer))
         .route("/v1/pulses/{endpoint}", post(health::routes::peer_heartbeat))
         .route(health::hints::PEER_PATH, post(health::hints::receive))
         .layer(from_fn(only_members));

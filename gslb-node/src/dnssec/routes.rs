@@ -2,6 +2,9 @@
 
 use super::Dnssec;
 use super::clock_jumps::WaitClock;
+use super::warnings::signature_warning;
+use crate::context::finding::Finding;
+use crate::context::reports::{Reports, known_nodes, reachable_reports};
 use crate::context::{Read, now_ms};
 use axum::Json;
 use gslb_api::{
@@ -22,8 +25,13 @@ const DNSKEY: u16 = 48;
 /// Handles the operation `GetDnssec`.
 pub(crate) async fn signed_zones(
     dnssec: Arc<Dnssec>,
+    reports: Arc<Reports>,
     Read { state, read }: Read,
 ) -> Json<DnssecReply> {
+    let raft = dnssec.context.cluster.status();
+    let (members, observers) = known_nodes(&reports, &state, &raft).await;
+    let nodes = [members, observers].concat();
+
     let mut zones: Vec<&DnsName> = state.config.zones.keys().chain(state.dnssec.keys()).collect();
     zones.sort_unstable();
     zones.dedup();
@@ -40,6 +48,8 @@ pub(crate) async fn signed_zones(
         read,
         now_ms: now_ms(&state),
         zones: zones.into_iter().map(line).collect(),
+        signatures: reachable_reports(&nodes).flat_map(|report| &report.signing).cloned().collect(),
+        invalid_signatures: signature_warning(&dnssec.context, &nodes).as_ref().map(Finding::text),
     })
 }
 

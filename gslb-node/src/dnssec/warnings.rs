@@ -38,7 +38,7 @@ fn parent_warnings(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> Ve
 
 /// Returns a warning if nodes serve signatures that are invalid by the voters' clocks. An observer cannot read those
 /// clocks, and returns none.
-fn signature_warning(context: &Context, nodes: &[NodeStatus]) -> Option<Finding> {
+pub(super) fn signature_warning(context: &Context, nodes: &[NodeStatus]) -> Option<Finding> {
     let now_ms = context.cluster.voters_ms();
     let is_invalid = |signing: &SigningReport| signing.is_invalid_at(now_ms / 1_000);
     let invalid = reachable_reports(nodes).filter(|it| it.signing.as_ref().is_some_and(is_invalid));

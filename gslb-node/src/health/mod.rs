@@ -95,9 +95,14 @@ impl Probes {
         }
     }
 
-    /// Returns the measurements of each probe, as the API reports them.
+    /// Returns the measurements of each probe, as the API reports them, in no particular order.
     pub(crate) fn lines(&self) -> Vec<ProbeLine> {
-        self.measures.all().into_iter().map(|(id, stats)| self.line(&id, stats)).collect()
+        self.lines_of(|_| true)
+    }
+
+    pub(crate) fn lines_of(&self, is_selected: impl Fn(&EndpointId) -> bool) -> Vec<ProbeLine> {
+        let measured = self.measures.of_endpoints(is_selected);
+        measured.into_iter().map(|(id, stats)| self.line(&id, stats)).collect()
     }
 
     fn line(&self, id: &(EndpointId, MonitorId), stats: Measured) -> ProbeLine {

@@ -7,19 +7,22 @@ use gslb_api::{ProbeLine, ProbePhase, WarningCode};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State, Subject};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 /// Maximum number of endpoints that a note about missing verdicts names.
 const NAMED_ENDPOINTS_MAX: usize = 10;
 
 /// The latest probe results, by endpoint.
-pub(crate) struct Remarks<'p>(BTreeMap<&'p str, Vec<&'p ProbeLine>>);
+pub(crate) struct Remarks<'p>(HashMap<&'p str, Vec<&'p ProbeLine>>);
 
 impl<'p> Remarks<'p> {
-    pub(crate) fn new(probes: &'p [ProbeLine]) -> Self {
-        let mut by_endpoint: BTreeMap<&str, Vec<&ProbeLine>> = BTreeMap::new();
+    pub(crate) fn new(probes: impl IntoIterator<Item = &'p ProbeLine>) -> Self {
+        let mut by_endpoint: HashMap<&str, Vec<&ProbeLine>> = HashMap::new();
         for probe in probes {
             by_endpoint.entry(&probe.endpoint).or_default().push(probe);
+        }
+        for probes in by_endpoint.values_mut() {
+            probes.sort_by_key(|probe| (&probe.monitor, probe.node));
         }
         Self(by_endpoint)
     }

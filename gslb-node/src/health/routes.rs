@@ -4,6 +4,7 @@ use super::Probes;
 use crate::context::peers::PEER_TIMEOUT;
 use crate::context::{ApiError, Context, Operator, Params, Result, now_ms};
 use axum::Json;
+use axum::body::Bytes;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use futures::future::join_all;
@@ -12,6 +13,7 @@ use gslb_model::EndpointId;
 use gslb_state::access::Action;
 use gslb_state::{HealthTransition, State};
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// Handles the operation `ListTransitions`.
@@ -76,41 +78,58 @@ async fn forward_heartbeat(context: &Context, node: u64, endpoint: &EndpointId) 
     matches!(response, Ok(Ok((200, _)))).then_some(node)
 }
 
-/// Returns the probe measurements of all reachable nodes.
-pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
-    let mut all = probes.lines();
-    let others = responsive_peers(&probes.context);
-    let remote = join_all(others.map(|node| fetch_measurements(&probes.context, node))).await;
-    all.extend(remote.into_iter().flatten());
-    all.sort_by_cached_key(|line| (line.endpoint.clone(), line.monitor.clone(), line.node));
-    all
-}
+/// The probe measurements of other nodes, as they have sent them. Decoding them is slow in a large cluster.
+#[derive(Default)]
+pub(crate) struct PeerMeasurements(Vec<Bytes>);
 
-/// Returns measurements that cover every endpoint: those of this node, or of all nodes if a monitor divides the probes,
-/// the nodes disagree, or this node lacks a result.
-pub(crate) async fn covering_measurements(probes: &Probes) -> Vec<ProbeLine> {
-    let state = probes.context.cluster.state();
-    let is_divided = state.config.monitors.values().any(|monitor| monitor.limits_probers());
-    if !is_divided && state.disputed.is_empty() {
-        let own = probes.lines();
-        if own.iter().all(is_conclusive) {
-            return own;
+impl PeerMeasurements {
+    /// Fetches the measurements of all reachable nodes.
+    pub(crate) async fn fetch(probes: &Probes) -> Self {
+        let others = responsive_peers(&probes.context);
+        let bodies = join_all(others.map(|node| fetch_measurements(&probes.context, node))).await;
+        Self(bodies.into_iter().flatten().collect())
+    }
+
+    /// Fetches them only if this node's own do not cover every endpoint: if a monitor divides the probes, the nodes
+    /// disagree, or this node lacks a result.
+    pub(crate) async fn fetch_if_needed(probes: &Probes) -> Self {
+        let state = probes.context.cluster.state();
+        let is_divided = state.config.monitors.values().any(|monitor| monitor.limits_probers());
+        if is_divided || !state.disputed.is_empty() || probes.measures.has_inconclusive() {
+            Self::fetch(probes).await
+        } else {
+            Self::default()
         }
     }
-    all_measurements(probes).await
+
+    pub(crate) fn decode(&self) -> Vec<ProbeLine> {
+        let decode = |body: &Bytes| serde_json::from_slice::<Vec<ProbeLine>>(body);
+        self.0.iter().flat_map(|body| decode(body).unwrap_or_default()).collect()
+    }
 }
 
-/// Returns whether a probe has a result for its endpoint, and for each of its addresses.
-fn is_conclusive(probe: &ProbeLine) -> bool {
-    probe.inconclusive_ms.is_none()
-        && probe.addresses.values().all(|address| address.inconclusive_ms.is_none())
+/// Returns the probe measurements of all reachable nodes.
+pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
+    let remote = PeerMeasurements::fetch(probes).await;
+    sorted(probes.lines().into_iter().chain(remote.decode()).collect())
 }
 
-async fn fetch_measurements(context: &Context, node: u64) -> Vec<ProbeLine> {
+pub(crate) fn sorted(mut lines: Vec<ProbeLine>) -> Vec<ProbeLine> {
+    lines.sort_by(|a, b| (&a.endpoint, &a.monitor, a.node).cmp(&(&b.endpoint, &b.monitor, b.node)));
+    lines
+}
+
+/// Handles another node's request for the measurements of this one.
+pub(crate) async fn for_peer(probes: Arc<Probes>) -> Result<Vec<u8>> {
+    let encode = move || serde_json::to_vec(&probes.lines()).unwrap_or_default();
+    spawn_blocking(encode).await.map_err(ApiError::internal)
+}
+
+async fn fetch_measurements(context: &Context, node: u64) -> Option<Bytes> {
     let peer = context.cluster.peer(node);
     match timeout(PEER_TIMEOUT, peer.get("/v1/probes")).await {
-        Ok(Ok((200, body))) => serde_json::from_slice(&body).unwrap_or_default(),
-        _ => Vec::new(),
+        Ok(Ok((200, body))) => Some(body),
+        _ => None,
     }
 }
 

@@ -24,6 +24,7 @@ use crate::compiling::SharedCompiler;
 use crate::config::{NodeConfig, WhenStale};
 use crate::context::Context;
 use crate::context::peers::Heartbeats;
+use crate::context::reads::Reads;
 use crate::control::{Control, ControlSlot};
 use crate::dns::sampler::Sampler;
 use crate::dns::server::Dns;
@@ -479,6 +480,9 @@ impl RunningNode {
             self.tasks.spawn(Arc::clone(&self.features.dnssec).watch_clock());
             self.tasks.spawn(certificates::renewal::run(Arc::clone(context)));
         }
+        if !self.identity().witness {
+            self.tasks.spawn(Arc::clone(capacity).follow_lineups());
+        }
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).record_last_hour());
@@ -536,6 +540,7 @@ fn new_context(
         budget: config.budget,
         heartbeats: Heartbeats::default(),
         queues: Queues::default(),
+        reads: Reads::default(),
         started: Instant::now(),
     })
 }

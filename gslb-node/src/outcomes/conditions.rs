@@ -11,7 +11,7 @@ use gslb_model::EndpointId;
 use gslb_model::host_name::HostName;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
 use gslb_state::OverrideTarget;
-use gslb_state::{CheckResult, Checks, EndpointState, LeaderProblem, State, StateSource};
+use gslb_state::{CheckResult, Checks, EndpointState, LeaderProblem, Memo, State, StateSource};
 use gslb_state::{OverrideKind, ServedState};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,7 +116,9 @@ pub(crate) fn with_only<'n>(
         names: names.into(),
         pools: pools.into(),
     };
-    state.derive(|state| State { config: Arc::new(config), ..State::clone(state) })
+    // Finding out which shared results hold would take longer than the work on a few names.
+    let memo = Memo::default();
+    state.derive(|state| State { config: Arc::new(config), memo, ..State::clone(state) })
 }
 
 impl Evidence<'_> {

@@ -116,8 +116,8 @@ impl Window {
     }
 
     fn measured(&self) -> Measured {
-        let mut times: Vec<u32> =
-            self.results.iter().copied().filter(|time| *time != FAILURE).collect();
+        let mut times = self.results.clone();
+        times.retain(|time| *time != FAILURE);
         times.sort_unstable();
         let at = |percent: usize| {
             let rank = (times.len() * percent).div_ceil(100).max(1);
@@ -219,19 +219,44 @@ impl Measures {
     }
 
     pub fn all(&self) -> BTreeMap<TargetId, Measured> {
+        self.of_endpoints(|_| true).into_iter().collect()
+    }
+
+    /// Returns the statistics of the selected endpoints, in no particular order.
+    pub(crate) fn of_endpoints(
+        &self,
+        is_selected: impl Fn(&EndpointId) -> bool,
+    ) -> Vec<(TargetId, Measured)> {
+        let mut whole = Vec::new();
+        let mut by_address: HashMap<TargetId, BTreeMap<IpAddr, Measured>> = HashMap::new();
+        // Every probe needs this lock, so only the copying happens under it.
         self.with(|targets| {
-            let id = |(subject, monitor): &TaskId| (subject.endpoint.clone(), monitor.clone());
-            let whole = targets.iter().filter(|(task, _)| task.0.address.is_none());
-            let mut all =
-                BTreeMap::from_iter(whole.map(|(task, window)| (id(task), window.measured())));
-            for (task, window) in targets {
-                if let Some(address) = task.0.address
-                    && let Some(whole) = all.get_mut(&id(task))
-                {
-                    whole.addresses.insert(address, window.measured());
+            for ((subject, monitor), window) in targets.iter() {
+                if !is_selected(&subject.endpoint) {
+                    continue;
+                }
+                let id = (subject.endpoint.clone(), monitor.clone());
+                match subject.address {
+                    Some(address) => {
+                        by_address.entry(id).or_default().insert(address, window.measured());
+                    }
+                    None => whole.push((id, window.measured())),
                 }
             }
-            all
+        });
+
+        if !by_address.is_empty() {
+            for (id, measured) in &mut whole {
+                measured.addresses = by_address.remove(id).unwrap_or_default();
+            }
+        }
+        whole
+    }
+
+    /// Returns whether the last probe of any target had no result.
+    pub(crate) fn has_inconclusive(&self) -> bool {
+        self.with(|targets| {
+            targets.values().any(|window| window.known.inconclusive_since.is_some())
         })
     }
 

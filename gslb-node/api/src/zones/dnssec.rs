@@ -26,6 +26,12 @@ pub struct DnssecReply {
     /// True while key rollovers are paused, because nodes are lost since a takeover.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rollovers_paused: bool,
+    /// The validity of the signatures that each reachable node serves.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signatures: Vec<crate::SigningReport>,
+    /// The warning of `status` about signatures that are invalid by the voters' clocks, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub invalid_signatures: Option<String>,
 }
 
 /// The DNSSEC status of a zone.

@@ -4,13 +4,13 @@ use super::projector::Projector;
 use super::shift::{Shift, Shifts};
 use super::tally::Tally;
 use crate::compile::pool_view::PoolView;
-use crate::compile::{Group, changed_pools, names_by_group};
+use crate::compile::{Group, GroupKey, changed_pools, names_by_group};
 use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Shares};
 use crate::outlook::{Outlooks, join_ranks, nested_groups};
 use crate::steer::{MapKey, MapKeys};
 use gslb_api::PoolForecast;
-use gslb_model::{DnsName, PolicyId, PoolId, RegionId};
+use gslb_model::{PoolId, RegionId};
 use gslb_state::{Revision, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -31,19 +31,6 @@ pub struct Cells {
     groups: BTreeMap<GroupKey, Vec<Cell>>,
 }
 
-/// An owned [`Group`].
-type GroupKey = (PoolId, Option<PolicyId>, bool, Option<(DnsName, usize)>);
-
-fn key_of(group: Group<'_>) -> GroupKey {
-    let split = group.split.map(|(name, at)| (name.clone(), at));
-    (group.pool.clone(), group.policy.cloned(), group.is_resolved, split)
-}
-
-fn group_of((pool, policy, is_resolved, split): &GroupKey) -> Group<'_> {
-    let split = split.as_ref().map(|(name, at)| (name, *at));
-    Group { pool, policy: policy.as_ref(), is_resolved: *is_resolved, split }
-}
-
 /// The region ranks of a client class, and its queries per second.
 type Cell = (ClientClass, f64);
 
@@ -61,8 +48,10 @@ impl Cells {
                 *sums.entry(group).or_default().entry(class).or_default() += rate;
             }
         }
-        let groups =
-            sums.into_iter().map(|(group, classes)| (key_of(group), cells(classes))).collect();
+        let groups = sums
+            .into_iter()
+            .map(|(group, classes)| (GroupKey::from(group), cells(classes)))
+            .collect();
         Self { config: state.config_revision(), covers_s: tally.covers_s, groups }
     }
 
@@ -95,7 +84,7 @@ impl Cells {
                 cells(sums)
             });
             let cell = |(ranks, part): &Cell| (ranks.clone(), part * names.len() as f64);
-            groups.insert(key_of(group), classes.iter().map(cell).collect());
+            groups.insert(GroupKey::from(group), classes.iter().map(cell).collect());
         }
         Self { config: state.config_revision(), covers_s: 0, groups }
     }
@@ -125,12 +114,12 @@ impl Cells {
 
     /// Returns the client classes of each pool and policy, with their queries per second.
     pub(super) fn classes(&self) -> impl Iterator<Item = (Group<'_>, &[Cell])> {
-        self.groups.iter().map(|(key, cells)| (group_of(key), cells.as_slice()))
+        self.groups.iter().map(|(key, cells)| (key.group(), cells.as_slice()))
     }
 
     /// Returns the client classes of one pool and policy, with their queries per second.
     pub(super) fn classes_of(&self, group: Group<'_>) -> &[Cell] {
-        self.groups.get(&key_of(group)).map_or(&[], Vec::as_slice)
+        self.groups.get(&GroupKey::from(group)).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the total number of steered queries per second.
@@ -253,6 +242,13 @@ impl Cells {
         gains.into_iter().filter(|it| gain(it) >= 0.01).max_by(|a, b| gain(a).total_cmp(&gain(b)))
     }
 
+    /// Returns the cells of the groups whose answers a change can affect.
+    pub fn touched_by(&self, now: &State, after: &State) -> Self {
+        let Some(pools) = changed_pools(now, after) else { return self.clone() };
+        let groups = self.groups.iter().filter(|(key, _)| key.group().uses_any(after, &pools));
+        Self { groups: groups.map(|(key, cells)| (key.clone(), cells.clone())).collect(), ..*self }
+    }
+
     /// Returns the cells of the pools that a change touches, for the names that have no queries in `measured`.
     pub fn missing_in(&self, measured: &Self, now: &State, after: &State) -> Self {
         let pools = changed_pools(now, after);
@@ -260,7 +256,7 @@ impl Cells {
             !measured.groups.contains_key(key)
                 && pools
                     .as_ref()
-                    .is_none_or(|all| group_of(key).pools(now).any(|pool| all.contains(pool)))
+                    .is_none_or(|all| key.group().pools(now).any(|pool| all.contains(pool)))
         };
         let groups = self.groups.iter().filter(|(key, _)| is_wanted(key));
         Self { groups: groups.map(|(key, cells)| (key.clone(), cells.clone())).collect(), ..*self }
@@ -288,7 +284,10 @@ mod tests {
     #[test]
     fn largest_keeps_busiest_cells_in_any_order() {
         let cell = |rate| (ClientClass::default(), rate);
-        let group = |id: &str| (id.parse().unwrap(), None, false, None);
+        let group = |id: &str| {
+            let pool = &id.parse().unwrap();
+            GroupKey::from(Group { pool, policy: None, is_resolved: false, split: None })
+        };
         let groups = BTreeMap::from([
             (group("a"), vec![cell(1.0); LARGEST_CELLS_MAX + 10]),
             (group("b"), vec![cell(9.0), cell(0.5)]),

@@ -118,7 +118,12 @@ pub fn overloaded(now: (&Cells, &State), after: (&Cells, &State)) -> Vec<(Region
     if limits.is_empty() {
         return Vec::new();
     }
-    let [now, after] = [now, after].map(|(cells, state)| cells.loads(state));
+    let after = after.0.loads(after.1);
+    if limits.iter().all(|(region, capacity)| load(&after, region) <= *capacity) {
+        return Vec::new();
+    }
+
+    let now = now.0.loads(now.1);
     // Accept a change that does not increase the total overload, such as a region returning while the others are
     // overloaded.
     let excess = |loads: &Loads| -> f64 {

@@ -21,16 +21,15 @@ pub mod shortage;
 mod stuck;
 
 pub use crate::compile::prediction::{
-    Answer, AnswerQuality, ClientClass, Outlook, SampleClient, Shares,
+    Answer, AnswerQuality, ClientClass, Outlook, SampleClient, Shares, remember_lineups,
 };
 pub(crate) use crate::compile::prediction::{
-    Outlooks, RESOLVER_CNAMES_MAX, join_ranks, nested_groups, share_of,
+    Lineups, Outlooks, RESOLVER_CNAMES_MAX, baseline_state, join_ranks, nested_groups, share_of,
 };
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};
 pub use move_watch::MoveWatch;
-pub(crate) use moved::baseline_state;
 pub use moved::{Moved, moved};
 pub use new_rules::{names_losing_aaaa, names_moving};
 pub use receivers::{receivers, receivers_while_slow};

@@ -1,13 +1,13 @@
 //! Finds clients that are steered to a different region than they would be if everything were up.
 
-use super::{ClientClass, Outlook, SampleClient, Shares, share_of};
+use super::{ClientClass, Lineups, Outlook, Outlooks, SampleClient, Shares};
+use super::{baseline_state, share_of};
 use crate::compile::pool_view::PoolView;
 use crate::compile::{Cause, Causes, Group, names_by_group};
 use crate::steer::blend::WHOLE;
 use gslb_model::{DnsName, PoolId, Region, RegionId};
 use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// Smallest change in a region's share of a client's answers that counts as a move.
 const SHARE_CHANGE_MIN: f64 = 0.01;
@@ -23,39 +23,29 @@ pub struct Moved<'s> {
     pub causes: BTreeSet<Cause<'s>>,
 }
 
-/// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
-/// Switchovers, shifts between pools and the server shares of load balancers stay.
-/// Elected leaders stay, because any server may lead while all is well.
-pub(crate) fn baseline_state(state: &State) -> State {
-    State {
-        active_sites: Arc::new(state.chosen_sites_before_failures()),
-        health: Arc::new(state.health_without_failures()),
-        server_shares: Arc::clone(&state.server_shares),
-        disputed: Arc::clone(&state.disputed),
-        shifts: Arc::clone(&state.shifts),
-        ..state.clone().with_traffic(State::default().traffic())
-    }
-}
-
 /// Returns the clients that are steered away from their normal region, grouped by that region. The normal region is the
 /// one that a client gets when everything is up and in service.
 ///
 /// A region with a runtime weight of 0 counts as out of service. Any other runtime weight leaves the region in service.
 pub fn moved(state: &ServedState) -> Vec<Moved<'_>> {
     let baseline = baseline_state(state);
+    let lineups = Lineups::new(state);
+    let mut usual = Outlooks::new(&baseline);
+    let mut present = Outlooks::new(state);
+
     let mut losses: BTreeMap<&RegionId, Loss<'_>> = BTreeMap::new();
     for (group, names) in names_by_group(&state.config) {
-        let reduced = reduced_regions(state, group);
+        let reduced = reduced_regions(state, &lineups, group);
         if reduced.is_empty() {
             continue;
         }
-        let Some(normal) = Outlook::for_group(&baseline, group) else { continue };
-        let Some(current) = Outlook::for_group(state, group) else { continue };
+        let Some(normal) = usual.get(group) else { continue };
+        let Some(current) = present.get(group) else { continue };
         let causes = group.causes(state);
 
         for id in &reduced {
             let Some((id, region)) = state.config.regions.get_key_value(id) else { continue };
-            let moves = moves_from(region, &normal, &current);
+            let moves = moves_from(region, normal, current);
             if moves.is_empty() {
                 continue;
             }
@@ -154,9 +144,9 @@ fn causes_of_loss<'s>(
 }
 
 /// Returns the reduced regions in all pools of a group, except in its standby pools.
-fn reduced_regions(state: &State, group: Group<'_>) -> BTreeSet<RegionId> {
+fn reduced_regions(state: &State, lineups: &Lineups<'_>, group: Group<'_>) -> BTreeSet<RegionId> {
     let mut reduced = BTreeSet::new();
-    let Some(lineup) = group.lineup(state) else { return reduced };
+    let Some(lineup) = lineups.get(group) else { return reduced };
     for pool in &lineup.pools {
         if pool.share > 0.0 {
             reduced.extend(reduced_regions_of_pool(state, &pool.source.view));

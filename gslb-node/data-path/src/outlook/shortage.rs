@@ -1,7 +1,7 @@
 //! Finds capacity shortages: pools with no region up, fences with no region up, failover tiers with too few endpoints
 //! up, and pools that other pools replace.
 
-use super::{Answer, Outlook, SampleClient};
+use super::{Answer, Lineups, Outlook, SampleClient};
 use crate::compile::pool_view::PoolView;
 use crate::compile::{AllDownAnswer, Decider, Group, names_by_group};
 use crate::steer::blend::WHOLE;
@@ -56,25 +56,24 @@ pub struct ShortTier<'s> {
 /// region, which an operator has taken out but which is healthy and still served.
 pub fn all_down_names(state: &ServedState) -> Vec<AllDownNames<'_>> {
     let groups = names_by_group(&state.config).into_iter();
-    groups.filter_map(|(group, names)| all_down_group(state, group, names)).collect()
+    let lineups = Lineups::new(state);
+    groups.filter_map(|(group, names)| all_down_group(state, &lineups, group, names)).collect()
 }
 
 /// Describes the outage of a group, or returns `None` if the group has no outage to report.
 fn all_down_group<'s>(
     state: &'s State,
+    lineups: &Lineups<'_>,
     group: Group<'s>,
     names: Vec<&'s SteeredName>,
 ) -> Option<AllDownNames<'s>> {
     // Every pool must be down. The main pool then determines the answer.
-    let lineup = group.lineup(state)?;
-    let mut main_answer = None;
-    for pool in &lineup.pools {
-        let (_, Some(answer)) = pool.source.outcome() else { return None };
-        if main_answer.is_none() && pool.source.view.pool.id == *group.pool {
-            main_answer = Some(answer);
-        }
+    let lineup = lineups.get(group)?;
+    if lineup.pools.iter().any(|pool| pool.source.view.is_up()) {
+        return None;
     }
-    let all_down_answer = main_answer?;
+    let main = lineup.pools.iter().find(|pool| pool.source.view.pool.id == *group.pool)?;
+    let all_down_answer = main.source.outcome().1?;
 
     let mut effect = all_down_answer.description();
     if all_down_answer == AllDownAnswer::All {

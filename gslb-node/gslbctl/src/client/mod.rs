@@ -6,6 +6,7 @@ mod race;
 mod requests;
 mod status;
 
+pub(crate) use own_clock::invalid_signatures;
 pub(crate) use requests::LARGE_CHANGE_TIMEOUT;
 
 use crate::busy::{RetryBudget, retry_after};
@@ -207,7 +208,7 @@ impl Client {
                 _ if !is_last_resort && failed.refused.is_none() && removed.is_some() => {
                     (servers, is_last_resort) = (removed.into_iter().collect(), true);
                 }
-                _ => return Err(failed.into_error()),
+                _ => return Err(self.explain_timeouts(failed.into_error(), timeout).await),
             }
         }
     }

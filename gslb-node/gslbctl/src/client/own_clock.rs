@@ -2,7 +2,9 @@
 //! voters share.
 
 use crate::print::{now_ms, plural, utc};
-use gslb_api::{CheckState, FindingSeverity, StatusFinding, StatusReply, WarningCode};
+use gslb_api::{
+    CheckState, FindingSeverity, SigningReport, StatusFinding, StatusReply, WarningCode,
+};
 
 const SUMMARY: &str = "DNSSEC signatures are invalid by this machine's clock: either this clock is wrong, or \
                        validating resolvers reject the answers.";
@@ -12,14 +14,13 @@ const ADVICE: &str =
 
 /// Adds a critical warning if signatures are invalid by this machine's clock, unless the nodes report that themselves.
 pub(super) fn check_signatures(status: &mut StatusReply) {
-    let now_ms = now_ms();
-    let reports = status.nodes.iter().filter(|node| node.heard).flat_map(|node| &node.report);
-    let signings = reports.flat_map(|report| &report.signing);
-    let invalid = signings.filter(|signing| signing.is_invalid_at(now_ms / 1_000)).count();
-    let is_reported = status.codes.contains(&WarningCode::InvalidSignatures);
-    if invalid == 0 || status.app.is_some() || is_reported {
+    if status.app.is_some() || status.codes.contains(&WarningCode::InvalidSignatures) {
         return;
     }
+    let reports = status.nodes.iter().filter(|node| node.heard).flat_map(|node| &node.report);
+    let Some(finding) = invalid_signatures(reports.flat_map(|report| &report.signing)) else {
+        return;
+    };
 
     let has_critical_finding =
         status.findings.iter().any(|finding| finding.severity == FindingSeverity::Critical);
@@ -35,13 +36,21 @@ pub(super) fn check_signatures(status: &mut StatusReply) {
         verdict.state = CheckState::Critical;
     }
 
-    let finding = invalid_signatures(invalid, now_ms);
     status.codes.insert(0, finding.code.clone());
     status.warnings.insert(0, finding.text.clone());
     status.findings.insert(0, finding);
 }
 
-fn invalid_signatures(node_count: usize, now_ms: u64) -> StatusFinding {
+/// Returns a warning if the signatures of any node are invalid by this machine's clock.
+pub(crate) fn invalid_signatures<'r>(
+    signings: impl Iterator<Item = &'r SigningReport>,
+) -> Option<StatusFinding> {
+    let now_ms = now_ms();
+    let node_count = signings.filter(|signing| signing.is_invalid_at(now_ms / 1_000)).count();
+    if node_count == 0 {
+        return None;
+    }
+
     let code = WarningCode::InvalidSignatures;
     let kind = format!("{code}/own_clock");
     let problem = format!(
@@ -49,7 +58,7 @@ fn invalid_signatures(node_count: usize, now_ms: u64) -> StatusFinding {
         plural(node_count, "node"),
         utc(now_ms)
     );
-    StatusFinding {
+    Some(StatusFinding {
         id: kind.clone(),
         kind,
         code,
@@ -62,5 +71,5 @@ fn invalid_signatures(node_count: usize, now_ms: u64) -> StatusFinding {
         region: None,
         command: None,
         incident: None,
-    }
+    })
 }

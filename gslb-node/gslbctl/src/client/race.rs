@@ -7,7 +7,7 @@ use futures::StreamExt;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use gslb_api::operations::{GetLiveness, GetNode};
-use gslb_api::{ChangeRequest, NodeReport, NodeRole, QUORUM_HEADER};
+use gslb_api::{ChangeRequest, ErrorBody, ErrorCode, NodeReport, NodeRole, QUORUM_HEADER};
 use reqwest::RequestBuilder;
 use std::collections::BTreeMap;
 use std::future::ready;
@@ -80,6 +80,23 @@ impl Client {
             return None;
         }
         json(response).await.ok()
+    }
+
+    /// Replaces an error that says that no node is reachable, if a node that timed out responds to a liveness check.
+    pub(super) async fn explain_timeouts(&self, error: CtlError, waited: Duration) -> CtlError {
+        let CtlError::Unreachable(tried) = &error else { return error };
+        let slow = tried.iter().filter(|(_, reason)| matches!(reason, ConnectError::TimedOut));
+        let checks = slow.map(async |(server, _)| {
+            let request = self.http.get(url_of(server, GetLiveness).ok()?).timeout(NEAR_TIMEOUT);
+            check_liveness(server.clone(), request).await.ok().map(|()| server)
+        });
+        let Some(server) = join_all(checks).await.into_iter().flatten().next() else {
+            return error;
+        };
+
+        let seconds = waited.as_secs_f64();
+        let message = format!("{server} is running, but was too busy to answer within {seconds} s");
+        CtlError::Refused { status: 503, body: ErrorBody::new(ErrorCode::Busy, message) }
     }
 
     /// Returns the servers in the order to try, starting with the server that responded last.

@@ -8,9 +8,13 @@ use gslb_api::{StatusParams, StatusReply};
 use std::time::Duration;
 
 impl Client {
-    /// Fetches the cluster status, skipping nodes that respond slowly.
+    /// Fetches the cluster status, skipping nodes that respond slowly unless no other one responds.
     pub(crate) async fn status(&self) -> Result<StatusReply> {
-        self.status_within(&StatusParams::default(), STATUS_TIMEOUT).await
+        let params = StatusParams::default();
+        match self.status_within(&params, STATUS_TIMEOUT).await {
+            Err(error) if error.is_busy() => self.status_with(&params).await,
+            reply => reply,
+        }
     }
 
     /// Fetches the status with the usual timeout of a request.
@@ -19,7 +23,7 @@ impl Client {
     }
 
     /// Fetches the status with its own timeout.
-    pub(crate) async fn status_within(
+    pub async fn status_within(
         &self,
         params: &StatusParams,
         timeout: Duration,

@@ -17,9 +17,9 @@ use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
-const VERSION_HEADER: &str = "page-version";
+pub(super) const VERSION_HEADER: &str = "page-version";
 /// Number of pages that a session keeps. Each visible tab needs one; further tabs get whole pages.
-const PAGES_MAX: usize = 8;
+const PAGES_MAX: usize = 16;
 /// Number of occurrences of a piece that are compared on each side of the expected position.
 const CANDIDATES_PER_SIDE: usize = 4;
 

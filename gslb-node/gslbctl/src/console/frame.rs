@@ -1,5 +1,6 @@
 //! The parts that all pages share: the request context, the layout and the HTTP response.
 
+use super::delta::VERSION_HEADER;
 use super::filter::Filter;
 use super::serve::Console;
 use super::serve::home;
@@ -18,6 +19,7 @@ use gslb_api::{StatusReply, WarningCode};
 use gslb_state::Revision;
 use serde::Deserialize;
 use std::sync::Arc;
+use std::time::Instant;
 
 const RETRY_AFTER_S: u16 = 3;
 
@@ -65,6 +67,8 @@ impl Frame<'_> {
 pub(super) struct Visit {
     pub(super) console: Arc<Console>,
     pub(super) filter: Filter,
+    /// Whether the script requests the page to update it.
+    is_update: bool,
 }
 
 impl FromRequestParts<Arc<Console>> for Visit {
@@ -75,7 +79,11 @@ impl FromRequestParts<Arc<Console>> for Visit {
         console: &Arc<Console>,
     ) -> Result<Self, Self::Rejection> {
         let Query(parameters) = Query::try_from_uri(&parts.uri)?;
-        Ok(Self { console: Arc::clone(console), filter: Filter::from_parameters(parameters) })
+        Ok(Self {
+            console: Arc::clone(console),
+            filter: Filter::from_parameters(parameters),
+            is_update: parts.headers.contains_key(VERSION_HEADER),
+        })
     }
 }
 
@@ -84,12 +92,19 @@ impl Visit {
         &self.console.client
     }
 
-    /// Fetches the current cluster status, which every page needs.
-    pub(super) async fn status(&self) -> Result<StatusReply, Failure> {
-        match self.console.polled.take() {
-            Some(status) => Ok(status),
-            None => Ok(self.client().status().await?),
+    /// Returns the cluster status, which every page needs. The updates of open pages share the status of the last poll.
+    pub(super) async fn status(&self) -> Result<Arc<StatusReply>, Failure> {
+        let polled = &self.console.polled;
+        if self.is_update
+            && let Some(status) = polled.recent()
+        {
+            return Ok(status);
         }
+
+        let requested = Instant::now();
+        let status = Arc::new(self.client().status().await?);
+        polled.keep(requested, &status);
+        Ok(status)
     }
 
     pub(super) fn frame<'s>(&'s self, page: &'static str, status: &'s StatusReply) -> Frame<'s> {

@@ -3,13 +3,14 @@
 use super::frame::Failure;
 use super::serve::Console;
 use super::widgets::figures::clock;
+use crate::client::STATUS_TIMEOUT;
 use crate::{CtlError, Result};
 use axum::extract::State;
 use axum::http::HeaderName;
 use axum::response::IntoResponse;
 use axum::response::sse::{Event, Sse};
 use futures::stream::unfold;
-use gslb_api::StatusReply;
+use gslb_api::{StatusParams, StatusReply};
 use parking_lot::Mutex;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -25,39 +26,65 @@ const REFRESH_MS: u64 = 5_000;
 /// The header that stops nginx from buffering the events.
 const UNBUFFERED: [(HeaderName, &str); 1] = [(HeaderName::from_static("x-accel-buffering"), "no")];
 
-/// The result of one poll. `Ok` holds a status summary, which is used to detect changes, and the cluster time. `Err`
-/// holds the reason why no node responds.
-type PollResult = Result<(String, String), String>;
-
-/// The age up to which a polled status may be rendered.
-const POLLED_AGE_MAX: Duration = Duration::from_millis(250);
-
-/// The age up to which the other pages of a session use a poll. It is below the interval, so that one page polls each time.
+/// The age up to which the pages of a session share a poll. It is below the interval, so that one page polls each time.
 const SHARED_AGE_MAX: Duration = Duration::from_millis(900);
 
+/// The result of one poll.
+#[derive(Clone)]
+enum Polled {
+    Status {
+        /// A summary of the status, which is used to detect changes.
+        summary: String,
+        /// The cluster time.
+        time: String,
+    },
+    /// A node runs, but has not answered in time.
+    Busy,
+    /// The reason why no node responds.
+    Lost(String),
+}
+
+/// The status that the open pages of a session share.
 #[derive(Default)]
 pub(super) struct PolledStatus {
-    /// The status of the last poll. The page update that the poll triggers reuses it, which halves the load on the node.
-    status: Mutex<Option<(Instant, StatusReply)>>,
+    /// The status that was requested last, with the time of its arrival.
+    newest: Mutex<Option<Received>>,
     /// Locked during a poll.
     last_poll: tokio::sync::Mutex<Option<Poll>>,
+}
+
+struct Received {
+    requested: Instant,
+    arrived: Instant,
+    status: Arc<StatusReply>,
 }
 
 struct Poll {
     started: Instant,
     ended: Instant,
-    result: PollResult,
+    result: Polled,
 }
 
 impl PolledStatus {
-    pub(super) fn take(&self) -> Option<StatusReply> {
-        let (at, status) = self.status.lock().take()?;
-        (at.elapsed() < POLLED_AGE_MAX).then_some(status)
+    /// Returns the status for the update of an open page, or `None` if no poll has just succeeded.
+    pub(super) fn recent(&self) -> Option<Arc<StatusReply>> {
+        let newest = self.newest.lock();
+        let recent = newest.as_ref().filter(|newest| newest.arrived.elapsed() < POLL_INTERVAL)?;
+        Some(Arc::clone(&recent.status))
+    }
+
+    /// Keeps a status, unless a later request has already returned one. A page must never go back in time.
+    pub(super) fn keep(&self, requested: Instant, status: &Arc<StatusReply>) {
+        let mut newest = self.newest.lock();
+        if newest.as_ref().is_none_or(|newest| newest.requested < requested) {
+            let status = Arc::clone(status);
+            *newest = Some(Received { requested, arrived: Instant::now(), status });
+        }
     }
 }
 
 /// Returns the result of a recent or running poll, or else polls. All open pages of a session thereby cost one request.
-async fn shared_poll(console: &Console) -> Result<PollResult> {
+async fn shared_poll(console: &Console) -> Result<Polled> {
     let arrived = Instant::now();
     let mut last_poll = console.polled.last_poll.lock().await;
     if let Some(last) = &*last_poll
@@ -76,28 +103,31 @@ async fn shared_poll(console: &Console) -> Result<PollResult> {
 ///
 /// # Errors
 /// Fails if the certificate or token no longer has read access.
-async fn poll(console: &Console) -> Result<PollResult> {
-    let status: StatusReply = match console.client.status().await {
-        Ok(status) => status,
+async fn poll(console: &Console) -> Result<Polled> {
+    let requested = Instant::now();
+    let status = match console.client.status_within(&StatusParams::default(), STATUS_TIMEOUT).await
+    {
+        Ok(status) => Arc::new(status),
         Err(revoked @ CtlError::Refused { status: 401 | 403, .. }) => return Err(revoked),
-        Err(error) => return Ok(Err(error.summary())),
+        Err(error) if error.is_busy() => return Ok(Polled::Busy),
+        Err(error) => return Ok(Polled::Lost(error.summary())),
     };
+    console.polled.keep(requested, &status);
+
     let regions = status.regions.iter();
     let regions =
         regions.map(|region| (&region.id, &region.state, region.weight, region.answers_per_second));
     let regions: Vec<_> = regions.collect();
-    let StatusReply { revision, summary, warnings, leader, .. } = &status;
+    let StatusReply { revision, summary, warnings, leader, .. } = &*status;
     let (failed, period) = (status.down.len(), status.now_ms / REFRESH_MS);
     let summary =
         format!("{revision} {summary} {warnings:?} {regions:?} {leader:?} {failed} {period}");
-    let time = clock(status.now_ms);
-    *console.polled.status.lock() = Some((Instant::now(), status));
-    Ok(Ok((summary, time)))
+    Ok(Polled::Status { summary, time: clock(status.now_ms) })
 }
 
 /// Handles `GET /live` by sending one event per second. The events `alive` and `changed` carry the cluster time. The
-/// event `lost` carries the reason why no node responds. The stream ends when the user's session ends or the user loses
-/// access.
+/// events `busy` and `lost` carry the reason why there is no status. The stream ends when the user's session ends or the
+/// user loses access.
 pub(super) async fn live(
     State(console): State<Arc<Console>>,
 ) -> Result<impl IntoResponse, Failure> {
@@ -111,13 +141,21 @@ pub(super) async fn live(
         let is_over = |console: &Console| console.until.is_some_and(|end| end <= Instant::now());
         let console = session.upgrade().filter(|console| !is_over(console))?;
         let now = shared_poll(&console).await.ok()?;
-        let (name, data) = match (&now, &last) {
-            (Ok((now, time)), Ok((last, _))) if now == last => ("alive", time),
-            (Ok((_, time)), _) => ("changed", time),
-            (Err(reason), _) => ("lost", reason),
-        };
-        let event = Event::default().event(name).data(data);
-        Some((Ok::<_, Infallible>(event), (session, ticks, now)))
+        Some((Ok::<_, Infallible>(event(&last, &now)), (session, ticks, now)))
     });
     Ok((UNBUFFERED, Sse::new(events)))
+}
+
+fn event(last: &Polled, now: &Polled) -> Event {
+    let (name, data) = match (last, now) {
+        (Polled::Status { summary: before, .. }, Polled::Status { summary, time })
+            if summary == before =>
+        {
+            ("alive", time.as_str())
+        }
+        (_, Polled::Status { time, .. }) => ("changed", time.as_str()),
+        (_, Polled::Busy) => ("busy", "the node is running, but too busy to update this page"),
+        (_, Polled::Lost(reason)) => ("lost", reason.as_str()),
+    };
+    Event::default().event(name).data(data)
 }

@@ -1,12 +1,13 @@
 //! The `gslbctl dnssec status` command.
 
 use super::next_step::{NextStep, join_tags};
+use crate::client::invalid_signatures;
 use crate::print::{Cell, Table, Tone, ago, now_ms, utc};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::operations::GetDnssec;
-use gslb_api::{DnssecReply, SignedZoneLine, WarningCode, ZoneKeyLine};
+use gslb_api::{DnssecReply, SignedZoneLine, ZoneKeyLine};
 
 /// Show which zones are signed, and which DS records their parents should have.
 #[derive(Debug, Args)]
@@ -21,10 +22,7 @@ pub struct Status {
 
 impl Status {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let (client, params) = (session.client()?, self.read.params());
-        let status = async { if session.output.json { None } else { client.status().await.ok() } };
-        let (reply, status) = tokio::join!(client.get_with(GetDnssec, &params), status);
-        let reply: DnssecReply = reply?;
+        let reply: DnssecReply = session.client()?.get_with(GetDnssec, &self.read.params()).await?;
         session.output.show(&reply, |o| {
             let has_plans = reply
                 .zones
@@ -50,9 +48,9 @@ impl Status {
                 table.cells(row);
             }
             o.table(&table);
-            let warnings = status.iter().flat_map(|it| it.codes.iter().zip(&it.warnings));
-            for (_, text) in warnings.filter(|(code, _)| **code == WarningCode::InvalidSignatures) {
-                o.styled_line(Tone::Bad, text);
+            let by_own_clock = invalid_signatures(reply.signatures.iter()).map(|it| it.text);
+            if let Some(warning) = reply.invalid_signatures.clone().or(by_own_clock) {
+                o.styled_line(Tone::Bad, &warning);
             }
             if reply.rollovers_paused {
                 let paused =

@@ -25,7 +25,7 @@ const HEALTH_PAUSE_FACTOR: u32 = 199;
 /// The settings with which operators steer traffic.
 pub(super) struct SteeringSettings {
     config: Revision,
-    /// A state with only the overrides, weights and drills. A complete state would keep replaced zones in memory.
+    /// A state with only the overrides, weights and drills.
     runtime: State,
 }
 
@@ -80,7 +80,7 @@ impl Capacity {
         // Bypass the demand cache, because the overload check of a change waits for its lock.
         let demand = self.collect_demand().await;
         LossInputs {
-            missing_nodes: demand.missing.len() + demand.missing_observers,
+            missing_nodes: demand.sources.missing.len() + demand.sources.missing_observers,
             tally: demand.tally,
             history: self.losses.history.lock().clone(),
             now_ms: clock::unix_ms(),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! state, demand of all nodes, load history -> background -> latest forecast -> status, API, metrics
-//!                                                               `-> its inputs -> preview of a change
+//!                                                               `-> its forecaster -> preview of a change
 //! ```
 //!
 //! Readers get only the latest result, and the computation holds no lock that a change needs.
@@ -16,7 +16,7 @@ use crate::context::consistency::has_lost_quorum;
 use background::SteeringSettings;
 use gslb_api::{LossSummary, LossUnknown, RegionLossReply};
 use gslb_clock as clock;
-use gslb_data_path::demand::region_loss::{LossInputs, WeekLoads, forecast_losses};
+use gslb_data_path::demand::region_loss::{LossForecaster, LossInputs, WeekLoads};
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
 use parking_lot::Mutex;
@@ -42,19 +42,20 @@ struct Forecast {
     settings: SteeringSettings,
     live_regions: BTreeSet<RegionId>,
     replaceable_leaders: BTreeSet<PoolId>,
-    inputs: LossInputs,
+    forecaster: LossForecaster,
     reply: Arc<RegionLossReply>,
 }
 
 impl Forecast {
     fn new(state: &State, inputs: LossInputs, started: Instant) -> Self {
+        let forecaster = LossForecaster::new(state, inputs);
         Self {
             started,
             settings: SteeringSettings::new(state),
             live_regions: live_regions(state),
             replaceable_leaders: replaceable_leaders(state),
-            reply: forecast_losses(state, &inputs).into(),
-            inputs,
+            reply: forecaster.forecast(state).into(),
+            forecaster,
         }
     }
 

@@ -5,9 +5,7 @@ use crate::context::finding::{Finding, texts};
 use crate::context::text::first_and_more;
 use gslb_api::{LossChange, PlanReply};
 use gslb_consensus::background::{Priority, on_thread};
-use gslb_data_path::demand::region_loss::{
-    LossInputs, forecast_losses, new_single_region_pools, worsened_case,
-};
+use gslb_data_path::demand::region_loss::{LossForecaster, new_single_region_pools, worsened_case};
 use gslb_state::ServedState;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,7 +25,7 @@ impl Capacity {
             let turn = Arc::clone(&self.losses.preview_turn).lock_owned().await;
             let work = move || {
                 let _turn = turn;
-                compare(&states, &latest.inputs)
+                compare(&states, &latest.forecaster)
             };
             on_thread(Priority::Low, work).await
         };
@@ -44,8 +42,11 @@ fn unknown_effect(cause: &str) -> Finding {
 }
 
 /// Returns the case that a change makes worse, and the notes for the preview.
-fn compare(states: &[ServedState; 2], inputs: &LossInputs) -> (Option<LossChange>, Vec<Finding>) {
-    let [now, after] = states.each_ref().map(|state| forecast_losses(state, inputs));
+fn compare(
+    states: &[ServedState; 2],
+    forecaster: &LossForecaster,
+) -> (Option<LossChange>, Vec<Finding>) {
+    let [now, after] = states.each_ref().map(|state| forecaster.forecast(state));
     let worsened = worsened_case(&now, &after);
     let mut notes = Vec::from_iter(worsened.as_ref().map(describe));
     let pools = new_single_region_pools(&states[0], &now, &after);

@@ -123,7 +123,7 @@ async fn compare(changes: &Changes, case: &Case, how: Compare) -> Result<Impact>
         (old, new, comparison)
     };
     let (old, new, comparison) = case.compute(work).await?;
-    let demand = changes.features.capacity.fresh_demand();
+    let demand = case.demand(changes);
     let demand = match comparison.has_losses() {
         true => Some(demand.await),
         false if case.is_preview() && !comparison.is_empty() => {

@@ -55,7 +55,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
         return;
     }
     case.turn = None;
-    let rates = changes.features.capacity.fresh_demand().await.tally.query_rates();
+    let rates = case.demand(changes).await.tally.query_rates();
     children.retain(|child, _| rates.name_rate(child) > 0.0);
     let checks = children
         .iter()

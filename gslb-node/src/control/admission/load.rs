@@ -15,7 +15,11 @@ pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result
         (case.affects_all_names() || moves_clients(&case.command)) && !case.accepts(Risk::Overload);
     let states = case.settled().filter(|[_, after]| applies && !capacities(after).is_empty());
     let Some([before, after]) = states else { return Ok(()) };
-    let Demand { cells, tally, .. } = changes.features.capacity.demand_for_check().await;
+    let Demand { cells, tally, .. } = if case.params.plan {
+        case.demand(changes).await
+    } else {
+        changes.features.capacity.demand_for_check().await
+    };
     let work = move || {
         let later = if after.config_index == before.config_index {
             &*cells

@@ -17,6 +17,7 @@ mod probes;
 mod removal;
 mod switches;
 
+use crate::capacity::loads::Demand;
 use crate::capacity::projection::settled;
 use crate::context::Principal;
 use crate::context::budget::run_low_priority;
@@ -36,6 +37,7 @@ use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, Served
 use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
+use tokio::time::Instant;
 
 #[derive(Clone, Copy)]
 enum Check {
@@ -98,6 +100,7 @@ pub(crate) struct Case {
     /// Whether the request has `--emergency`, even if a quorum commits it.
     pub(crate) is_urgent: bool,
     findings: Vec<Objection>,
+    opened: Instant,
 }
 
 /// Checks and commits a command. Returns its revision and the ID that it assigned, if any.
@@ -132,6 +135,7 @@ impl Case {
             warning: None,
             is_urgent: false,
             findings,
+            opened: Instant::now(),
         }
     }
 
@@ -245,6 +249,11 @@ impl Case {
     /// Returns the states before and after the change has taken full effect.
     pub(crate) fn settled(&self) -> Option<[ServedState; 2]> {
         Some(settled(&self.before, self.after.as_ref()?, &self.command))
+    }
+
+    /// Returns the demand of all nodes, including the queries that they had answered when the request arrived.
+    pub(crate) async fn demand(&self, changes: &Changes) -> Demand {
+        changes.features.capacity.demand_since(self.opened).await
     }
 
     /// Runs slow work on another thread. A preview gets a low priority.

@@ -277,6 +277,12 @@ fn shares_of(shift: &Shift) -> (f64, BTreeMap<RegionId, RegionShare>) {
     )
 }
 
+/// Returns whether any client in `cells` gets no healthy endpoint.
+pub(super) fn has_failing_answers(cells: &Cells, state: &State) -> bool {
+    let shares = ClientAnswers::shares_by_quality(cells, state);
+    shares.failing + shares.fallback + shares.unanswered > 0.0
+}
+
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
 /// returns a description of their answers.
 pub(crate) fn failing_after([before, after]: [(&Cells, &State); 2]) -> (f64, Option<String>) {

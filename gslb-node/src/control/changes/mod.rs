@@ -65,9 +65,10 @@ impl Changes {
 
     /// Waits for a caller's turn to process a whole configuration. These requests run one at a time to limit memory
     /// use. Each caller has at most one request in the shared queue, so that hundreds of requests from one caller
-    /// cannot starve the others.
-    pub(crate) async fn turn(&self, principal: &Principal) -> Turn {
-        let own = self.context.queues.turn(principal.key()).await;
+    /// cannot starve the others. All previews count as one caller, so a change waits for at most one of them.
+    pub(crate) async fn turn(&self, principal: &Principal, is_preview: bool) -> Turn {
+        let caller = if is_preview { "large previews".to_owned() } else { principal.key() };
+        let own = self.context.queues.turn(caller).await;
         (own, Arc::clone(&self.large_request_lock).lock_owned().await)
     }
 }

@@ -3,13 +3,13 @@
 use super::address_overrides::covered_endpoints;
 use super::already_removed::already_declared;
 use super::already_removed::{already_cleared, already_removed};
-use super::effect::{Movement, affected_region, failing_after};
+use super::effect::{Movement, affected_region, failing_after, has_failing_answers};
 use super::harm::{find_harm, lead_with};
 use super::staying::staying_after;
 use super::{Changes, make, node_names, safety_rule};
 use crate::anycast::arrivals::clients_of_site;
-use crate::capacity::demand::ClusterDemand;
-use crate::capacity::loads::moves_clients;
+use crate::capacity::demand::DemandSources;
+use crate::capacity::loads::{Demand, moves_clients};
 use crate::context::budget::run_low_priority;
 use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result, now_ms};
@@ -76,7 +76,7 @@ async fn preview(
     is_emergency: bool,
 ) -> Result<PlanReply> {
     let cluster = &changes.context.cluster;
-    let turn = changes.context.queues.turn(operator.principal.key()).await;
+    let _turn = changes.context.reads.preview_turn(&operator.principal).await?;
     let make::Steps { prerequisite, proposal } =
         make::steps(changes, request, operator.accepted.as_ref())?;
     let now = cluster.served_state();
@@ -101,7 +101,7 @@ async fn preview(
     }
     if moves_clients(command) || matches!(command, Command::StopDrill(_) | Command::AcceptBrake(_))
     {
-        plan = forecast(changes, &case, turn).await?;
+        plan = forecast(changes, &case).await?;
         let note = changes.static_note(Arc::clone(&case.before), command).await;
         plan.notes.extend(note.as_ref().map(Finding::text));
     } else if let Some(after) = &case.after {
@@ -141,13 +141,11 @@ fn verdict(case: &Case) -> Result<PlanReply> {
     })
 }
 
-/// Forecasts where the current queries would go after a checked change. Ends the caller's `turn` before the region loss
-/// forecast, which must delay no change.
-pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) -> Result<PlanReply> {
+/// Forecasts where the current queries would go after a checked change.
+pub(crate) async fn forecast(changes: &Changes, case: &Case) -> Result<PlanReply> {
     let mut plan = verdict(case)?;
     let Some(states) = case.settled() else { return Ok(plan) };
-    let ClusterDemand { tally, nodes, missing, observers, missing_observers, .. } =
-        changes.features.capacity.collect_demand().await;
+    let Demand { cells, tally, sources, .. } = case.demand(changes).await;
     let ([now, after], region) = (states.clone(), affected_region(&case.before, &case.command));
     let uniform = Arc::clone(&changes.features.capacity.uniform_demand);
     let work = move || {
@@ -155,7 +153,8 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
         let mut notes = staying_notes(&plan.stays);
         notes.extend(detours::preview_notes(&now, &after));
         let has_same_config = Arc::ptr_eq(&now.config, &after.config);
-        let measured = Arc::new(Cells::new(&tally, &now));
+        let is_current = cells.config == now.config_revision();
+        let measured = if is_current { cells } else { Arc::new(Cells::new(&tally, &now)) };
         let is_measured = measured.queries() > 0.0;
         let cells = if is_measured { measured } else { uniform.cells(&now) };
         let later = match (has_same_config, is_measured) {
@@ -163,9 +162,10 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
             (false, true) => &Cells::new(&tally, &after),
             (false, false) => &Cells::uniform(&after),
         };
-        let (_, failing) = failing_after([(&cells, &now), (later, &after)]);
-        notes
-            .extend(failing.map(|failing| Finding::reply(format!("after this change, {failing}"))));
+        if has_failing_answers(&later.touched_by(&now, &after), &after) {
+            let (_, failing) = failing_after([(&cells, &now), (later, &after)]);
+            notes.extend(failing.map(|text| Finding::reply(format!("after this change, {text}"))));
+        }
         plan.forecast = demand::forecast(&tally, &now, &after);
         if has_same_config {
             notes
@@ -181,9 +181,9 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case, turn: impl Send) ->
         plan
     };
     let mut plan = run_low_priority("cannot preview the change: see the node's log", work).await?;
-    drop(turn);
     if !case.is_emergency {
         changes.features.capacity.preview_region_loss(states, &mut plan).await;
     }
+    let DemandSources { nodes, missing, observers, missing_observers } = sources;
     Ok(PlanReply { nodes, missing, observers, missing_observers, ..plan })
 }

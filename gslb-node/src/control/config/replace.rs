@@ -61,6 +61,11 @@ pub(super) async fn replace(
 ) -> Result<Json<ConfigApplied>> {
     let (context, mut queued) = (&changes.context, None);
     let is_preview = params.dry_run || params.plan;
+    // On a terminal, a dry run precedes every revert, which may end an incident.
+    let gives_way = params.plan || (params.dry_run && !matches!(source, Source::Revert(_)));
+    let _preview_turn =
+        if gives_way { Some(context.reads.preview_turn(&operator.principal).await?) } else { None };
+
     let queue = || context.queues.turn("repeated applies".to_owned());
     if matches!(source, Source::File(_)) && !is_preview {
         // Let the repeated changes go first, or a stream of quick applies would starve one with slow probes.
@@ -74,7 +79,7 @@ pub(super) async fn replace(
             {
                 None
             }
-            _ => Some(changes.turn(&operator.principal).await),
+            _ => Some(changes.turn(&operator.principal, gives_way).await),
         };
         let (before, origin) = (context.cluster.state(), &mut operator.origin);
         // The cluster remembers the refusal of an outdated attempt, so each attempt needs its own ID. A repeated request
@@ -236,7 +241,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         if case.put().is_some_and(|put| before.config.places != put.config.places) {
             reply.notes.push("the preview uses the current [[places]], not the new ones".into());
         }
-        reply.plan = Some(plan::forecast(changes, &case, ()).await?);
+        reply.plan = Some(plan::forecast(changes, &case).await?);
     } else {
         if !reply.changes.is_empty() {
             reply.notes.extend(texts(&safety_rule::findings(before, now_ms(before))));

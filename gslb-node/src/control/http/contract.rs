@@ -1,6 +1,7 @@
 //! Makes the compiler check each handler against the declaration of its operation in `gslb-api`.
 
 use crate::context::extract::{Read, Text};
+use crate::context::reads::Encoded;
 use crate::context::{Body, Operator, Params, Result};
 use axum::extract::Path;
 use axum::handler::Handler;
@@ -101,5 +102,6 @@ impl<O> Argument<O> for Uri {
 pub(crate) trait Returns<R> {}
 
 impl<R> Returns<R> for Json<R> {}
+impl<R> Returns<R> for Encoded<R> {}
 impl<R: Untyped> Returns<R> for Response {}
 impl<R, T: Returns<R>> Returns<R> for Result<T> {}

@@ -11,8 +11,8 @@
 //! queries of the last minute, or else equal demand per country -------+
 //! ```
 
-use super::names::Listing;
-use super::overview::StatusKey;
+use super::names::{Listing, Selection};
+use super::overview::{Overview, OverviewKey};
 use super::shared::SharedViews;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
@@ -24,7 +24,8 @@ use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{Conditions, with_only};
 use crate::outcomes::names::{Outcomes, Shares, to_percent};
 use crate::outcomes::requests::Requests;
-use gslb_api::{ClientsNow, ClientsState, StatusReply, TrafficReply};
+use gslb_api::{ClientsNow, ClientsState, TrafficReply};
+use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::{
     AffectedNames, Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
 };
@@ -34,7 +35,6 @@ use gslb_state::{Checks, ServedState, State, Subject};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 /// The current answers of this node, and their effect on clients.
@@ -230,9 +230,11 @@ pub(crate) struct Clients {
     features: Arc<Features>,
     /// The last result, because console pages, terminals and Prometheus request it at the same time.
     last_answers: Mutex<Option<(Inputs, Arc<CurrentAnswers>)>>,
-    pub(crate) recent_changes: Arc<Mutex<RecentChanges>>,
-    pub(super) statuses: SharedViews<StatusKey, StatusReply>,
-    pub(super) listings: SharedViews<(), Listing>,
+    /// Locked while a result is computed, so that concurrent readers wait for it.
+    turn: Arc<tokio::sync::Mutex<()>>,
+    pub(crate) recent_changes: Mutex<RecentChanges>,
+    pub(super) overviews: SharedViews<OverviewKey, Overview>,
+    pub(super) listings: SharedViews<Selection, Listing>,
     pub(super) flows: SharedViews<(), TrafficReply>,
 }
 
@@ -241,8 +243,9 @@ impl Clients {
         Self {
             features,
             last_answers: Mutex::default(),
-            recent_changes: Arc::default(),
-            statuses: SharedViews::default(),
+            turn: Arc::default(),
+            recent_changes: Mutex::default(),
+            overviews: SharedViews::default(),
             listings: SharedViews::default(),
             flows: SharedViews::default(),
         }
@@ -254,13 +257,14 @@ impl Clients {
         last.as_ref().map(|(_, answers)| Arc::clone(answers)).unwrap_or_default()
     }
 
-    pub(crate) async fn current_answers(
-        self: &Arc<Self>,
-        served: ServedState,
-    ) -> Arc<CurrentAnswers> {
+    /// Returns the answers in the state that this node serves now.
+    pub(crate) async fn current_answers(self: &Arc<Self>) -> Arc<CurrentAnswers> {
         let Features { context, capacity, dnssec, probes, serving, .. } = &*self.features;
         let demand = timeout(DEMAND_TIMEOUT, capacity.demand()).await.ok();
         let (cells, tally) = demand.map(|demand| (demand.cells, demand.tally)).unzip();
+
+        let turn = Arc::clone(&self.turn).lock_owned().await;
+        let served = context.cluster.served_state();
         let raft = context.cluster.status();
         // Use this node's local probe results only while it has no quorum and therefore cannot commit them.
         let lacks_quorum = has_lost_quorum(&raft) && !context.cluster.is_observer();
@@ -290,8 +294,9 @@ impl Clients {
             _ => None,
         };
         let (clients, uniform) = (Arc::clone(self), Arc::clone(&capacity.uniform_demand));
-        // The computation is slow with many queried names and client locations, so use the blocking pool.
+        // A metrics scrape needs this result too, so the work is never refused as busy.
         let work = move || {
+            let _turn = turn;
             let now_ms = now_ms(&inputs.served);
             let answers =
                 Arc::new(inputs.answers(last.as_deref(), now_ms, |state| uniform.cells(state)));
@@ -300,7 +305,7 @@ impl Clients {
         };
         // If the computation panics, return the replicated state with empty results.
         let unknown = |_| Arc::new(CurrentAnswers { state, ..CurrentAnswers::default() });
-        spawn_blocking(work).await.unwrap_or_else(unknown)
+        on_thread(Priority::Low, work).await.unwrap_or_else(unknown)
     }
 }
 

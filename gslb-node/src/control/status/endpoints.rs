@@ -2,15 +2,16 @@
 
 use super::clients::{Clients, CurrentAnswers};
 use super::health_filter::EndpointFilter;
+use crate::context::reads::Encoded;
 use crate::context::{Context, Params, Result, now_ms};
 use crate::health::remarks::Remarks;
-use crate::health::routes::{all_measurements, frozen};
+use crate::health::routes::{PeerMeasurements, frozen, sorted};
 use crate::health::{Probes, addresses, degraded};
 use axum::Json;
 use gslb_api::{
     DisabledEndpoint, DownEndpoint, ElectionLine, ElectionRole, EndpointCause, EndpointHealth,
     HealthParams, HealthReply, HealthState, OverrideLine, OverrideScope, ProbeLine, ProbePhase,
-    Recovery, SettingsParams, StackedOverride, VantageLine, VoteLine,
+    ReadLabel, Recovery, SettingsParams, StackedOverride, VantageLine, VoteLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::{Endpoint, EndpointId, Pool};
@@ -25,30 +26,46 @@ pub(crate) async fn health(
     own_probes: Arc<Probes>,
     clients: Arc<Clients>,
     Params(params): Params<HealthParams>,
-) -> Result<Json<HealthReply>> {
-    let (effective, read) = context.read_served(params.consistency).await?;
-    let answers = clients.current_answers(effective).await;
+) -> Result<Encoded<HealthReply>> {
+    let (_, read) = context.read(params.consistency).await?;
+    let answers = clients.current_answers().await;
+    let filter = EndpointFilter::new(&answers.state, &params)?;
+    let peers = if params.probes {
+        PeerMeasurements::fetch(&own_probes).await
+    } else {
+        PeerMeasurements::default()
+    };
+
+    let build = move || {
+        let probes = filter.select_probes(&answers.state, &own_probes, &peers);
+        health_reply(&answers, &params, &filter, probes, read)
+    };
+    context.reads.reply(build).await
+}
+
+/// `probes` has the results for the endpoints that match `filter`.
+fn health_reply(
+    answers: &CurrentAnswers,
+    params: &HealthParams,
+    filter: &EndpointFilter,
+    mut probes: Vec<ProbeLine>,
+    read: ReadLabel,
+) -> HealthReply {
     let state = &answers.state;
     let probing_node = |(node, probing_node): (&u64, &gslb_state::ProbingNode)| VantageLine {
         node: *node,
         name: state.nodes.get(node).map_or_else(|| format!("node {node}"), |r| r.name.clone()),
         live: probing_node.live,
     };
-    let filter = EndpointFilter::new(state, &params)?;
     let mut frozen = frozen(state);
     let held: BTreeSet<&str> =
         frozen.iter().flat_map(|pool| &pool.held).map(String::as_str).collect();
-    let own = own_probes.lines();
-    let warnings =
-        own.iter().filter_map(|probe| Some((probe.endpoint.as_str(), probe.warning.as_ref()?)));
-    let warnings: BTreeMap<&str, &String> = warnings.collect();
-    let mut probes = if params.probes { all_measurements(&own_probes).await } else { Vec::new() };
-    let remarks = Remarks::new(if params.probes { &probes } else { &own });
+    let remarks = Remarks::new(&probes);
     let (mut endpoints, lineups) = (Vec::new(), degraded::Lineups::new(state));
     for (pool, declared) in
         state.config.endpoints().filter(|(pool, declared)| filter.matches(pool, declared))
     {
-        let mut line = endpoint_health(&answers, &remarks, pool, declared);
+        let mut line = endpoint_health(answers, &remarks, pool, declared);
 
         line.degraded = degraded::line(state, pool, declared, &lineups);
         if held.contains(line.id.as_str()) {
@@ -59,9 +76,10 @@ pub(crate) async fn health(
         } else {
             remarks.with_latest_cause(state, &declared.id, line.reason)
         };
-        // If no node has voted, show the warning that explains why this node's probes have no result.
+        // If no node has voted, show the warning that explains why the probes have no result.
         if line.votes.is_empty() && line.reason.is_empty() {
-            line.reason = warnings.get(line.id.as_str()).copied().cloned().unwrap_or_default();
+            let warning = remarks.probes(&declared.id).iter().find_map(|it| it.warning.clone());
+            line.reason = warning.unwrap_or_default();
         }
         let fails = answers.checks.result(pool, declared) == CheckResult::Failing;
         if filter.matches_state(line.state, fails) || filter.matches_state(line.condition(), fails)
@@ -69,13 +87,17 @@ pub(crate) async fn health(
             endpoints.push(line);
         }
     }
+
+    if !params.probes {
+        probes.clear();
+    }
     if params.has_filter() {
         let pools: BTreeSet<&str> = endpoints.iter().map(|line| line.pool.as_str()).collect();
         frozen.retain(|frozen| pools.contains(frozen.pool.as_str()));
         let selected: BTreeSet<&str> = endpoints.iter().map(|line| line.id.as_str()).collect();
         probes.retain(|probe| selected.contains(probe.endpoint.as_str()));
     }
-    Ok(Json(HealthReply {
+    HealthReply {
         revision: state.revision(),
         read,
         time_ms: state.time_ms,
@@ -83,10 +105,10 @@ pub(crate) async fn health(
         vantages: state.health.probing_nodes.iter().map(probing_node).collect(),
         endpoints,
         overrides: override_lines(state),
-        probes,
+        probes: sorted(probes),
         frozen,
-        disabled: if params.state.is_empty() { disabled(state, &filter) } else { Vec::new() },
-    }))
+        disabled: if params.state.is_empty() { disabled(state, filter) } else { Vec::new() },
+    }
 }
 
 fn disabled(state: &State, filter: &EndpointFilter) -> Vec<DisabledEndpoint> {

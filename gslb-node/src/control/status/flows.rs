@@ -9,7 +9,6 @@ use gslb_api::{ReadLabel, ReadParams, RegionPosition, TrafficReply};
 use gslb_data_path::demand::{Flows, flows};
 use gslb_state::ServedState;
 use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 /// Handles the operation `GetTraffic`.
 pub(crate) async fn traffic_flows(
@@ -18,9 +17,9 @@ pub(crate) async fn traffic_flows(
     Params(params): Params<ReadParams>,
 ) -> Result<Json<TrafficReply>> {
     let (_, read) = features.context.read(params.consistency).await?;
-    let compute = |state, ()| describe(Arc::clone(&features), state, read);
+    let compute = |state| describe(Arc::clone(&features), state, read);
     let served = || features.context.cluster.served_state();
-    let view = clients.flows.get((), served, async {}, compute).await?;
+    let view = clients.flows.get((), served, compute).await?;
     Ok(Json(TrafficReply { read: view.label(read), ..TrafficReply::clone(&view.value) }))
 }
 
@@ -32,9 +31,8 @@ async fn describe(
     let Demand { tally, is_complete: complete, .. } = features.capacity.demand().await;
     let covers_s = tally.covers_s;
     let (revision, config) = (state.revision(), state.config.clone());
-    // This is slow with many names and locations, so use the blocking pool.
     let Flows { queries, busiest_name, flows } =
-        spawn_blocking(move || flows(&tally, &state)).await.unwrap_or_default();
+        features.context.reads.compute(move || flows(&tally, &state)).await?;
     let position = |region: &gslb_model::Region| RegionPosition {
         region: region.id.clone(),
         lat: region.location.map(geo::Point::lat),

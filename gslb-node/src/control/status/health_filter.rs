@@ -1,12 +1,13 @@
 //! Filters the endpoints of a health request by region, pool and state.
 
 use crate::context::{ApiError, Result};
-
-use gslb_api::{HealthParams, HealthState};
-use gslb_model::{AppId, Endpoint, Pool, PoolId, RegionId};
+use crate::health::Probes;
+use crate::health::routes::PeerMeasurements;
+use gslb_api::{HealthParams, HealthState, ProbeLine};
+use gslb_model::{AppId, Endpoint, EndpointId, Pool, PoolId, RegionId};
 use gslb_state::State;
 use std::borrow::Borrow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// Filter for the endpoints of a health request. An empty set matches all endpoints.
 pub(crate) struct EndpointFilter {
@@ -41,6 +42,22 @@ impl EndpointFilter {
         self.pools.as_ref().is_none_or(|pools| pools.contains(&pool.id))
             && (self.regions.is_empty()
                 || endpoint.regions().any(|region| self.regions.contains(region)))
+    }
+
+    /// Returns the probe results of the endpoints that match the region and pool filters.
+    pub(super) fn select_probes(
+        &self,
+        state: &State,
+        own: &Probes,
+        peers: &PeerMeasurements,
+    ) -> Vec<ProbeLine> {
+        let endpoints = state.config.endpoints().filter(|(pool, it)| self.matches(pool, it));
+        let selected: HashSet<&str> = endpoints.map(|(_, endpoint)| endpoint.id.as_str()).collect();
+
+        let mut probes = peers.decode();
+        probes.retain(|probe| selected.contains(probe.endpoint.as_str()));
+        probes.extend(own.lines_of(|id: &EndpointId| selected.contains(id.as_str())));
+        probes
     }
 
     /// Returns whether an endpoint matches the state filter. `down` also matches failing endpoints that an override or

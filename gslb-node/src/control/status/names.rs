@@ -3,19 +3,23 @@
 use super::clients::Clients;
 use super::health_filter::selected_pools;
 use super::name_status::{Inputs, Statuses};
-use crate::context::budget::run_low_priority;
+use super::shared::{View, reuse_time};
+use crate::context::reads::Encoded;
 use crate::context::reports::{Reports, known_nodes};
 use crate::context::{Params, Result};
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
-use axum::Json;
-use gslb_api::{AnswerStatus, NameLine, NamesParams, NamesReply, PoolLine, PoolsReply, ReadLabel};
+use crate::outcomes::conditions::with_only;
+use gslb_api::{AnswerStatus, NameLine, NamesParams, NamesReply, PoolLine, PoolsReply};
 use gslb_data_path::demand::{Cells, measured_name_shares};
-use gslb_model::PoolId;
-use gslb_state::{Revision, ServedState};
+use gslb_model::{DnsName, PoolId};
+use gslb_state::{Revision, State};
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// A request gets a listing of its own if it selects at most this fraction of the names.
+const NARROW_DIVISOR: usize = 4;
 
 /// Handles the operation `ListNames`.
 pub(crate) async fn names(
@@ -23,13 +27,23 @@ pub(crate) async fn names(
     reports: Arc<Reports>,
     clients: Arc<Clients>,
     Params(params): Params<NamesParams>,
-) -> Result<Json<NamesReply>> {
-    let (listing, filter, read) = shared_listing(features, reports, clients, &params).await?;
-    let matches =
-        |line: &&NameLine| filter.matches(&line.name.to_string(), line.pool_ids(), &line.status);
-    let mut names: Vec<NameLine> = listing.statuses.names.iter().filter(matches).cloned().collect();
-    names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
-    Ok(Json(NamesReply { revision: listing.revision, read, complete: listing.complete, names }))
+) -> Result<Encoded<NamesReply>> {
+    let context = Arc::clone(&features.context);
+    let (state, read) = context.read_served(params.consistency).await?;
+    let filter = Filter::new(&state, &params)?;
+    let view = Listing::shared(features, reports, clients, filter.selection(&state)).await?;
+
+    let build = move || {
+        let Listing { revision, complete, ref statuses } = *view.value;
+        let matches = |line: &&NameLine| {
+            filter.matches(&line.name.to_string(), line.pool_ids().map(String::as_str))
+                && filter.matches_status(&line.status)
+        };
+        let mut names: Vec<NameLine> = statuses.names.iter().filter(matches).cloned().collect();
+        names.sort_by(|a, b| worst_first(&a.status, &b.status).then_with(|| a.name.cmp(&b.name)));
+        NamesReply { revision, read: view.label(read), complete, names }
+    };
+    context.reads.reply(build).await
 }
 
 /// Handles the operation `ListPools`.
@@ -38,35 +52,22 @@ pub(crate) async fn pools(
     reports: Arc<Reports>,
     clients: Arc<Clients>,
     Params(params): Params<NamesParams>,
-) -> Result<Json<PoolsReply>> {
-    let (listing, filter, read) = shared_listing(features, reports, clients, &params).await?;
-    let matches =
-        |line: &&PoolLine| filter.matches(&line.pool, [&line.pool].into_iter(), &line.status);
-    let mut pools: Vec<PoolLine> = listing.statuses.pools.iter().filter(matches).cloned().collect();
-    pools.sort_by(|a, b| worst_first(&a.status, &b.status));
-    Ok(Json(PoolsReply { revision: listing.revision, read, complete: listing.complete, pools }))
-}
-
-/// Returns the listing that all readers share, with the filter and the label of one request.
-async fn shared_listing(
-    features: Arc<Features>,
-    reports: Arc<Reports>,
-    clients: Arc<Clients>,
-    params: &NamesParams,
-) -> Result<(Arc<Listing>, Filter, ReadLabel)> {
+) -> Result<Encoded<PoolsReply>> {
     let context = Arc::clone(&features.context);
     let (state, read) = context.read_served(params.consistency).await?;
-    let filter = Filter {
-        text: params.contains.trim().to_ascii_lowercase(),
-        pools: selected_pools(&state, &params.pool, params.app.as_ref())?,
-        only_problems: params.problems,
-    };
+    let filter = Filter::new(&state, &params)?;
+    let view = Listing::shared(features, reports, clients, Selection::All).await?;
 
-    let compute = |served, ()| Listing::new(features, reports, Arc::clone(&clients), served);
-    let served = || context.cluster.served_state();
-    let view = clients.listings.get((), served, async {}, compute).await?;
-    let read = view.label(read);
-    Ok((view.value, filter, read))
+    let build = move || {
+        let Listing { revision, complete, ref statuses } = *view.value;
+        let matches = |line: &&PoolLine| {
+            filter.matches(&line.pool, [line.pool.as_str()]) && filter.matches_status(&line.status)
+        };
+        let mut pools: Vec<PoolLine> = statuses.pools.iter().filter(matches).cloned().collect();
+        pools.sort_by(|a, b| worst_first(&a.status, &b.status));
+        PoolsReply { revision, read: view.label(read), complete, pools }
+    };
+    context.reads.reply(build).await
 }
 
 fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
@@ -78,7 +79,15 @@ fn worst_first(a: &AnswerStatus, b: &AnswerStatus) -> Ordering {
         .then(b.queries.total_cmp(&a.queries))
 }
 
-/// The status of all names and pools.
+/// The names that a listing covers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Selection {
+    All,
+    /// These names, and the names that are nested in them. The status of their pools is incomplete.
+    Only(Vec<DnsName>),
+}
+
+/// The status of the selected names and their pools.
 pub(super) struct Listing {
     revision: Revision,
     complete: bool,
@@ -86,38 +95,55 @@ pub(super) struct Listing {
 }
 
 impl Listing {
+    async fn shared(
+        features: Arc<Features>,
+        reports: Arc<Reports>,
+        clients: Arc<Clients>,
+        selection: Selection,
+    ) -> Result<View<Self>> {
+        let served = || features.context.cluster.served_state();
+        let compute =
+            |_| Self::new(Arc::clone(&features), reports, Arc::clone(&clients), selection.clone());
+        clients.listings.get(selection.clone(), served, compute).await
+    }
+
     async fn new(
         features: Arc<Features>,
         reports: Arc<Reports>,
         clients: Arc<Clients>,
-        effective: ServedState,
+        selection: Selection,
     ) -> Result<Self> {
-        let raft = features.context.cluster.status();
+        let context = Arc::clone(&features.context);
+        let raft = context.cluster.status();
+        let state = context.cluster.served_state();
         let (demand, (members, observers)) = tokio::join!(
-            features.capacity.fresh_demand(),
-            known_nodes(&reports, &effective, &raft)
+            features.capacity.demand_within(reuse_time(&state)),
+            known_nodes(&reports, &state, &raft)
         );
         let servfail = ClusterServfail::new(&[members, observers].concat());
-        let (revision, complete) = (effective.revision(), demand.is_complete);
-        let answers = clients.current_answers(effective).await;
+        let answers = clients.current_answers().await;
+
         let work = move || {
-            let (state, outdated) = (&answers.state, Cells::default());
+            let state = &match &selection {
+                Selection::All => answers.state.clone(),
+                Selection::Only(names) => with_only(&answers.state, names),
+            };
             let is_current = demand.cells.config == state.config_revision();
             let inputs = Inputs {
                 state,
                 checks: &answers.checks,
                 outcomes: &answers.outcomes,
-                uniform: &features.capacity.uniform_demand.cells(state),
-                measured: if is_current { &demand.cells } else { &outdated },
+                uniform: &features.capacity.uniform_demand.cells(&answers.state),
+                measured: if is_current { &demand.cells } else { &Cells::default() },
                 rates: &demand.tally.query_rates(),
                 measured_shares: &measured_name_shares(&demand.tally, state),
                 servfail: &servfail,
             };
             let mut dry_run = features.dns.dry_run(None);
-            inputs.statuses(|apex| dry_run.zone_failure(apex))
+            let statuses = inputs.statuses(|apex| dry_run.zone_failure(apex));
+            Self { revision: state.revision(), complete: demand.is_complete, statuses }
         };
-        let statuses = run_low_priority("cannot list the names: see the node's log", work).await?;
-        Ok(Self { revision, complete, statuses })
+        context.reads.compute(work).await
     }
 }
 
@@ -129,17 +155,37 @@ struct Filter {
 }
 
 impl Filter {
-    fn matches<'p>(
-        &self,
-        name: &str,
-        mut pools: impl Iterator<Item = &'p String>,
-        status: &AnswerStatus,
-    ) -> bool {
-        name.contains(&self.text)
-            && self
-                .pools
-                .as_ref()
-                .is_none_or(|selected| pools.any(|pool| selected.contains(pool.as_str())))
-            && !(self.only_problems && status.problem.is_none())
+    fn new(state: &State, params: &NamesParams) -> Result<Self> {
+        Ok(Self {
+            text: params.contains.trim().to_ascii_lowercase(),
+            pools: selected_pools(state, &params.pool, params.app.as_ref())?,
+            only_problems: params.problems,
+        })
+    }
+
+    /// Returns the names that may match. If they are many, the listing of all names is shared with other readers.
+    fn selection(&self, state: &State) -> Selection {
+        if self.text.is_empty() && self.pools.is_none() {
+            return Selection::All;
+        }
+
+        let mut selected = Vec::new();
+        for name in state.config.names.values() {
+            if self.matches(&name.name.to_string(), name.pool_ids().map(PoolId::as_str)) {
+                selected.push(name.name.clone());
+            }
+        }
+        let is_narrow = selected.len() * NARROW_DIVISOR <= state.config.names.len();
+        if is_narrow { Selection::Only(selected) } else { Selection::All }
+    }
+
+    fn matches<'p>(&self, name: &str, pools: impl IntoIterator<Item = &'p str>) -> bool {
+        let is_selected =
+            |selected: &BTreeSet<PoolId>| pools.into_iter().any(|pool| selected.contains(pool));
+        name.contains(&self.text) && self.pools.as_ref().is_none_or(is_selected)
+    }
+
+    fn matches_status(&self, status: &AnswerStatus) -> bool {
+        !self.only_problems || status.problem.is_some()
     }
 }

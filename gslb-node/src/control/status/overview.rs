@@ -9,15 +9,16 @@ use crate::capacity::balancers::{ProbeResult, by_region};
 use crate::certificates::expiries::certificate_reports;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::finding::Quorum;
+use crate::context::reads::Encoded;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
-use crate::context::{ApiError, Context, Params, Result, now_ms};
+use crate::context::{Context, Params, Result, now_ms};
 use crate::control::warnings::ClusterView;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::health::remarks::Remarks;
-use crate::health::routes::covering_measurements;
+use crate::health::routes::PeerMeasurements;
 use crate::hosts::peers::collect_lookups;
 use crate::incidents::grouping::Incident;
 use crate::members::quorum::critical_sites;
@@ -34,15 +35,16 @@ use gslb_api::{
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
 use gslb_model::AppId;
-use gslb_state::{Revision, ServedState, State};
-use std::sync::Arc;
-use tokio::task::spawn_blocking;
+use gslb_state::{Revision, State};
+use parking_lot::Mutex;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, OnceLock};
 
 /// The inputs of a status that come from Raft, from the nodes and from their probes.
 pub(crate) struct Collected {
     /// The revision of the replicated state when the nodes were polled.
     pub(crate) revision: Revision,
-    pub(crate) read: ReadLabel,
     pub(crate) raft: RaftStatus,
     /// The time on the voters' clocks.
     pub(crate) voters_ms: u64,
@@ -52,45 +54,22 @@ pub(crate) struct Collected {
     pub(crate) answers: Arc<CurrentAnswers>,
     pub(crate) expiries: Vec<Expiry>,
     pub(crate) lookups: hosts::Reports,
-    /// Probe results that cover all endpoints, including those that this node does not probe.
-    pub(crate) measurements: Vec<ProbeLine>,
     pub(crate) own_probes: Vec<ProbeLine>,
+    /// The results of the other nodes, if those of this node do not cover all endpoints.
+    pub(crate) peer_probes: Vec<ProbeLine>,
     pub(crate) balancer_probes: Arc<Vec<ProbeResult>>,
 }
 
-/// The answers that a status describes, with their problems: those of the cluster, or those of one app.
-struct Scope {
-    answers: Arc<CurrentAnswers>,
-    suspects: Suspects,
-    servfail: ClusterServfail,
-    now_ms: u64,
+/// What all readers of the status share: its inputs, and the replies that have been built from them.
+pub(super) struct Overview {
+    collected: Collected,
+    /// The status of the cluster, and of each app.
+    replies: Mutex<BTreeMap<Option<AppId>, Arc<OnceLock<StatusReply>>>>,
 }
 
-impl Scope {
-    async fn new(
-        clients: &Clients,
-        mut answers: Arc<CurrentAnswers>,
-        nodes: &[NodeStatus],
-        app: Option<&AppId>,
-    ) -> Result<Self> {
-        let now_ms = now_ms(&answers.state);
-        let mut suspects = Suspects::find(&clients.recent_changes, &answers, now_ms).await;
-        let mut servfail = ClusterServfail::new(nodes);
-
-        if let Some(app) = app.cloned() {
-            let of_app = spawn_blocking(move || answers.of_app(&app));
-            answers = Arc::new(of_app.await.map_err(ApiError::internal)?);
-            suspects.retain_pools_of(&answers.state);
-            servfail.retain_names_of(&answers.state);
-        }
-        Ok(Self { answers, suspects, servfail, now_ms })
-    }
-}
-
-/// What a status depends on besides the state and the measurements.
-#[derive(PartialEq)]
-pub(super) struct StatusKey {
-    app: Option<AppId>,
+/// What an overview depends on besides the state and the measurements.
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct OverviewKey {
     leader: Option<u64>,
     has_lost_quorum: bool,
 }
@@ -101,118 +80,132 @@ pub(crate) async fn status(
     reports: Arc<Reports>,
     clients: Arc<Clients>,
     Params(params): Params<StatusParams>,
-) -> Result<Json<StatusReply>> {
-    let (context, app) = (&features.context, params.app);
+) -> Result<Encoded<StatusReply>> {
+    let context = Arc::clone(&features.context);
     let (state, read) = context.read(params.consistency).await?;
-    if let Some(app) = &app {
+    if let Some(app) = &params.app {
         state.check_app(app)?;
     }
 
     let raft = context.cluster.status();
-    let key = StatusKey {
-        app: app.clone(),
-        leader: raft.leader,
-        has_lost_quorum: has_lost_quorum(&raft),
-    };
-    let compute = |served, polled: Polled| {
-        let (features, clients) = (Arc::clone(&features), Arc::clone(&clients));
-        async move {
-            let collected = polled.with_answers(&features, &clients, served, read).await;
-            describe(&features, &clients, collected, app).await
-        }
-    };
+    let key = OverviewKey { leader: raft.leader, has_lost_quorum: has_lost_quorum(&raft) };
     let served = || context.cluster.served_state();
-    let view = clients.statuses.get(key, served, Polled::new(&features, &reports), compute).await?;
+    let collect = |_| Overview::collect(Arc::clone(&features), reports, Arc::clone(&clients));
+    let view = clients.overviews.get(key, served, collect).await?;
 
-    let mut reply = StatusReply { read: view.label(read), ..StatusReply::clone(&view.value) };
-    reply.judge();
-    Ok(Json(reply))
+    let build = move || {
+        let Overview { collected, replies } = &*view.value;
+        let slot = Arc::clone(replies.lock().entry(params.app.clone()).or_default());
+        let shared = slot
+            .get_or_init(|| describe(&features, &clients, collected, params.app.as_ref(), read));
+
+        let mut reply = StatusReply { read: view.label(read), ..shared.clone() };
+        reply.judge();
+        reply
+    };
+    context.reads.reply(build).await
 }
 
-/// The inputs of a status that can need a round trip to the most distant node.
-struct Polled {
-    revision: Revision,
-    raft: RaftStatus,
-    members: Vec<NodeStatus>,
-    observers: Vec<NodeStatus>,
-    lookups: hosts::Reports,
-    measurements: Vec<ProbeLine>,
-    balancer_probes: Arc<Vec<ProbeResult>>,
-}
-
-impl Polled {
-    async fn new(features: &Features, reports: &Reports) -> Self {
+impl Overview {
+    async fn collect(
+        features: Arc<Features>,
+        reports: Arc<Reports>,
+        clients: Arc<Clients>,
+    ) -> Result<Self> {
         let context = &features.context;
-        let (revision, lookups, measurements) = tokio::join!(
+        let (revision, lookups, peer_probes) = tokio::join!(
             refresh_reports(context),
             collect_lookups(context, &features.host_names),
-            covering_measurements(&features.probes),
+            PeerMeasurements::fetch_if_needed(&features.probes),
         );
-
-        let (state, raft) = (context.cluster.served_state(), context.cluster.status());
-        let (members, observers) = known_nodes(reports, &state, &raft).await;
+        let raft = context.cluster.status();
+        let state = context.cluster.served_state();
+        let (members, observers) = known_nodes(&reports, &state, &raft).await;
         let balancer_probes = features.capacity.balancer_probes(&state).await;
-        Self { revision, raft, members, observers, lookups, measurements, balancer_probes }
-    }
 
-    /// Adds the inputs that this node has itself.
-    async fn with_answers(
-        self,
-        features: &Features,
-        clients: &Arc<Clients>,
-        served: ServedState,
-        read: ReadLabel,
-    ) -> Collected {
-        let Self { revision, raft, members, observers, lookups, measurements, balancer_probes } =
-            self;
-        let answers = clients.current_answers(served).await;
+        let probes = Arc::clone(&features.probes);
+        let read_probes = move || (probes.lines(), peer_probes.decode());
+        let (own_probes, peer_probes) = context.reads.compute(read_probes).await?;
         let certificates = certificate_reports(&members).chain(certificate_reports(&observers));
         let expiries = features.expiries.list(certificates);
-        Collected {
+
+        let collected = Collected {
             revision,
-            read,
             raft,
-            voters_ms: features.context.cluster.voters_ms(),
+            voters_ms: context.cluster.voters_ms(),
             members,
             observers,
-            answers,
+            answers: clients.current_answers().await,
             expiries,
             lookups,
-            measurements,
-            own_probes: features.probes.lines(),
+            own_probes,
+            peer_probes,
             balancer_probes,
+        };
+        Ok(Self { collected, replies: Mutex::default() })
+    }
+}
+
+/// The answers that a status describes, with their problems: those of the cluster, or those of one app.
+struct Scope<'c> {
+    answers: Arc<CurrentAnswers>,
+    suspects: Suspects,
+    servfail: ClusterServfail,
+    own_probes: Cow<'c, [ProbeLine]>,
+    peer_probes: Cow<'c, [ProbeLine]>,
+    now_ms: u64,
+}
+
+impl<'c> Scope<'c> {
+    fn of_cluster(clients: &Clients, collected: &'c Collected, nodes: &[NodeStatus]) -> Self {
+        let answers = Arc::clone(&collected.answers);
+        let now_ms = now_ms(&answers.state);
+        Self {
+            suspects: Suspects::new(&mut clients.recent_changes.lock(), &answers, now_ms),
+            servfail: ClusterServfail::new(nodes),
+            own_probes: Cow::Borrowed(&collected.own_probes),
+            peer_probes: Cow::Borrowed(&collected.peer_probes),
+            answers,
+            now_ms,
+        }
+    }
+
+    fn limit_to(&mut self, app: &AppId) {
+        self.answers = Arc::new(self.answers.of_app(app));
+        let state = &self.answers.state;
+        self.suspects.retain_pools_of(state);
+        self.servfail.retain_names_of(state);
+
+        let endpoints: HashSet<&str> =
+            state.config.endpoints().map(|(_, endpoint)| endpoint.id.as_str()).collect();
+        for probes in [&mut self.own_probes, &mut self.peer_probes] {
+            let own = probes.iter().filter(|probe| endpoints.contains(probe.endpoint.as_str()));
+            *probes = own.cloned().collect();
         }
     }
 }
 
-/// Builds the status of the cluster, or of one app, without contacting another node.
-pub(crate) async fn describe(
-    features: &Arc<Features>,
-    clients: &Clients,
-    collected: Collected,
-    app: Option<AppId>,
-) -> Result<StatusReply> {
-    let nodes = [&*collected.members, &*collected.observers].concat();
-    let scope = Scope::new(clients, Arc::clone(&collected.answers), &nodes, app.as_ref()).await?;
-
-    // This takes long in a large cluster, and must not hold up a thread that runs the probes and Raft.
-    let features = Arc::clone(features);
-    let work = move || describe_scope(&features, collected, &nodes, &scope, app.as_ref());
-    spawn_blocking(work).await.map_err(ApiError::internal)
-}
-
-fn describe_scope(
+/// Builds the status of the cluster, or of one app, without contacting another node. This is slow in a large cluster.
+pub(crate) fn describe(
     features: &Features,
-    collected: Collected,
-    nodes: &[NodeStatus],
-    scope: &Scope,
+    clients: &Clients,
+    collected: &Collected,
     app: Option<&AppId>,
+    read: ReadLabel,
 ) -> StatusReply {
-    let Collected { members, observers, own_probes, balancer_probes, .. } = collected;
-    let (answers, state, now_ms) = (&scope.answers, &scope.answers.state, scope.now_ms);
+    let Collected { members, observers, balancer_probes, .. } = collected;
+    let nodes = &[members.as_slice(), observers].concat();
+    let mut scope = Scope::of_cluster(clients, collected, nodes);
+    if let Some(app) = app {
+        scope.limit_to(app);
+    }
+
+    let Scope { answers, own_probes, peer_probes, now_ms, .. } = &scope;
+    let state = &answers.state;
+    let now_ms = *now_ms;
     let failed_copies = FailedCopies::find(&features.zones, state, &answers.checks);
-    let mut regions = regions(answers, nodes, &by_region(state, &balancer_probes));
-    add_probe_times(&mut regions, state, &own_probes);
+    let mut regions = regions(answers, nodes, &by_region(state, balancer_probes));
+    add_probe_times(&mut regions, state, own_probes);
 
     let evidence = Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
     let view = ClusterView {
@@ -223,8 +216,8 @@ fn describe_scope(
         voters_ms: collected.voters_ms,
         expiries: &collected.expiries,
         regions: &regions,
-        members: &members,
-        observers: &observers,
+        members,
+        observers,
         nodes,
         serving: &serving_nodes(nodes),
         stays: &stuck_names(state),
@@ -236,13 +229,12 @@ fn describe_scope(
         failed_copies: &failed_copies,
         servfail: &scope.servfail,
         lookups: &collected.lookups,
-        balancer_probes: &balancer_probes,
-        advisor: &Advisor::new(evidence, &balancer_probes),
-        remarks: &Remarks::new(&collected.measurements),
+        balancer_probes,
+        advisor: &Advisor::new(evidence, balancer_probes),
+        remarks: &Remarks::new(own_probes.iter().chain(peer_probes.iter())),
     };
 
-    let mut reply =
-        status_reply(features, &view, answers, &own_probes, &collected.raft, collected.read);
+    let mut reply = status_reply(features, &view, answers, own_probes, &collected.raft, read);
     if app.is_some() {
         reply = without_other_apps(reply, state);
     }

@@ -116,7 +116,7 @@ impl ReadinessReport {
 pub(crate) async fn metrics(features: Arc<Features>, clients: Arc<Clients>) -> Response {
     // Refresh the cached client shares, which the scrape reads.
     if !features.context.identity.witness {
-        clients.current_answers(features.context.cluster.served_state()).await;
+        clients.current_answers().await;
     }
     ([(CONTENT_TYPE, OPEN_METRICS)], features.metrics.encode()).into_response()
 }

@@ -1,12 +1,14 @@
 //! Shares an expensive view of the cluster between its readers, so that their number does not multiply the work.
 //!
 //! A view describes one served state, together with measurements such as query rates. It is computed again after any
-//! change of the state, and when its measurements are too old. Only one computation of each kind runs at a time.
+//! change of the state, and when its measurements are too old. Only one computation of each view runs at a time.
 
 use crate::context::{ApiError, Result};
 use gslb_api::ReadLabel;
+use gslb_listener::Queues;
 use gslb_state::{ServedState, State};
 use parking_lot::Mutex;
+use std::hash::Hash;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -20,7 +22,7 @@ const STATED_AGE_MS_MIN: u64 = 1_000;
 /// The recent views of one kind. `K` has the other inputs on which a view depends, such as its app.
 pub(super) struct SharedViews<K, V> {
     recent: Recent<K, V>,
-    turn: Arc<tokio::sync::Mutex<()>>,
+    turns: Queues<K>,
 }
 
 type Recent<K, V> = Arc<Mutex<Vec<(K, View<V>)>>>;
@@ -34,7 +36,7 @@ pub(super) struct View<V> {
 
 impl<K, V> Default for SharedViews<K, V> {
     fn default() -> Self {
-        Self { recent: Arc::default(), turn: Arc::default() }
+        Self { recent: Arc::default(), turns: Queues::default() }
     }
 }
 
@@ -57,32 +59,31 @@ impl<V> View<V> {
     }
 }
 
-impl<K: PartialEq + Send + 'static, V: Send + Sync + 'static> SharedViews<K, V> {
-    /// Returns a view that is at least as new as the `served` state. Only if there is none, it awaits the `inputs`, which
-    /// may wait for other nodes without delaying other readers, and then computes the view in its turn.
-    pub(super) async fn get<I, F>(
+impl<K: Clone + Eq + Hash + Send + 'static, V: Send + Sync + 'static> SharedViews<K, V> {
+    /// Returns a view that is at least as new as the `served` state, and computes it only if there is none.
+    pub(super) async fn get<F>(
         &self,
         key: K,
         served: impl Fn() -> ServedState,
-        inputs: impl Future<Output = I>,
-        compute: impl FnOnce(ServedState, I) -> F,
+        compute: impl FnOnce(ServedState) -> F,
     ) -> Result<View<V>>
     where
         F: Future<Output = Result<V>> + Send + 'static,
     {
-        let (arrived, state) = (Instant::now(), served());
+        let arrived = Instant::now();
+        let state = served();
         if let Some(view) = self.find(&key, &state, arrived) {
             return Ok(view);
         }
 
-        let inputs = inputs.await;
-        let turn = Arc::clone(&self.turn).lock_owned().await;
+        let turn = self.turns.turn(key.clone()).await;
         if let Some(view) = self.find(&key, &state, arrived) {
             return Ok(view);
         }
 
-        let (started, state) = (Instant::now(), served());
-        let work = compute(state.clone(), inputs);
+        let started = Instant::now();
+        let state = served();
+        let work = compute(state.clone());
         let recent = Arc::clone(&self.recent);
         // The task outlives a reader that gives up, so that the next reader need not start again.
         let task = tokio::spawn(async move {
@@ -102,7 +103,7 @@ impl<K: PartialEq + Send + 'static, V: Send + Sync + 'static> SharedViews<K, V> 
     }
 }
 
-fn reuse_time(state: &State) -> Duration {
+pub(super) fn reuse_time(state: &State) -> Duration {
     let names = u32::try_from(state.config.names.len()).unwrap_or(u32::MAX);
     (REUSE_PER_NAME * names).min(REUSE_MAX)
 }
@@ -156,14 +157,14 @@ mod tests {
         }
 
         async fn read(&self, key: &'static str) -> u64 {
-            let compute = |_, ()| {
+            let compute = |_| {
                 let number = self.computations.fetch_add(1, Ordering::Relaxed) + 1;
                 async move {
                     sleep(WORK).await;
                     Ok(number)
                 }
             };
-            let view = self.views.get(key, || self.state.lock().clone(), async {}, compute);
+            let view = self.views.get(key, || self.state.lock().clone(), compute);
             *view.await.unwrap().value
         }
     }
@@ -193,6 +194,19 @@ mod tests {
             join_all((0..20).map(|_| node.read("all"))).await
         };
         assert_eq!(tokio::join!(node.read("all"), later), (1, vec![2; 20]));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reply_states_the_age_of_old_measurements() {
+        let node = Node::new();
+        let view = node.views.get("all", || node.state.lock().clone(), |_| async { Ok(1) });
+        let view = view.await.unwrap();
+        let read = ReadLabel::new(gslb_api::Consistency::Local, Some(0));
+
+        sleep(Duration::from_millis(STATED_AGE_MS_MIN - 1)).await;
+        assert_eq!(view.label(read).measured_ms_ago, None);
+        sleep(Duration::from_millis(1)).await;
+        assert_eq!(view.label(read).measured_ms_ago, Some(STATED_AGE_MS_MIN));
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use super::test_node::{TestNode, traffic_file};
 use crate::control::serve_tls;
 use axum::http::{Extensions, HeaderMap, StatusCode};
 use axum::response::IntoResponse;
-use axum::routing::post;
+use axum::routing::{get, post};
 use axum::{Json, Router};
 use clap::Parser as _;
 use gslb_api::operations::{GetStatus, PutConfig};
@@ -206,6 +206,19 @@ async fn busy_node_is_retried_with_same_change_id() {
     let ids = ids.lock();
     assert_eq!(ids.len(), 4, "a reply without Retry-After is not retried: {ids:?}");
     assert!(ids[0] == ids[1] && ids[1] == ids[2] && ids[2] != ids[3], "{ids:?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn running_node_that_answers_too_late_is_busy_and_not_unreachable() {
+    let mut node = TestNode::start().await;
+    let never = get(std::future::pending::<()>);
+    let routes = Router::new().route(GetStatus::PATH, never).route("/livez", get(async || "ok"));
+    let (address, _stop, _) = serve(&mut node, Some(routes));
+    let client = Client::new(&context(&node, &[&address])).unwrap();
+    let timeout = std::time::Duration::from_secs(1);
+    let error = client.status_within(&Default::default(), timeout).await.unwrap_err();
+    assert_eq!(error.body().code, gslb_api::ErrorCode::Busy, "{error}");
+    assert!(error.to_string().contains("is running, but was too busy"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -8,6 +8,7 @@ mod documented;
 mod edited_databases;
 mod gslbctl;
 mod lost_answers;
+mod reads;
 mod rights;
 mod rollback;
 mod single_site;

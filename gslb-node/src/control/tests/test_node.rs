@@ -5,6 +5,7 @@ use crate::compiling::SharedCompiler;
 use crate::config::{BudgetConfig, WhenStale};
 use crate::context::Context;
 use crate::context::peers::Heartbeats;
+use crate::context::reads::Reads;
 use crate::control::routes::{operator_routes, peer_routes};
 use crate::control::{Control, ControlSlot};
 use crate::dns::sampler::Sampler;
@@ -301,6 +302,7 @@ fn features(data: &Path, cluster: &Cluster, identity: &Arc<Identity>) -> Arc<Fea
         budget,
         heartbeats: Heartbeats::default(),
         queues: Queues::default(),
+        reads: Reads::default(),
         // Backdate the start, so that a peer that never responded counts as silent immediately.
         started: Instant::now() - Duration::from_secs(60),
     });

@@ -71,6 +71,11 @@ fn pool_family_warnings(
     has_fence: bool,
     reported: &[Kind],
 ) -> Vec<Finding> {
+    let families = pool.families(None);
+    if !families.alias && families.v4 != families.v6 {
+        return Vec::new();
+    }
+
     // The addresses behind a host name count for their families if the nodes probe them individually.
     let has_addresses = |endpoint: &Endpoint| {
         state.address_health.contains_key(&endpoint.id)

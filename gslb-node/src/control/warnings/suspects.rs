@@ -10,11 +10,8 @@ use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
 use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_state::{OverrideTarget, Revision, ServedState, State};
-use parking_lot::Mutex;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-use tokio::task::spawn_blocking;
 
 /// The suspect changes at one point in time, newest first.
 #[derive(Default)]
@@ -26,17 +23,6 @@ pub(crate) struct Suspects {
 }
 
 impl Suspects {
-    /// Finds the suspects on the blocking pool, because reconstructing an earlier configuration can be slow.
-    pub(crate) async fn find(
-        cache: &Arc<Mutex<RecentChanges>>,
-        answers: &Arc<CurrentAnswers>,
-        now_ms: u64,
-    ) -> Self {
-        let (cache, answers) = (Arc::clone(cache), Arc::clone(answers));
-        let work = move || Self::new(&mut cache.lock(), &answers, now_ms);
-        spawn_blocking(work).await.unwrap_or_default()
-    }
-
     pub(crate) fn new(cache: &mut RecentChanges, answers: &CurrentAnswers, now_ms: u64) -> Self {
         let state = &answers.state;
         let mut list = cache.suspects(state, now_ms);

@@ -11,7 +11,8 @@ use gslb_data_path::answer::Worker;
 use gslb_data_path::compile::explain::{Asker, explain};
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::compile::{Compiler, Group, Published, Reason, ZoneKeys};
-use gslb_data_path::outlook::Outlook;
+use gslb_data_path::outlook::shortage::all_down_names;
+use gslb_data_path::outlook::{Outlook, remember_lineups};
 use gslb_model::{DnsName, SteeredName, Target};
 use gslb_state::feed::Serving;
 use gslb_state::{ServedState, State};
@@ -64,6 +65,12 @@ pub fn require(
     detail: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
     if is_kept { Ok(()) } else { Err(Violation { promise, detail: detail() }) }
+}
+
+/// Reads each lineup that earlier states have left, as a node does. The data path asserts that it is still right.
+fn check_shared_lineups(state: &ServedState) {
+    remember_lineups(state);
+    all_down_names(state);
 }
 
 impl Run {
@@ -141,6 +148,7 @@ impl Run {
 
     pub fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {
         let state = self.world.served();
+        check_shared_lineups(&state);
         let published = self.compiler.compile(&state, &self.geoip).unwrap();
         let (answers, places) =
             (self.answers(&published), self.compiler.patched_geoip(&state, &self.geoip).unwrap());

@@ -2,7 +2,7 @@
 
 use gslb_model::{Config, DnsName, PolicyId, PoolGroup, PoolId, RegionId, SteeredName};
 use gslb_state::State;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The settings that determine the answers of a steered name. A name with `sources` has one value for each set of
 /// sources.
@@ -18,7 +18,48 @@ pub struct Group<'s> {
     pub split: Option<(&'s DnsName, usize)>,
 }
 
+/// An owned [`Group`].
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct GroupKey {
+    pool: PoolId,
+    policy: Option<PolicyId>,
+    is_resolved: bool,
+    split: Option<(DnsName, usize)>,
+}
+
+impl From<Group<'_>> for GroupKey {
+    fn from(group: Group<'_>) -> Self {
+        Self {
+            pool: group.pool.clone(),
+            policy: group.policy.cloned(),
+            is_resolved: group.is_resolved,
+            split: group.split.map(|(name, at)| (name.clone(), at)),
+        }
+    }
+}
+
+impl GroupKey {
+    pub(crate) fn group(&self) -> Group<'_> {
+        Group {
+            pool: &self.pool,
+            policy: self.policy.as_ref(),
+            is_resolved: self.is_resolved,
+            split: self.split.as_ref().map(|(name, at)| (name, *at)),
+        }
+    }
+}
+
 impl<'s> Group<'s> {
+    /// Returns whether `pools` has one of the group's pools, or its fallback pool.
+    pub(crate) fn uses_any(self, state: &State, pools: &BTreeSet<PoolId>) -> bool {
+        if pools.is_empty() {
+            return false;
+        }
+        let policy = self.policy.and_then(|id| state.config.policies.get(id));
+        let fallback = policy.and_then(|policy| policy.all_down.pool());
+        self.pools(state).chain(fallback).any(|pool| pools.contains(pool))
+    }
+
     /// Returns the pool by which messages about `regions` refer to the group: the main pool, unless only another pool
     /// has endpoints there.
     pub(crate) fn pool_in<'r>(

@@ -2,7 +2,7 @@
 
 use super::nested::{Nested, nested_groups};
 use super::pool::PoolOutlook;
-use super::{Answer, Shares};
+use super::{Answer, Lineups, Shares};
 use crate::compile::pool::addresses::resolved_families;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
@@ -118,6 +118,12 @@ impl Outlook {
     /// Predicts the answers of a group. Returns `None` if one of the group's pools does not exist.
     pub fn for_group(state: &State, group: Group<'_>) -> Option<Self> {
         Some(Self::new(state, group, group.lineup(state)?)?.with_types_of_names(state, group))
+    }
+
+    /// Like `for_group`, but with a decision that other predictions may have made.
+    fn from_shared(lineups: &Lineups<'_>, state: &State, group: Group<'_>) -> Option<Self> {
+        let lineup = Arc::unwrap_or_clone(lineups.get(group)?);
+        Some(Self::new(state, group, lineup)?.with_types_of_names(state, group))
     }
 
     /// Like `for_group`, but keeps only the `fence` filters, so that an answer has every endpoint that the other filters
@@ -363,6 +369,7 @@ const NESTED_MAX: usize = 64;
 /// policy.
 pub(crate) struct Outlooks<'s> {
     state: &'s State,
+    lineups: Lineups<'s>,
     /// The newest outlook is first.
     recent: VecDeque<Outlook>,
     /// The outlooks of nested names by statistics key, or `None` if CNAMEs are not followed.
@@ -371,7 +378,7 @@ pub(crate) struct Outlooks<'s> {
 
 impl<'s> Outlooks<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
-        Self { state, recent: VecDeque::new(), nested: None }
+        Self { state, lineups: Lineups::new(state), recent: VecDeque::new(), nested: None }
     }
 
     /// Like `new`, but the outlooks follow CNAMEs to steered names.
@@ -391,7 +398,7 @@ impl<'s> Outlooks<'s> {
 
     /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.
     pub(crate) fn create(&mut self, group: Group<'_>) -> Option<Outlook> {
-        let mut outlook = Outlook::for_group(self.state, group)?;
+        let mut outlook = Outlook::from_shared(&self.lineups, self.state, group)?;
         let Some(cache) = &mut self.nested else { return Some(outlook) };
         if cache.len() > NESTED_MAX {
             cache.clear();
@@ -401,7 +408,8 @@ impl<'s> Outlooks<'s> {
             let inner = match cache.entry(key) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => {
-                    entry.insert(Rc::new(Outlook::for_group(self.state, inner_group)?))
+                    let inner = Outlook::from_shared(&self.lineups, self.state, inner_group)?;
+                    entry.insert(Rc::new(inner))
                 }
             };
             outlook.nested.push(Nested { alias: alias.clone(), key, outlook: Rc::clone(inner) });

@@ -2,18 +2,23 @@
 //!
 //! `pool` runs the steering code for one pool, and `groups` combines the pools into an `answer` for one client.
 //! `nested` follows the CNAMEs in these answers to other steered names. `sample_clients` invents the clients for
-//! predictions that have no measured ones.
+//! predictions that have no measured ones. `lineups` shares the decisions between predictions, through `reuse`.
 
 mod answer;
 mod groups;
+mod lineups;
 mod nested;
 mod pool;
+mod reuse;
 mod sample_clients;
 
 pub use answer::{Answer, AnswerQuality};
 pub use groups::{ClientClass, Outlook};
 pub(crate) use groups::{Outlooks, join_ranks};
+pub use lineups::remember_lineups;
+pub(crate) use lineups::{Lineups, baseline_state};
 pub(crate) use nested::{RESOLVER_CNAMES_MAX, nested_groups};
 pub use pool::Shares;
 pub(crate) use pool::share_of;
+pub(crate) use reuse::{KnownResults, Reuse};
 pub use sample_clients::SampleClient;

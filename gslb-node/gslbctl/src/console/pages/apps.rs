@@ -80,8 +80,9 @@ pub(in crate::console) async fn list(visit: Visit) -> Page {
         .filter(|line| visit.filter.matches([&line.app].into_iter().chain(&line.names)));
     let (own, others): (Vec<_>, _) =
         matching.partition(|line| visit.console.who.grant.apps.contains(&line.app));
+    let status = status?;
     render(&AppsPage {
-        frame: visit.frame("apps", &status?),
+        frame: visit.frame("apps", &status),
         apps: Paged::new([own, others].concat(), "page", &visit.filter),
     })
 }

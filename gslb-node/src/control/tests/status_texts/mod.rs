@@ -154,7 +154,7 @@ async fn status_matches_the_snapshots() {
     let mut outdated = Vec::new();
     for (name, stage) in stages {
         let path = directory.join(format!("{name}.txt"));
-        let text = stage.status_text(&node).await;
+        let text = stage.status_text(&node);
         if std::env::var_os(WRITE).is_some() {
             std::fs::create_dir_all(&directory).unwrap();
             std::fs::write(&path, text).unwrap();
@@ -169,7 +169,7 @@ async fn status_matches_the_snapshots() {
 async fn status_stays_within_its_line_limits() {
     let node = TestNode::start().await;
     for (stage, lines_max) in [(calm(), 8), (dead_site(0), 16), (dead_site(2_000), 40)] {
-        let text = stage.status_text(&node).await;
+        let text = stage.status_text(&node);
         assert!(text.lines().count() <= lines_max, "more than {lines_max} lines:\n{text}");
     }
 }
@@ -180,10 +180,10 @@ async fn switchover_is_calm_until_the_detection_time_ends() {
     let mut stage = elected_leader();
     stage.stand_by(&["db-fra"], UNAVAILABLE);
     stage.pass(3);
-    let text = stage.status_text(&node).await;
+    let text = stage.status_text(&node);
     assert!(text.starts_with("All well"), "{text}");
 
     stage.pass(60);
-    let text = stage.status_text(&node).await;
+    let text = stage.status_text(&node);
     assert!(text.starts_with("100 % of the clients of db.g.example"), "{text}");
 }

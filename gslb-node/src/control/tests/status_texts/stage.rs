@@ -202,7 +202,7 @@ impl Stage {
     }
 
     /// Returns the output of `gslbctl status`. `node` supplies the features that the stage does not simulate.
-    pub(super) async fn status_text(&self, node: &TestNode) -> String {
+    pub(super) fn status_text(&self, node: &TestNode) -> String {
         let state = &self.scene.0;
         let mut recorder = Recorder::default();
         recorder.requests = Arc::clone(&self.requests);
@@ -212,9 +212,9 @@ impl Stage {
 
         let raft = self.raft_status(node);
         let lines = member_lines(state, &raft);
+        let read = ReadLabel::new(Consistency::Local, raft.quorum_age_ms);
         let collected = Collected {
             revision: state.revision(),
-            read: ReadLabel::new(Consistency::Local, raft.quorum_age_ms),
             voters_ms: state.time_ms,
             members: lines.into_iter().map(|line| self.node_status(line, &raft)).collect(),
             observers: Vec::new(),
@@ -222,16 +222,14 @@ impl Stage {
             answers: Arc::new(answers),
             expiries: Vec::new(),
             lookups: BTreeMap::new(),
-            measurements: Vec::new(),
+            peer_probes: Vec::new(),
             own_probes: Vec::new(),
             balancer_probes: Arc::new(self.balancer_probes()),
         };
 
         let features = &node.control.features;
         let clients = Clients::new(Arc::clone(features));
-        let Ok(reply) = describe(features, &clients, collected, None).await else {
-            panic!("the node returned no status");
-        };
+        let reply = describe(features, &clients, &collected, None, read);
         gslbctl::render_status(&reply, COLUMNS)
     }
 

@@ -97,7 +97,7 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
     // The status of an app is already limited to that app.
     let no_filter = Filter::default();
     let (shown, filter_of_shown) =
-        of_app.as_ref().map_or((&status, filter), |of_app| (of_app, &no_filter));
+        of_app.as_ref().map_or((&*status, filter), |of_app| (of_app, &no_filter));
     let traffic = match traffic {
         Err(error) if error.body().code == ErrorCode::Unreachable => return Err(error.into()),
         // The page is useful without the map.
