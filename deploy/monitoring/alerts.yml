@@ -53,8 +53,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Apply {{ $labels.revision }} broke {{ $value }} answers in use without confirmation"
-          description: "`gslbctl status` names the most queried answer. To go back: `gslbctl undo {{ $labels.revision }}`. The alert ends when the answers are back, or after 15 minutes."
+          summary: "{{ if $labels.revision }}Apply {{ $labels.revision }}{{ else }}A change of dynamic records{{ end }} broke {{ $value }} answers in use without confirmation"
+          description: "`gslbctl status` names the most queried answer. {{ if $labels.revision }}To go back: `gslbctl undo {{ $labels.revision }}`.{{ else }}Restore the target of its CNAME.{{ end }} The alert ends when the answers are back, or after 15 minutes."
           runbook: docs/runbooks/bad-apply.md
       - alert: GslbClientsGetFailing
         expr: "sum by (job, cluster, instance) (gslb_clients_ratio{get=~\"failing|nothing\"}) > 0.01 unless on (job, cluster, instance) instance:gslb_node_drained"

@@ -188,6 +188,7 @@ generations! {
         LeadersInCopies: "Secondary servers follow the leader of a pool with `expect = \"one\"`.",
         StandbyTransitions: "A health transition states that an endpoint is up only as a standby.",
         ClearedRelearning: "`relearn --clear` ends an accepted error rate.",
+        Splits: "`set-weight` can replace the weights of a pool.",
     ]
 }
 

@@ -28,10 +28,11 @@ struct ExpiryKind {
     expire: fn(&mut State) -> Vec<Expired>,
 }
 
-const KINDS: [ExpiryKind; 7] = [
+const KINDS: [ExpiryKind; 8] = [
     ExpiryKind { next_ms: State::next_override_expiry, expire: State::expire_overrides },
     ExpiryKind { next_ms: State::next_weight_expiry, expire: State::expire_weights },
     ExpiryKind { next_ms: State::next_shift_expiry, expire: State::expire_shifts },
+    ExpiryKind { next_ms: State::next_split_expiry, expire: State::expire_splits },
     ExpiryKind { next_ms: State::next_token_expiry, expire: State::expire_tokens },
     ExpiryKind { next_ms: State::next_invite_expiry, expire: State::expire_invites },
     ExpiryKind { next_ms: State::next_site_override_expiry, expire: State::expire_site_overrides },

@@ -119,8 +119,9 @@ pub use shared_map::{Differing, SharedMap};
 pub use traffic::{
     ActiveSite, ActiveSites, AddressMatch, AddressRange, AwaitingFailback, Dial, EndpointState,
     ErrorShare, ErrorStep, LinkedPools, ManualSites, Outage, Override, OverrideKind,
-    OverrideTarget, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors, Shift,
-    Shifts, SlowStart, StateSource, SwitchCause, WeightKey, Weights, shifted_groups,
+    OverrideTarget, PoolWeights, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors,
+    Shift, Shifts, SlowStart, Split, Splits, StateSource, SwitchCause, WeightKey, Weights,
+    format_weights, shifted_groups,
 };
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ use crate::{
     HealthTable, HealthTransitions, Hosts, Joining, LogHash, NodeRecord, ObserverRecord, Override,
     OverrideTarget, ProbePause, Revision, SafetyRule, Sessions, SharedMap, Shifts, Staged, Weights,
 };
-use crate::{Credentials, ErrorShare, UndoneMove};
+use crate::{Credentials, ErrorShare, Splits, UndoneMove};
 use geo::Continent;
 use gslb_model::AppId;
 use gslb_model::MonitorId;
@@ -71,6 +71,7 @@ state! {
     traffic {
         12 weights: Arc<Weights>, keep;
         73 shifts: Arc<Shifts>, keep;
+        106 splits: Arc<Splits>, keep;
         13 overrides: Arc<BTreeMap<OverrideTarget, Override>>, keep;
         14 health: Arc<HealthTable>, keep, |a, b| a.agreed == b.agreed;
         15 drills: Arc<Drills>, keep, |a, b| a.running == b.running;

@@ -58,6 +58,10 @@ pub struct Applied {
     /// exist. `notes` starts with this text too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub harm: Option<String>,
+    /// The resulting shares of a pool's regions, for a split and for a runtime weight that multiplies the weights of a
+    /// pool. `notes` has this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<String>,
     /// The IDs of the endpoints that the change covers. Present only if its target is an address or prefix.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub endpoints: Vec<String>,
@@ -78,6 +82,7 @@ impl Applied {
             notes: Vec::new(),
             stays: Vec::new(),
             harm: None,
+            split: None,
             endpoints: Vec::new(),
             emergency: None,
         }

@@ -98,6 +98,7 @@ pub(crate) fn moves_clients(command: &Command) -> bool {
             Command::StartDrill(_)
                 | Command::SetWeight(_)
                 | Command::ShiftPool(_)
+                | Command::SplitPool(_)
                 | Command::Resume(_)
                 | Command::Relearn(_)
                 | Command::Switchover(_)

@@ -7,12 +7,14 @@
 //!                                              `-> history -> history_files: each minute, for eight days
 //! demand, own probes -> last_hour: by name and pool, in memory
 //! demand, history -> region_loss: the forecast of losing each region
+//! demand, dynamic records -> broken_aliases: the names in use that lost their CNAME target
 //! state -> lineups: the decisions that all these predictions share
 //! ```
 
 mod abandoned;
 mod balancer_errors;
 pub(crate) mod balancers;
+pub(crate) mod broken_aliases;
 pub(crate) mod demand;
 pub(crate) mod history;
 mod history_files;
@@ -46,6 +48,7 @@ pub(crate) struct Capacity {
     cached_demand: loads::DemandCache,
     cached_probes: balancers::ProbeCache,
     losses: region_loss::LossForecasts,
+    broken_aliases: Mutex<Vec<broken_aliases::BrokenAlias>>,
     /// The demand that is assumed while there are no queries.
     pub(crate) uniform_demand: Arc<uniform::UniformDemand>,
 }
@@ -69,6 +72,7 @@ impl Capacity {
             cached_demand: loads::DemandCache::default(),
             cached_probes: balancers::ProbeCache::default(),
             losses: region_loss::LossForecasts::default(),
+            broken_aliases: Mutex::default(),
             uniform_demand: Arc::default(),
         }
     }

@@ -486,6 +486,7 @@ impl RunningNode {
         if !self.identity().observer && !self.identity().witness {
             self.tasks.spawn(Arc::clone(capacity).record_load_history(Arc::clone(reports)));
             self.tasks.spawn(Arc::clone(capacity).record_last_hour());
+            self.tasks.spawn(Arc::clone(capacity).watch_aliases());
             self.tasks.spawn(Arc::clone(capacity).forecast_region_losses());
             let Features { incidents, probes, .. } = &*self.features;
             let watch = Arc::clone(incidents).watch(Arc::clone(&probes.measures));

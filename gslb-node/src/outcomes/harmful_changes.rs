@@ -7,13 +7,13 @@ use super::effect::Effect;
 use crate::context::text::without_dot;
 use gslb_data_path::outlook::receivers;
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId};
-use gslb_state::command::{ClearOverride, SetWeight, ShiftPool, ShiftTo};
+use gslb_state::command::{ClearOverride, SetWeight, ShiftPool, ShiftTo, SplitPool, SplitTo};
 use gslb_state::drill::StopDrill;
 use gslb_state::{Command, OverrideKind, OverrideTarget, ServedState, State};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// A drain, forced state, weight, shift or drill that is in force.
+/// A drain, forced state, weight, split, shift or drill that is in force.
 pub(crate) struct ActiveChange {
     /// The name of the change in a sentence, such as `the drain of region fra`.
     pub(crate) description: String,
@@ -135,6 +135,17 @@ fn active_changes(state: &State) -> Vec<ActiveChange> {
                 since_ms: weight.at_ms,
             });
         }
+    }
+
+    for pool in state.config.pools.keys() {
+        let Some(split) = state.split_of(pool) else { continue };
+        let end = SplitPool { pool: pool.clone(), to: SplitTo::Declared, reason: String::new() };
+        changes.push(ActiveChange {
+            description: format!("the split of pool {pool}"),
+            arguments: format!("set-weight --pool {pool} --clear"),
+            end: Command::SplitPool(end),
+            since_ms: split.at_ms,
+        });
     }
 
     for name in state.config.names.keys() {

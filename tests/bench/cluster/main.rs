@@ -12,6 +12,7 @@
 //! crowd      many observers: CPU usage of their upstream node, and time until all serve a change
 //! detection  time from an endpoint failure until no node returns the endpoint
 //! busy       detection time during large changes             busy_work  the large changes
+//! tabs       CPU usage of a node while console tabs are open
 //! figures    results as a table or as JSON
 //! ```
 
@@ -37,6 +38,7 @@ mod options;
 #[allow(dead_code, reason = "shared with the benchmark of the limits")]
 #[path = "../limits/primary.rs"]
 mod primary;
+mod tabs;
 mod time_used;
 mod updater;
 mod updates;
@@ -72,6 +74,7 @@ fn main() -> ExitCode {
             Part::Idle => idle::run(&options, &mut figures),
             Part::Detection => detection::run(&options, &mut figures),
             Part::Busy => busy::run(&runtime, &options, &mut figures),
+            Part::Tabs => tabs::run(&options, &mut figures),
             Part::Crowd => crowd::run(&runtime, &options, &mut figures),
         }
     }

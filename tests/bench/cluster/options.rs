@@ -75,6 +75,8 @@ pub(crate) enum Part {
     Busy,
     /// CPU usage and change latency with many observers that follow one node.
     Crowd,
+    /// CPU usage of a node with 5,000 names while ten console tabs are open.
+    Tabs,
 }
 
 impl Options {

@@ -190,3 +190,32 @@ fn lost_answers_are_refused_confirmed_or_reported() {
     operator.run("record set mail.example MX", &["10 ns1.mail.example."]);
     operator.run("status --check", &[]);
 }
+
+#[test]
+fn name_in_use_that_loses_its_cname_target_is_reported() {
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let (operator, node) = (&cluster.operator, &cluster.nodes[0]);
+    let aliases = "busy 300 CNAME host-1\nidle 300 CNAME host-2\nns1 300";
+    cluster.apply(&other_file().replace("ns1 300", aliases));
+    operator.run("record set host-1.mail.example A 192.0.2.1 --wait", &[]);
+    operator.run("record set host-2.mail.example A 192.0.2.2 --wait", &[]);
+
+    // The preview of a lost answer shows that the node has counted the queries.
+    let without_aliases = cluster.write("without.toml", other_file());
+    let query_and_preview = || {
+        drop(Query::new("busy.mail.example.", "A").ask(node.dns()));
+        operator.attempt("apply --dry-run -f", &[&without_aliases]).out
+    };
+    wait::until_matches("the name to be in use", query_and_preview, |out| out.contains("in use"));
+
+    operator.run("record remove host-2.mail.example A --wait", &[]);
+    operator.run("record remove host-1.mail.example A --wait", &[]);
+    let status = || operator.attempt("status --check", &[]);
+    let check = wait::until_matches("the alarm", status, |check| check.code == 2);
+    let problem = "busy.mail.example is a CNAME to host-1.mail.example, which has no address";
+    assert!(check.out.contains(problem) && !check.out.contains("1 more"), "{check:?}");
+    assert!(node.get("/metrics").1.contains("gslb_unconfirmed_losses{revision=\"\"} 1"));
+
+    operator.run("record set host-1.mail.example A 192.0.2.1 --wait", &[]);
+    operator.run("status --check", &[]);
+}

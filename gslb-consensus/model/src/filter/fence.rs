@@ -53,7 +53,7 @@ pub(super) fn read(fields: &Fields<'_, '_>) -> Fence {
 
 impl Fence {
     /// Returns the most specific rule that matches a client.
-    fn rule(&self, client: &Client<'_>) -> Option<&FenceRule> {
+    pub fn rule(&self, client: &Client<'_>) -> Option<&FenceRule> {
         let matching = self.rules.iter().filter(|rule| rule.places.matches(client.place));
         matching.max_by_key(|rule| rule.places.narrowness())
     }

@@ -34,6 +34,6 @@ pub use super::nodes::{
 };
 pub use super::traffic::{
     AddressAction, AfterExpiry, ClearOverride, OverrideAddresses, OverrideApp, RestoreOverrides,
-    Resume, SavedOverride, SetLoadShedding, SetOverride, SetWeight, ShiftPool, ShiftTo, Switchover,
-    TimeLimit,
+    Resume, SavedOverride, SetLoadShedding, SetOverride, SetWeight, ShiftPool, ShiftTo, SplitPool,
+    SplitTo, Switchover, TimeLimit,
 };

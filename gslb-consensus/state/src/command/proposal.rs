@@ -255,6 +255,7 @@ impl Proposal {
         let (object, changed) = match &self.command {
             Command::SetWeight(set) => set.last_change(state),
             Command::ShiftPool(shift) => shift.last_change(state),
+            Command::SplitPool(split) => split.last_change(state),
             Command::SetOverride(set) => state.last_override_change(&set.target),
             Command::ClearOverride(clear) => state.last_override_change(&clear.target),
             Command::OverrideAddresses(change) => change.last_change(state),

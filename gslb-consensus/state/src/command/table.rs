@@ -139,6 +139,7 @@ commands! {
     1 | 70 = PutConfig(config::PutConfig) custom: STEERING own final reason;
     2 | 110 | 241 = SetWeight(traffic::SetWeight) custom: STEERING own undo reason;
     272 = ShiftPool(traffic::ShiftPool): STEERING own undo reason;
+    299 = SplitPool(traffic::SplitPool): STEERING own undo reason;
     3 | 80 = SetOverride(traffic::SetOverride) custom: STEERING own undo reason;
     4 | 81 = ClearOverride(traffic::ClearOverride) custom: STEERING own undo reason;
     249 = OverrideAddresses(traffic::OverrideAddresses): STEERING own undo reason;

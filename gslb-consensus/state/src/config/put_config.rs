@@ -199,6 +199,7 @@ impl State {
         self.keep_chosen_sites(before);
         self.reconcile_secondary_zones(&old);
         self.reconcile_shifts(before, is_rollback, by);
+        self.reconcile_splits(before, is_rollback, by);
         let mut touched = self.drop_unassigned(self.endpoints_with_changed_quorum(&old));
         if !self.unprobed.is_empty() {
             touched.extend(self.endpoints_with_probing_sites());

@@ -60,6 +60,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     let Traffic {
         weights,
         shifts,
+        splits,
         overrides,
         health,
         drills,
@@ -96,6 +97,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     diff_sets(&old.offline_regions, offline_regions, |id| Object::Offline(id.clone()), emit);
     diff_arc_maps(&old.settling, settling, |id, ms| Object::Settling(id.clone(), *ms), emit);
     diff_arc_maps(&old.shifts, shifts, |name, all| Object::shifts(name, all), emit);
+    diff_arc_maps(&old.splits, splits, |pool, all| Object::split(pool, all), emit);
     if !Arc::ptr_eq(&old.weights, weights) {
         diff_weights(&old.weights, weights, emit);
     }

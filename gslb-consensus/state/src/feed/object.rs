@@ -2,7 +2,6 @@
 
 use super::effects::{DrillEffect, OverrideEffect, Weight};
 use crate::Replica;
-use crate::Shift;
 use crate::addresses::{DegradedAddresses, Exclusions};
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
@@ -19,6 +18,8 @@ use crate::{
     ActiveSite, Drill, ErrorShare, Generation, Health, NodeRecord, ObserverRecord, OverrideTarget,
     SlowStart, State, UndoneMove,
 };
+use crate::{PoolWeights, Shift, Split};
+use crate::{RuntimeWeight, WeightKey};
 use gslb_model::host_name::HostName;
 use gslb_model::latency::Measured;
 use gslb_model::stored;
@@ -121,6 +122,8 @@ pub enum Object {
     UndoneMove(PoolId, UndoneMove),
     /// Requires feed version 9.
     ErrorShare((PoolId, RegionId), ErrorShare),
+    /// The weights of the split that is in effect in a pool. Requires feed version 11.
+    Split(PoolId, PoolWeights),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -168,6 +171,7 @@ pub enum Key {
     DegradedAddresses(EndpointId),
     UndoneMove(PoolId),
     ErrorShare((PoolId, RegionId)),
+    Split(PoolId),
 }
 
 impl Object {
@@ -189,6 +193,7 @@ impl Object {
             Self::LoadShedding(region, _) => Key::LoadShedding(region.clone()),
             Self::ManualShare(region, _) => Key::ManualShare(region.clone()),
             Self::Shifts(name, _) => Key::Shifts(name.clone()),
+            Self::Split(pool, _) => Key::Split(pool.clone()),
             Self::AwaitingFailback(pool, region, _) => {
                 Key::AwaitingFailback(pool.clone(), region.clone())
             }
@@ -242,6 +247,10 @@ impl Object {
         Self::Shifts(name.clone(), all.iter().map(|it| (it.pool.clone(), it.per_mille)).collect())
     }
 
+    pub(super) fn split(pool: &PoolId, all: &[Split]) -> Self {
+        Self::Split(pool.clone(), all.last().map(|split| split.weights.clone()).unwrap_or_default())
+    }
+
     /// Encodes the object. Equal objects produce equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         oldest(self, write)
@@ -272,12 +281,9 @@ impl Object {
                 state.load_shedding.get(id).map(|kept| Self::LoadShedding(id.clone(), *kept))
             }
             Key::Shifts(name) => Some(Self::shifts(name, state.shifts.get(name)?)),
+            Key::Split(pool) => Some(Self::split(pool, state.splits.get(pool)?)),
             Key::ManualShare(id) => {
                 Some(Self::ManualShare(id.clone(), *state.manual_shares.get(id)?))
-            }
-            Key::AwaitingFailback(pool, region) => {
-                let since_ms = state.awaiting_failback.get(&(pool.clone(), region.clone()));
-                since_ms.map(|at| Self::AwaitingFailback(pool.clone(), region.clone(), *at))
             }
             Key::SlowStart(pool, region) => {
                 let start = state.slow_starts.get(&(pool.clone(), region.clone()));
@@ -298,6 +304,7 @@ impl Object {
             Key::Measured => Self::measured(state),
             Key::OldSettings => Self::old_settings(state).filter(|_| state.legacy.is_from_feed),
             Key::ActiveSite(_)
+            | Key::AwaitingFailback(..)
             | Key::DegradedAddresses(_)
             | Key::UndoneMove(_)
             | Key::ErrorShare(_)
@@ -325,6 +332,10 @@ impl Object {
         Some(match key {
             Key::ActiveSite(id) => {
                 Self::ActiveSite(id.clone(), state.active_sites.get(id)?.clone())
+            }
+            Key::AwaitingFailback(pool, region) => {
+                let since_ms = state.awaiting_failback.get(&(pool.clone(), region.clone()))?;
+                Self::AwaitingFailback(pool.clone(), region.clone(), *since_ms)
             }
             Key::DegradedAddresses(id) => {
                 Self::DegradedAddresses(id.clone(), state.degraded_addresses.get(id)?.clone())
@@ -364,11 +375,7 @@ impl Object {
             Self::Name(name) => drop(config(state).names.insert(name.name.clone(), name)),
             Self::Places(places) => config(state).places = places,
             Self::Serial(zone, at) => _ = Arc::make_mut(&mut state.serials).insert(zone, at),
-            Self::Weight(region, pool, weight) => {
-                let key = (pool, region);
-                let is_dial = state.weights.is_dial(&key);
-                Arc::make_mut(&mut state.weights).set(key, Some(weight.into()), is_dial, None);
-            }
+            Self::Weight(region, pool, weight) => put_weight(state, (pool, region), weight.into()),
             Self::Override(target, effect) => put(&mut state.overrides, target, effect.into()),
             Self::Health(id, it) => _ = Arc::make_mut(&mut state.health).agreed.insert(id, it),
             Self::Member(id, record) => put(&mut state.nodes, id, record),
@@ -379,6 +386,9 @@ impl Object {
             }
             Self::LoadShedding(region, kept) => put(&mut state.load_shedding, region, kept),
             Self::Shifts(name, all) => put(&mut state.shifts, name, Shift::from_feed(all)),
+            Self::Split(pool, weights) => {
+                put(&mut state.splits, pool, vec![Split { weights, ..Split::default() }])
+            }
             Self::ManualShare(region, kept) => put(&mut state.manual_shares, region, kept),
             Self::AwaitingFailback(pool, region, since_ms) => {
                 put(&mut state.awaiting_failback, (pool, region), since_ms);
@@ -449,6 +459,7 @@ impl Object {
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),
             Key::LoadShedding(region) => remove(&mut state.load_shedding, region),
             Key::Shifts(name) => remove(&mut state.shifts, name),
+            Key::Split(pool) => remove(&mut state.splits, pool),
             Key::ManualShare(region) => remove(&mut state.manual_shares, region),
             Key::AwaitingFailback(pool, region) => {
                 remove(&mut state.awaiting_failback, &(pool.clone(), region.clone()));
@@ -487,6 +498,12 @@ impl Object {
             }
         }
     }
+}
+
+/// Sets a runtime weight. Whether it is a dial arrives as an object of its own, and stays as it is.
+fn put_weight(state: &mut State, key: WeightKey, weight: RuntimeWeight) {
+    let is_dial = state.weights.is_dial(&key);
+    Arc::make_mut(&mut state.weights).set(key, Some(weight), is_dial, None);
 }
 
 fn config(state: &mut State) -> &mut Config {

@@ -10,7 +10,7 @@ use crate::traffic::weights::describe_weight;
 use crate::traffic::{APP_OVERRIDES_MAX, WeightExpiries, WeightExpiry};
 use crate::{
     ActiveSite, AuditEntry, Drill, Feature, Override, OverrideTarget, Reply, Revision,
-    RuntimeWeight, Shift, State, WeightKey, shifted_groups,
+    RuntimeWeight, Shift, Split, Splits, State, WeightKey, shifted_groups,
 };
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{DnsName, PoolId, RegionId};
@@ -41,6 +41,8 @@ struct OtherSettings {
     active_sites: BTreeMap<PoolId, ActiveSite>,
     /// The settings of an app that did not cover a removed pool, and must not cover it when it returns.
     ended_parts: Vec<(PoolId, RegionId, Revision)>,
+    #[serde(with = "optional")]
+    splits: Splits,
 }
 
 impl OtherSettings {
@@ -76,7 +78,9 @@ impl OtherSettings {
         }
 
         let ended_parts = before.ended_parts(after);
-        Self { shifts, drills, awaiting_failback, active_sites, ended_parts }
+        let mut splits = Splits::clone(&before.splits);
+        splits.retain(|pool, _| !after.splits.contains_key(pool));
+        Self { shifts, drills, awaiting_failback, active_sites, ended_parts, splits }
     }
 }
 
@@ -155,7 +159,7 @@ impl DroppedSettings {
         dropped
     }
 
-    /// Describes each dropped override, weight, shift and drill in a phrase.
+    /// Describes each dropped override, weight, split, shift and drill in a phrase.
     pub(super) fn describe(&self) -> Vec<String> {
         let mut phrases = Vec::new();
         for (target, top) in &self.overrides {
@@ -169,6 +173,11 @@ impl DroppedSettings {
         }
         for (name, Shift { pool, actor, .. }) in &self.others.shifts {
             phrases.push(format!("the shift of pool {pool} of {name} (by {actor})"));
+        }
+        for (pool, splits) in &self.others.splits {
+            for Split { actor, .. } in splits {
+                phrases.push(format!("the split of pool {pool} (by {actor})"));
+            }
         }
         for drill in &self.others.drills {
             let scope = drill.scope();
@@ -231,9 +240,10 @@ impl State {
         Some((record.ended, applied.at_ms))
     }
 
-    /// Restores the shifts, failovers and drills that were dropped at `ended_ms`.
+    /// Restores the splits, shifts, failovers and drills that were dropped at `ended_ms`.
     fn restore_others(&mut self, before: &Self, dropped: OtherSettings, ended_ms: u64) {
         self.restore_shifts(dropped.shifts, ended_ms);
+        self.restore_splits(dropped.splits, ended_ms);
         self.restore_failovers(before, &dropped.active_sites, &dropped.awaiting_failback, ended_ms);
         for drill in dropped.drills {
             self.resume_drill(drill);
@@ -256,6 +266,23 @@ impl State {
                 shifts.push(shift);
                 shifts.sort_by_key(|shift| shift.changed);
             });
+        }
+    }
+
+    /// Like [`Self::restore_shifts`], for the splits of pools.
+    fn restore_splits(&mut self, dropped: Splits, ended_ms: u64) {
+        let passed_ms = self.time_ms.saturating_sub(ended_ms);
+        for (id, mut splits) in dropped {
+            let Some(pool) = self.config.pools.get(&id) else { continue };
+            if self.split_of(&id).is_some() {
+                continue;
+            }
+
+            splits.retain(|split| split.fits(pool));
+            for split in &mut splits {
+                split.expires_ms = split.expires_ms.map(|at_ms| at_ms.saturating_add(passed_ms));
+            }
+            self.set_splits(&id, splits);
         }
     }
 

@@ -116,6 +116,7 @@ impl State {
             Some(
                 Command::SetWeight(_)
                     | Command::ShiftPool(_)
+                    | Command::SplitPool(_)
                     | Command::SetOverride(_)
                     | Command::ClearOverride(_)
                     | Command::OverrideAddresses(_)

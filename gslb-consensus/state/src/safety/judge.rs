@@ -70,6 +70,7 @@ impl State {
                 is.iter()
                     .find_map(step)
                     .or_else(|| self.expiry_step(before, *max_step, watched))
+                    .or_else(|| self.split_step(before, *max_step, watched))
                     .or_else(|| self.shift_step(before, *max_step).filter(|_| regions.is_empty()))
             }
             Rule::SitesAtLeast(count, sites) => {

@@ -21,6 +21,7 @@ mod pool_groups;
 mod remaining;
 mod risk;
 mod set_rule;
+mod split_steps;
 
 #[cfg(test)]
 mod judge_tests;

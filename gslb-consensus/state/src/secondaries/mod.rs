@@ -71,7 +71,7 @@ impl State {
     /// Returns a copy of the state in which every endpoint is healthy, no region is overloaded and no drill runs. Only
     /// the settings of operators, the sites of names with `single_site` and the elected leaders affect its answers.
     pub fn if_all_healthy(&self) -> Self {
-        let (Self { weights, shifts, overrides, .. }, none) = (self, Self::default());
+        let (Self { weights, shifts, splits, overrides, .. }, none) = (self, Self::default());
         let active_sites = &Arc::new(self.chosen_sites());
         // Members of all versions must transfer the same records under one serial.
         let health = if self.has(Feature::LeadersInCopies) {
@@ -82,6 +82,7 @@ impl State {
         self.clone().with_traffic(Traffic {
             weights,
             shifts,
+            splits,
             overrides,
             active_sites,
             health: &health,

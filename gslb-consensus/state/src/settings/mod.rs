@@ -1,4 +1,4 @@
-//! One view of all runtime settings: overrides, weights, shifts, drills and probe pauses.
+//! One view of all runtime settings: overrides, weights, splits, shifts, drills and probe pauses.
 //!
 //! ```text
 //! command --> setting, with its Origin --> State::settings --> lists, notes
@@ -27,14 +27,22 @@ pub enum SettingTarget {
     App(AppId, RegionId),
     /// The share of a pool in the answers of a name.
     Share(DnsName, PoolId),
+    /// The weights of all regions of a pool.
+    Split(PoolId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SettingValue {
     Override(OverrideKind),
     Weight(u16),
-    Shift { per_mille: u16 },
-    Drill { id: u64 },
+    Shift {
+        per_mille: u16,
+    },
+    /// The split that was set at a revision.
+    Split(Revision),
+    Drill {
+        id: u64,
+    },
     ProbePause,
 }
 
@@ -70,6 +78,7 @@ impl SettingTarget {
             },
             Self::App(app, region) => (Some(app), Some(region.clone())),
             Self::Share(name, _) => (state.apps.owners.names.get(name), None),
+            Self::Split(pool) => (state.apps.owner_of_pool(pool), None),
         }
     }
 
@@ -90,6 +99,7 @@ impl fmt::Display for SettingTarget {
             Self::Endpoints(target) => target.fmt(f),
             Self::App(app, region) => write!(f, "app {app} in region {region}"),
             Self::Share(name, pool) => write!(f, "pool {pool} of {name}"),
+            Self::Split(pool) => write!(f, "pool {pool}"),
         }
     }
 }
@@ -100,6 +110,7 @@ impl fmt::Display for SettingValue {
             Self::Override(kind) => kind.fmt(f),
             Self::Weight(weight) => write!(f, "weight {weight}"),
             Self::Shift { per_mille } => write!(f, "shift to {}", format_per_mille(*per_mille)),
+            Self::Split(_) => f.write_str("split"),
             Self::Drill { id } => write!(f, "drill {id}"),
             Self::ProbePause => f.write_str("probe pause"),
         }
@@ -184,6 +195,16 @@ impl State {
                 set,
             ));
         }
+        for (pool, splits) in self.splits.iter() {
+            all.extend(splits.iter().rev().map(|split| Setting {
+                target: SettingTarget::Split(pool.clone()),
+                value: SettingValue::Split(split.changed),
+                author: &split.actor,
+                origin: split.origin.clone(),
+                expires_ms: split.expires_ms,
+                changed: split.changed,
+            }));
+        }
         for (name, shifts) in self.shifts.iter() {
             all.extend(shifts.iter().rev().map(|shift| Setting {
                 target: SettingTarget::Share(name.clone(), shift.pool.clone()),
@@ -245,6 +266,8 @@ impl State {
         Arc::make_mut(&mut view.weights)
             .pools
             .retain(|(pool, region), _| has(region, Some(pool), None));
+        Arc::make_mut(&mut view.splits)
+            .retain(|pool, _| self.apps.owner_of_pool(pool) == Some(app));
         Arc::make_mut(&mut view.shifts)
             .retain(|name, _| self.apps.owners.names.get(name) == Some(app));
         Arc::make_mut(&mut view.probe_pauses).retain(|region, _| has(region, None, None));

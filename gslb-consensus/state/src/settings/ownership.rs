@@ -32,6 +32,12 @@ impl State {
             (SettingTarget::Share(name, _), (None, _)) => {
                 self.config.zone_of(name).is_some_and(|it| grant.zones.contains(&it.name))
             }
+            (SettingTarget::Split(pool), (app, _)) => {
+                let pool = self.config.pools.get(pool);
+                let mut regions = pool.into_iter().flat_map(|pool| pool.regions());
+                app.is_some_and(|app| grant.apps.contains(app))
+                    || regions.all(|region| grant.regions.contains(region))
+            }
             (_, (app, region)) => {
                 app.is_some_and(|it| grant.apps.contains(it))
                     || region.is_some_and(|it| grant.regions.contains(&it))
@@ -85,6 +91,11 @@ impl State {
         // A newer shift of another pool takes its share first.
         ended.extend(before.settings().into_iter().filter(|it| {
             matches!(&it.target, SettingTarget::Share(name, pool) if before.millionths_of(name, pool).abs_diff(self.millionths_of(name, pool)) > STEP_MILLIONTHS)
+        }));
+        // A temporary split hides the lasting one.
+        ended.extend(before.settings().into_iter().filter(|setting| match &setting.target {
+            SettingTarget::Split(pool) => before.split_of(pool) != self.split_of(pool),
+            _ => false,
         }));
         for drill in before.drills.running.values().filter(|_| proposal.command.moves_traffic()) {
             let setting = Setting::of_drill(drill);

@@ -12,10 +12,11 @@
 //! schedule  -------------------------------> failback ---------------------------+
 //!
 //! operator  shift_pool --------------------> shifts -> the share of each pool in a name's answers
+//! operator  split_pool --------------------> splits -> the weights of a pool's regions
 //! ```
 //!
 //! A command checks its input and changes a table of `State`. `crate::schedule` then recomputes the derived tables of
-//! `failback` and `slow_start`. Overrides, weights and shifts can also expire in cluster time.
+//! `failback` and `slow_start`. Overrides, weights, splits and shifts can also expire in cluster time.
 //!
 //! `endpoint_state`, `reductions` and `region_in_pool` store nothing. They compute their results from the tables, for
 //! answers, status reports and safety rules.
@@ -38,6 +39,10 @@ mod set_load_shedding;
 mod set_override;
 mod set_weight;
 mod shift_pool;
+mod split_pool;
+#[cfg(test)]
+mod split_tests;
+mod splits;
 mod stack;
 mod weight_expiry;
 
@@ -65,6 +70,8 @@ pub use set_weight::{AfterExpiry, SetWeight, TimeLimit};
 pub use shift_pool::{ShiftPool, ShiftTo};
 pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
+pub use split_pool::{SplitPool, SplitTo};
+pub use splits::{PoolWeights, Split, Splits, format_weights};
 pub use stack::RestoreOverrides;
 pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};

@@ -124,7 +124,7 @@ impl Change for SetWeight {
 
 /// Returns a saved weight as of `now_ms`: the weight itself, or its previous weight if it has expired. Returns `None`
 /// if it has expired and has no previous weight.
-fn weight_at(saved: &RuntimeWeight, now_ms: u64) -> Option<RuntimeWeight> {
+pub(super) fn weight_at(saved: &RuntimeWeight, now_ms: u64) -> Option<RuntimeWeight> {
     match saved.expiry.as_deref() {
         Some(expiry) if expiry.at_ms <= now_ms => expiry.clone().into_previous(),
         _ => Some(saved.clone()),

@@ -204,11 +204,11 @@ impl State {
     /// Returns the weight that determines a region's share of a pool's traffic. By default, this is the region's
     /// effective weight.
     ///
-    /// If the traffic file sets a weight for the region in this pool, that weight is used instead. A runtime weight
+    /// If the traffic file or a split sets a weight for the region in this pool, that weight is used instead. A runtime weight
     /// scales it proportionally: for example, halving the region's weight also halves its weight in the pool.
     pub fn share(&self, pool: &Pool, region: &RegionId) -> u16 {
         let weight = self.weight(&pool.id, region);
-        let Some(&weight_in_pool) = pool.weights.get(region) else { return weight };
+        let Some(&weight_in_pool) = self.pool_weights(pool).get(region) else { return weight };
         if weight == 0 || weight_in_pool == 0 {
             return 0;
         }
@@ -229,7 +229,7 @@ impl State {
         if self.weights.regions.is_empty() && self.weights.pools.is_empty() {
             return 1;
         }
-        let largest = pool.weights.values().copied().max().unwrap_or(1).max(1);
+        let largest = self.pool_weights(pool).values().copied().max().unwrap_or(1).max(1);
         u64::from((WEIGHT_MAX / largest).max(1))
     }
 
@@ -257,7 +257,7 @@ impl State {
     }
 
     /// Returns a region's weight in the traffic file, or 0 if the region does not exist.
-    fn configured_region_weight(&self, region: &RegionId) -> u16 {
+    pub(super) fn configured_region_weight(&self, region: &RegionId) -> u16 {
         self.config.regions.get(region).map_or(0, |region| region.weight)
     }
 }

@@ -42,6 +42,7 @@ pub use traffic::pause_probes::PauseProbesRequest;
 pub use traffic::relearn::RelearnRequest;
 pub use traffic::resume::{ResumeRequest, SwitchoverRequest};
 pub use traffic::shift::ShiftRequest;
+pub use traffic::split::SplitRequest;
 pub use traffic::weight::WeightRequest;
 pub use zones::accept_transfer::AcceptTransferRequest;
 pub use zones::record::{RecordRequest, RemoveRecordRequest};
@@ -105,6 +106,9 @@ changes! {
         /// Sets the weight of a region.
         #[at(Post, "/v1/weights")]
         Weight(WeightRequest),
+        /// Replaces the weights of a pool.
+        #[at(Post, "/v1/splits")]
+        Split(SplitRequest),
         /// Sets the share of one of a name's pools.
         #[at(Post, "/v1/shifts")]
         Shift(ShiftRequest),

@@ -324,7 +324,8 @@ impl RegionStatus {
 pub struct RegionPool {
     /// The ID of the pool.
     pub pool: String,
-    /// The region's effective weight in this pool.
+    /// The region's effective weight in this pool. Under a runtime weight, those of a pool with its own weights are
+    /// scaled.
     pub weight: u16,
     /// The weight set at run time for this pool only; null if none is set.
     pub runtime: Option<RuntimeWeightLine>,

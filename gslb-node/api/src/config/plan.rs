@@ -47,6 +47,10 @@ pub struct PlanReply {
     /// exist. `notes` starts with this text too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub harm: Option<String>,
+    /// The resulting shares of a pool's regions, for a split and for a runtime weight that multiplies the weights of a
+    /// pool. `notes` has this text too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub split: Option<String>,
     /// The reason why the change would be refused, such as a region's capacity or the quorum. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,

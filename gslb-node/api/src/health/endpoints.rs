@@ -33,6 +33,9 @@ pub struct HealthReply {
     /// The endpoints with `enabled = false`, which are not in `endpoints`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub disabled: Vec<DisabledEndpoint>,
+    /// The weights of the regions before runtime weights, if the request selects one pool that can be split.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool_weights: Option<std::collections::BTreeMap<gslb_model::RegionId, u16>>,
 }
 
 /// An endpoint that is neither probed nor served.

@@ -62,10 +62,10 @@ operations! {
     /// Waits until every reachable node serves a revision, or until the timeout.
     WaitForRevision: Get "/v1/wait", query WaitParams => WaitReply;
 
-    /// Lists the overrides, weights, shifts, drills and probe pauses.
+    /// Lists the overrides, weights, splits, shifts, drills and probe pauses.
     ListSettings: Get "/v1/settings", query SettingsParams => SettingsReply;
 
-    /// Lists the runtime weights and shifts.
+    /// Lists the runtime weights, splits and shifts.
     ListWeights: Get "/v1/weights", query SettingsParams => WeightsReply;
 
     /// Lists the drains and forced states.

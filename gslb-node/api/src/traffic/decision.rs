@@ -3,6 +3,7 @@
 use crate::DegradedCause;
 use geo::Place;
 use gslb_model::DnsName;
+use gslb_model::percent::format_per_mille;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -160,8 +161,11 @@ pub struct ExplainedStep {
 pub struct ExplainedRegion {
     /// The ID of the region.
     pub id: String,
-    /// The region's effective weight.
+    /// The region's effective weight. Under a runtime weight, those of a pool with its own weights are scaled.
     pub weight: u16,
+    /// The region's weight in the pool's split or `weights`. Absent if the pool has neither.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pool_weight: Option<u16>,
     /// Whether enough of the region's endpoints are up.
     pub up: bool,
     /// Whether an operator or a drill has drained all endpoints of the region.
@@ -176,11 +180,30 @@ pub struct ExplainedRegion {
     pub drill: Option<u64>,
     /// The share of its answers that the region keeps, per mille.
     pub kept_per_mille: u16,
-    /// The reason why the region is out of service or keeps only part of its traffic, for all clients; null if it keeps
-    /// all.
+    /// The share of its answers to this client that the region really keeps, per mille. It is larger if no other region
+    /// takes the client. Absent if the client would not get the region anyway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub client_kept_per_mille: Option<u16>,
+    /// The reason why the region is out of service or keeps only part of its traffic; null if nothing reduces it.
     pub against: Option<String>,
     /// The endpoints of the region.
     pub endpoints: Vec<ExplainedEndpoint>,
+}
+
+impl ExplainedRegion {
+    /// Describes what a region keeps. `set` is the share that its settings leave it, and `kept` the share that it has
+    /// for the explained client, both in per mille.
+    pub fn describe_kept(set: u16, kept: Option<u16>) -> String {
+        const WHOLE: u16 = 1_000;
+        let offered = format_per_mille(WHOLE.saturating_sub(set));
+        match kept {
+            Some(WHOLE) => format!(
+                "keeps all of its traffic, because no other region takes the {offered} that it offers"
+            ),
+            Some(kept) => format!("keeps {} of its traffic", format_per_mille(kept)),
+            None => format!("offers {offered} of its traffic to other regions"),
+        }
+    }
 }
 
 /// The state of an endpoint in a steering decision.

@@ -29,7 +29,7 @@ pub struct SettingsReply {
     pub read: ReadLabel,
     /// The current time on the queried node, in ms since 1970.
     pub now_ms: u64,
-    /// The overrides, weights, shifts, drills and probe pauses, in this order.
+    /// The overrides, weights, splits, shifts, drills and probe pauses, in this order.
     pub settings: Vec<SettingLine>,
     /// The error rates that `relearn` has accepted.
     #[serde(default)]
@@ -61,6 +61,7 @@ string_enum! {
         ForceUp = "force_up",
         ForceDown = "force_down",
         Weight = "weight",
+        Split = "split",
         Shift = "shift",
         Drill = "drill",
         ProbePause = "probe_pause",
@@ -79,7 +80,7 @@ pub struct SettingLine {
     pub description: String,
     /// The region, endpoint or steered name.
     pub target: String,
-    /// The region of the target; null for a shift.
+    /// The region of the target; null for a split or a shift.
     pub region: Option<String>,
     /// The pool that the setting is limited to; null if it has none.
     pub pool: Option<String>,

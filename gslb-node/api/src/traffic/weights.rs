@@ -1,8 +1,10 @@
 //! Weights that are set at run time.
 
 use crate::{ReadLabel, RevisionText, RuntimeWeightLine};
+use gslb_model::RegionId;
 use gslb_state::Revision;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The response to `GET /v1/weights`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,6 +23,28 @@ pub struct WeightsReply {
     /// The shares of pools that were set at run time. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub shifts: Vec<ShiftLine>,
+    /// The splits of pools, the newest of each pool first. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub splits: Vec<SplitLine>,
+}
+
+/// The weights of a pool's regions, set at run time.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct SplitLine {
+    /// The ID of the pool.
+    pub pool: String,
+    /// The weight of each region.
+    pub weights: BTreeMap<RegionId, u16>,
+    /// The user who set the split. Empty on an observer.
+    pub actor: String,
+    /// The time at which the split was set, in ms since 1970.
+    pub at_ms: u64,
+    /// The revision at which the split was set. Pass this value to `set-weight --expect`.
+    #[serde(with = "RevisionText")]
+    pub changed: Revision,
+    /// The time at which the split expires, in ms since 1970; null if it stays.
+    pub expires_ms: Option<u64>,
 }
 
 /// The share of one of a name's pools, set at run time.

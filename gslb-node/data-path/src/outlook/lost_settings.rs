@@ -2,6 +2,7 @@
 //!
 //! Runtime settings refer to IDs, so a rename drops them. Clients see only targets, so this module compares those.
 
+use super::Outlooks;
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
 use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
@@ -37,9 +38,11 @@ impl LostSettings {
     /// Adds the returning targets and the switches that a comparison of the outlooks shows. A name with manual failback
     /// switches if a target no longer awaits failback, or if a sample client gets another site.
     fn add_changed_answers(&mut self, old: &State, new: &State) {
+        let mut old_outlooks = Outlooks::new(old);
+        let mut new_outlooks = Outlooks::new(new);
         for ((old_group, new_group), name) in group_pairs(old, new) {
-            let Some(before) = Outlook::for_group(old, old_group) else { continue };
-            let Some(after) = Outlook::for_group(new, new_group) else { continue };
+            let Some(before) = old_outlooks.create(old_group) else { continue };
+            let Some(after) = new_outlooks.create(new_group) else { continue };
             if before.sources().eq(after.sources()) {
                 continue;
             }

@@ -182,7 +182,7 @@ fn reduced_regions_of_pool(state: &State, view: &PoolView) -> Vec<RegionId> {
 
 /// Returns the weight that a pool declares for a region, or else the region's own weight.
 fn declared_weight(state: &State, view: &PoolView, id: &RegionId) -> u16 {
-    match view.pool.weights.get(id) {
+    match state.pool_weights(&view.pool).get(id) {
         Some(weight) => *weight,
         None => state.config.regions.get(id).map_or(0, |region| region.weight),
     }

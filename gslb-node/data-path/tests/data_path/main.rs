@@ -26,6 +26,7 @@ mod robustness;
 mod signed;
 mod signed_failover;
 mod signed_world;
+mod splits;
 mod steering;
 mod sticky;
 mod transfers;

@@ -1,12 +1,13 @@
 //! The form for changing a region or shifting a pool, shared by the console and `top`. It converts to an API request or a `gslbctl`
 //! command line.
 
+use crate::traffic::set_weight::split_weights;
 use crate::traffic::shift::per_mille;
 use gslb_api::shell::quoted;
 use gslb_api::{AcceptRequest, PauseProbesRequest, RelearnRequest};
 use gslb_api::{
     ChangeRequest, ClearRequest, DrillRequest, OverrideRequest, OverrideWord, PlanReply,
-    ResumeRequest, ShiftRequest, SwitchoverRequest, WeightRequest,
+    ResumeRequest, ShiftRequest, SplitRequest, SwitchoverRequest, WeightRequest,
 };
 use gslb_model::{DnsName, RegionId};
 use serde::Deserialize;
@@ -29,7 +30,8 @@ pub(crate) struct ChangeForm {
     #[serde(default)]
     pub(crate) weight: String,
     /// The steered name and the pool of a shift. `weight` is then the share in percent, or empty to clear the shift.
-    /// For other actions, `pool` limits the change.
+    /// For a split, `weight` has the weights as in `old=95 new=5`, or is empty to clear the split. For other actions,
+    /// `pool` limits the change.
     #[serde(default)]
     pub(crate) name: String,
     #[serde(default)]
@@ -56,6 +58,8 @@ pub(crate) struct ChangeForm {
 
 /// The action that shifts a pool of a name instead of changing a region.
 const SHIFT: &str = "shift";
+/// The action that sets the weights of all regions of a pool.
+const SPLIT: &str = "split";
 /// The action that makes the region the active site of a name.
 const SWITCHOVER: &str = "switchover";
 
@@ -86,12 +90,16 @@ impl ChangeForm {
     pub(crate) fn allows_emergency(&self) -> bool {
         !matches!(
             self.action.as_str(),
-            "resume" | "relearn" | "drill" | "unfreeze" | "unpause" | SHIFT | SWITCHOVER
+            "resume" | "relearn" | "drill" | "unfreeze" | "unpause" | SHIFT | SPLIT | SWITCHOVER
         )
     }
 
     pub(crate) fn is_shift(&self) -> bool {
         self.action == SHIFT
+    }
+
+    pub(crate) fn is_split(&self) -> bool {
+        self.action == SPLIT
     }
 
     pub(crate) fn is_switchover(&self) -> bool {
@@ -112,7 +120,7 @@ impl ChangeForm {
     fn limit(&self) -> Option<(&'static str, String)> {
         let pool = non_blank(&self.pool).filter(|_| self.action != "unpause");
         let limit = pool.map(|id| ("pool", id)).or_else(|| Some(("app", non_blank(&self.app)?)));
-        limit.filter(|_| !self.is_shift() && !self.is_switchover())
+        limit.filter(|_| !self.is_shift() && !self.is_split() && !self.is_switchover())
     }
 
     fn limited_to<Id: FromStr<Err: Display>>(&self, kind: &str) -> Result<Option<Id>, String> {
@@ -171,6 +179,18 @@ impl ChangeForm {
         }))
     }
 
+    fn split_request(&self) -> Result<ChangeRequest, String> {
+        let weights = non_blank(&self.weight).map(|text| split_weights(&text)).transpose()?;
+        Ok(ChangeRequest::Split(SplitRequest {
+            pool: self.pool.parse().map_err(|error| format!("pool {:?}: {error}", self.pool))?,
+            lasts: non_blank(&self.lasts).filter(|_| weights.is_some()),
+            weights,
+            reason: self.reason.trim().to_owned(),
+            expect: None,
+            override_safety: self.override_safety.is_some(),
+        }))
+    }
+
     pub(crate) fn is_emergency(&self) -> bool {
         self.emergency.is_some() && self.allows_emergency()
     }
@@ -178,6 +198,9 @@ impl ChangeForm {
     pub(crate) fn request(&self) -> Result<ChangeRequest, String> {
         if self.is_shift() {
             return self.shift_request();
+        }
+        if self.is_split() {
+            return self.split_request();
         }
         let region: RegionId =
             self.region.parse().map_err(|error| format!("region {:?}: {error}", self.region))?;
@@ -274,6 +297,10 @@ impl ChangeForm {
                 Some(percent) => format!("Give {} {percent} % of {}", self.pool, self.name),
                 None => format!("Clear the shift of {} in {}", self.pool, self.name),
             },
+            SPLIT => match non_blank(&self.weight) {
+                Some(weights) => format!("Split pool {} as {weights}", self.pool),
+                None => format!("Clear the split of pool {}", self.pool),
+            },
             "clear" => format!("Clear the override of {region}"),
             "unweight" => format!("Clear the weight of {region}"),
             "unfreeze" => format!("Release the brake of pool {}", self.pool),
@@ -334,6 +361,15 @@ impl ChangeForm {
                     }
                 };
                 format!("shift {} {} {share}", quoted(&self.name), quoted(&self.pool))
+            }
+            SPLIT => {
+                let words = Vec::from_iter(self.weight.split_whitespace().map(quoted)).join(" ");
+                let to = match non_blank(&self.lasts) {
+                    _ if words.is_empty() => "--clear".to_owned(),
+                    Some(time) => format!("{words} --for {}", quoted(&time)),
+                    None => words,
+                };
+                format!("set-weight --pool {} {to}", quoted(&self.pool))
             }
             "clear" => format!("clear {region}"),
             "unweight" => format!("set-weight {region} --clear"),

@@ -165,6 +165,7 @@ pub(crate) fn print_applied(applied: &Applied, o: Output) {
 
 fn print_outcome(applied: &Applied, outcome: &str, o: Output) {
     let notes = print_harm(applied.harm.as_ref(), &applied.notes, o);
+    let notes = print_split(applied.split.as_ref(), notes, o);
     if let Some(effect) = &applied.effect {
         o.line(&effect.summary);
     }
@@ -181,6 +182,13 @@ pub(crate) fn print_harm<'n>(
     let Some(harm) = harm else { return notes };
     o.styled_line(Tone::Bad, &format!("warning: {harm}"));
     notes.strip_prefix(std::slice::from_ref(harm)).unwrap_or(notes)
+}
+
+/// Prints the split that a change results in, and returns the other notes.
+fn print_split<'n>(split: Option<&String>, notes: &'n [String], o: Output) -> &'n [String] {
+    let Some(split) = split else { return notes };
+    o.line(split);
+    notes.strip_prefix(std::slice::from_ref(split)).unwrap_or(notes)
 }
 
 /// Prints notes. Those about clients that lose their answer are warnings.

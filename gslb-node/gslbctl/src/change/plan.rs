@@ -11,6 +11,7 @@ const COUNTRIES_MAX: usize = 6;
 /// Prints a plan. `answers` are the changes to answers that the caller has printed, if it has compared them.
 pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Output) {
     let notes = super::print_harm(reply.harm.as_ref(), &reply.notes, o);
+    let notes = super::print_split(reply.split.as_ref(), notes, o);
     let headline = format!("plan: {}; nothing was changed", format_timestamps(&reply.change));
     o.paragraph(Tone::Strong, &headline);
     super::labelled(notes, &reply.stays).for_each(|(tone, line)| o.paragraph(tone, &line));

@@ -29,7 +29,8 @@ impl MissingApp {
             }
             "apply" | "undo" => Some(Self::File),
             "drain" | "force" | "clear" => value("target").map(Self::Target),
-            "set-weight" | "failback" | "relearn" | "pause-probes" | "start" | "add" => {
+            "set-weight" => value("words").filter(|word| !word.contains('=')).map(Self::Target),
+            "failback" | "relearn" | "pause-probes" | "start" | "add" => {
                 value("region").map(Self::Target)
             }
             _ => None,

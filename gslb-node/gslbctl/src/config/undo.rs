@@ -21,7 +21,7 @@ const AUDIT_SEARCHED: usize = 100;
 /// Roll back the newest apply, or the change with a given revision.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-You can undo an apply, a DNS update, or a change to a weight, shift, override, safety rule, drill schedule, autopilot \
+You can undo an apply, a DNS update, or a change to a weight, split, shift, override, safety rule, drill schedule, autopilot \
 setting, record, key, or the role of a user or node. Undoing an apply also restores the runtime \
 settings that the apply ended.
 

@@ -305,7 +305,7 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
             false if region.drained => Cell::new(Tone::Warn, "drained"),
             false => Cell::new(Tone::Bad, "down"),
         };
-        table.row(&[&region.id, &share, &region.weight, &state]);
+        table.row(&[&region.id, &share, &region.pool_weight.unwrap_or(region.weight), &state]);
         let yes = rotation(regions, region, rtype, max_answers, is_combined)
             .unwrap_or_else(|| "yes".to_owned());
         for endpoint in &region.endpoints {

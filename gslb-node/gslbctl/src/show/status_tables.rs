@@ -228,13 +228,9 @@ fn weight(region: &RegionStatus, now_ms: u64) -> String {
     if region.runtime.is_some() {
         text.push_str(&format!(" (file {})", region.declared));
     }
-    for pool in region.pools.iter().filter(|pool| pool.runtime.is_some()) {
-        text.push_str(&format!(
-            ", {} in {}{}",
-            pool.weight,
-            pool.pool,
-            left(pool.runtime.as_ref())
-        ));
+    for pool in &region.pools {
+        let Some(runtime) = &pool.runtime else { continue };
+        text.push_str(&format!(", {} in {}{}", runtime.weight, pool.pool, left(Some(runtime))));
     }
     text
 }

@@ -57,10 +57,8 @@ impl Clear {
         if !settings.iter().any(|setting| setting.clear_command == weight) || settings.len() > 1 {
             return Err(with_hints(error, &settings));
         }
-        let Ok(region) = target.parse() else { return Err(error) };
         let set = SetWeight {
-            region,
-            weight: None,
+            words: vec![target],
             lasts: None,
             clear: true,
             pool,

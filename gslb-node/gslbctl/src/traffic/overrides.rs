@@ -25,7 +25,7 @@ Examples:
   gslbctl overrides --all --app shop
   gslbctl overrides --json | jq '.[].target'")]
 pub struct Overrides {
-    /// Also list weights, shifts, drills and paused probes.
+    /// Also list weights, splits, shifts, drills and paused probes.
     #[arg(long)]
     all: bool,
     /// List only the error rates that `relearn` has accepted.

@@ -12,8 +12,9 @@ use gslb_model::RegionId;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Use this command during work that breaks the health checks but not the service, such as a firewall or certificate \
-change on the path of the probes. An endpoint that fails during the pause stays in the answers. The pause ends after \
-the time given with --for, or with --clear.
+change on the path of the probes. Failover is off during the pause: an endpoint that fails stays in the answers. For \
+maintenance of the service, use `gslbctl drain` instead. The pause ends after the time given with --for, or with \
+--clear.
 
 Examples:
   gslbctl pause-probes fra --for 1h --reason \"CHG-1\"

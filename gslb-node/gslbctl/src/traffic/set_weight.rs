@@ -4,43 +4,53 @@ use super::target::SteeringArgs;
 use crate::values::duration;
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::{ChangeRequest, WeightRequest};
+use gslb_api::{ChangeRequest, SplitRequest, WeightRequest};
 use gslb_model::AppId;
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{PoolId, RegionId};
+use std::collections::BTreeMap;
 
-/// Set the runtime weight of a region.
+/// Take some traffic off a region, or split the traffic of a pool.
 #[derive(Debug, Args)]
-#[command(after_help = "\
-A runtime weight works under every policy. If the region declares the weight 100, then 20 or 20% leaves it \
-a fifth of its traffic and sends the rest to the next regions. Tied regions share traffic by weight instead: 20 \
-beside 100 gets a sixth. If a pool declares its own `weights`, 20% multiplies the region's entry by 0.2. A region with weight 0 gets traffic only if no other \
-region is up. A weight set with --pool overrides the region's weight in that pool. \
-The weight stays until you clear it or the traffic file declares another weight.
+#[command(
+    override_usage = "gslbctl set-weight REGION WEIGHT [OPTIONS]
+       gslbctl set-weight --pool POOL REGION=WEIGHT... [OPTIONS]",
+    after_help = "\
+To split traffic, as with weighted records, list every region of a pool as REGION=WEIGHT. Each region gets its weight's \
+part of the sum, and one with 0 is a standby. The split replaces the pool's `weights` until you clear it, or until an \
+apply changes the pool's weights or regions. To make it permanent, put it into the traffic file. It divides the clients \
+for which the policy ranks regions equally, which are all clients under the filter `weighted`.
 
-With --for, the previous weight returns after that time. A second set-weight with --for replaces the weight and \
-its expiry, and the same previous weight returns. A set-weight without --for, or with --clear, cancels the expiry.
+To take traffic off a region under any policy, give REGION WEIGHT. If the region declares the weight 100, then 20 or 20% \
+leaves it a fifth of its traffic, and sends the rest to the next regions. Among equally ranked regions, this multiplies \
+the region's weight instead. With 0, a region gets traffic only if no other region is up. A weight set with --pool \
+overrides the region's weight in that pool. The weight stays until you clear it or the traffic file declares another one.
+
+With --for, the previous weight or split returns after that time, even if you have repeated the command with --for. A \
+command without --for cancels the expiry. `gslbctl weights` lists both kinds, and `gslbctl undo REVISION` reverts one.
 
 Examples:
+  gslbctl set-weight --pool web old=95 new=5 --for 2h --wait  # 5 % go to new
+  gslbctl set-weight --pool web --clear       # return to the file's weights
   gslbctl set-weight fra 50% --for 2h --wait  # half of its traffic for 2 hours
   gslbctl set-weight fra 0 --plan             # preview where its traffic goes
   gslbctl set-weight fra 20 --pool web --reason \"web release\"
   gslbctl set-weight fra --clear              # return to the declared weight
-  gslbctl set-weight fra 20 --expect 1.42     # only if last set at 1.42")]
+  gslbctl set-weight fra 20 --expect 1.42     # only if last set at 1.42"
+)]
 pub struct SetWeight {
-    /// The region.
-    pub region: RegionId,
-    /// The new weight: 0 to 1000, or a percentage of the declared weight such as 50% (rounded to a whole weight).
-    #[arg(value_parser = weight, allow_negative_numbers = true)]
-    #[arg(required_unless_present = "clear", conflicts_with = "clear")]
-    pub weight: Option<NewWeight>,
+    /// REGION WEIGHT, or REGION=WEIGHT for each region of --pool. A weight is 0 to 1000. The first form also takes a
+    /// percentage of the declared weight, such as 50% (rounded to a whole weight).
+    #[arg(value_name = "WEIGHTS", allow_negative_numbers = true)]
+    #[arg(required_unless_present = "pool")]
+    pub words: Vec<String>,
     /// Return to the previous weight after this time, such as 30m or 2h; at most 72h.
     #[arg(long = "for", value_name = "TIME", value_parser = duration, conflicts_with = "clear")]
     pub lasts: Option<String>,
-    /// Return to the declared weight.
+    /// Return to the declared weight of the region. Without a region, end the split of --pool.
     #[arg(long)]
     pub clear: bool,
-    /// Set the weight only in this pool.
+    /// The pool to split, or the only pool in which to set the weight.
     #[arg(long)]
     pub pool: Option<PoolId>,
     /// Set the weight only in the pools of this app.
@@ -54,7 +64,7 @@ pub struct SetWeight {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum NewWeight {
+pub(crate) enum NewWeight {
     Absolute(u16),
     /// A percentage of the region's declared weight.
     Percent(u16),
@@ -77,31 +87,112 @@ fn weight(text: &str) -> Result<NewWeight, String> {
     })
 }
 
+/// Parses the weights of a split, such as `old=95 new=5`. Commas between them and a percent sign are allowed.
+pub(crate) fn split_weights(text: &str) -> Result<BTreeMap<RegionId, u16>, String> {
+    let mut weights = BTreeMap::new();
+    let mut percentages = Vec::new();
+    for word in text.split([' ', ',']).filter(|word| !word.is_empty()) {
+        let Some((region, number)) = word.split_once('=') else {
+            return Err(format!("{word:?} is not REGION=WEIGHT, such as fra=70"));
+        };
+        let region: RegionId = region.parse().map_err(|error| format!("{word:?}: {error}"))?;
+        let number = match weight(number) {
+            Ok(NewWeight::Absolute(number)) => number,
+            Ok(NewWeight::Percent(number)) => {
+                percentages.push(u32::from(number));
+                number
+            }
+            Err(_) => {
+                return Err(format!("{word:?}: a weight is a whole number, 0 to {WEIGHT_MAX}"));
+            }
+        };
+        if weights.insert(region.clone(), number).is_some() {
+            return Err(format!("region {region} has two weights"));
+        }
+    }
+
+    let is_whole = percentages.len() == weights.len() && percentages.iter().sum::<u32>() == 100;
+    if !percentages.is_empty() && !is_whole {
+        return Err(
+            "the percentages of a split must add up to 100%; or use plain weights".to_owned()
+        );
+    }
+    Ok(weights)
+}
+
 impl SetWeight {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let SteeringArgs { override_safety, emergency, expect, how } = self.steering;
-        if emergency && !self.clear && self.lasts.is_none() {
-            let message = "an emergency weight must expire: add --for, such as --for 4h";
-            return Err(CtlError::Usage(message.to_owned()));
+        let is_split = self.words.is_empty() || self.words.iter().any(|word| word.contains('='));
+        let change = if is_split { self.split_request() } else { self.weight_request() };
+        session.change(&change.map_err(CtlError::Usage)?, &self.steering.how).await
+    }
+
+    fn split_request(&self) -> Result<ChangeRequest, String> {
+        let words = self.words.join(" ");
+        let Some(pool) = self.pool.clone() else {
+            return Err(format!(
+                "a split belongs to one pool, which `gslbctl names` shows: gslbctl set-weight --pool POOL {words}"
+            ));
+        };
+        if self.steering.emergency {
+            return Err(
+                "a split needs a quorum. Without one, lower a weight or drain a region".to_owned()
+            );
         }
-        let (weight, percent) = match self.weight {
+        let weights = match (self.clear, words.is_empty()) {
+            (false, false) => Some(split_weights(&words)?),
+            (true, true) => None,
+            (true, false) => return Err("--clear takes no weights".to_owned()),
+            (false, true) => {
+                return Err(
+                    "give each region of the pool a weight, such as old=95 new=5".to_owned()
+                );
+            }
+        };
+        Ok(ChangeRequest::Split(SplitRequest {
+            pool,
+            weights,
+            lasts: self.lasts.clone(),
+            reason: self.reason.clone(),
+            expect: self.steering.expect.expect.clone(),
+            override_safety: self.steering.override_safety,
+        }))
+    }
+
+    fn weight_request(&self) -> Result<ChangeRequest, String> {
+        let SteeringArgs { override_safety, emergency, ref expect, .. } = self.steering;
+        if emergency && !self.clear && self.lasts.is_none() {
+            return Err("an emergency weight must expire: add --for, such as --for 4h".to_owned());
+        }
+        let (region, new_weight) = match (self.words.as_slice(), self.clear) {
+            ([region], true) => (region, None),
+            ([region, text], false) => {
+                (region, Some(weight(text).map_err(|error| format!("{text:?}: {error}"))?))
+            }
+            (_, true) => return Err("--clear takes one region and no weight".to_owned()),
+            (_, false) => {
+                let forms = "expected REGION WEIGHT, such as fra 50%, or --pool POOL with REGION=WEIGHT for each region";
+                return Err(forms.to_owned());
+            }
+        };
+
+        let (weight, percent) = match new_weight {
             Some(NewWeight::Absolute(weight)) => (Some(weight), None),
             Some(NewWeight::Percent(percent)) => (None, Some(percent)),
             None => (None, None),
         };
-        let change = ChangeRequest::Weight(WeightRequest {
-            region: self.region,
-            pool: self.pool,
-            app: self.app,
+        Ok(ChangeRequest::Weight(WeightRequest {
+            region: region.parse().map_err(|error| format!("region {region:?}: {error}"))?,
+            pool: self.pool.clone(),
+            app: self.app.clone(),
             weight,
             percent,
-            lasts: self.lasts,
-            reason: self.reason,
-            expect: expect.expect,
+            lasts: self.lasts.clone(),
+            reason: self.reason.clone(),
+            expect: expect.expect.clone(),
             override_safety,
             emergency,
-        });
-        session.change(&change, &how).await
+        }))
     }
 }
 
@@ -116,6 +207,17 @@ mod tests {
         assert_eq!(weight("150 %"), Ok(NewWeight::Percent(150)));
         for text in ["1001", "+10", "+10%", "-10%", "12.5%", "%", "50%%"] {
             assert!(weight(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn split_has_one_whole_weight_for_each_region() {
+        for text in ["old=95 new=5", "old=95, new=5", "new=5%,old=95%"] {
+            let weights = split_weights(text).unwrap();
+            assert_eq!(gslb_state::format_weights(&weights), "new=5 old=95", "{text}");
+        }
+        for text in ["old=95 new", "old=1 old=2", "old=9.5", "old=-1", "=5", "old=50% new=5"] {
+            assert!(split_weights(text).is_err(), "{text}");
         }
     }
 }

@@ -5,10 +5,11 @@ use crate::read::{ReadSettings, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::operations::ListWeights;
-use gslb_api::{RuntimeWeightLine, ShiftLine, WeightLine, WeightsReply};
+use gslb_api::{RuntimeWeightLine, ShiftLine, SplitLine, WeightLine, WeightsReply};
 use gslb_model::percent::format_per_mille;
+use gslb_state::format_weights;
 
-/// List the runtime weights and shifts, with their expiry and the revision that set them.
+/// List the runtime weights, splits and shifts, with their expiry and the revision that set them.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  gslbctl weights\n  gslbctl weights --json | jq '.weights[] | .region, .changed'"
@@ -25,7 +26,7 @@ impl Weights {
         session.output.show(&reply, |o| {
             let headings = ["REGION", "POOL", "WEIGHT", "FILE", "ENDS", "SET AT", "SINCE", "WHO"];
             let mut table = Table::new(&headings).optional(&["SET AT"]).if_empty(
-                match reply.shifts.is_empty() {
+                match reply.shifts.is_empty() && reply.splits.is_empty() {
                     true => "no runtime weights; the declared weights apply",
                     false => "no region has a runtime weight",
                 },
@@ -37,6 +38,10 @@ impl Weights {
                 table.row(&[region, &pool, weight, declared, &ends, changed, &since, actor]);
             }
             o.table(&table);
+            if !reply.splits.is_empty() {
+                o.line("");
+                o.table(&splits(&reply));
+            }
             if !reply.shifts.is_empty() {
                 o.line("");
                 o.table(&shifts(&reply));
@@ -50,17 +55,34 @@ fn shifts(reply: &WeightsReply) -> Table {
     let headings = ["NAME", "POOL", "SHIFTED TO", "ENDS", "SET AT", "SINCE", "WHO"];
     let mut table = Table::new(&headings).optional(&["SET AT"]);
     for ShiftLine { name, pool, per_mille, actor, at_ms, changed, expires_ms } in &reply.shifts {
-        let (ends, since) = match expires_ms {
-            _ if actor.is_empty() => ("unknown".to_owned(), String::new()),
-            Some(end) => (
-                format!("in {}", span(end.saturating_sub(reply.now_ms))),
-                ago(*at_ms, reply.now_ms),
-            ),
-            None => ("when cleared".to_owned(), ago(*at_ms, reply.now_ms)),
-        };
+        let (ends, since) = ends_and_since(actor, *at_ms, *expires_ms, reply.now_ms);
         table.row(&[name, pool, &format_per_mille(*per_mille), &ends, changed, &since, actor]);
     }
     table
+}
+
+fn splits(reply: &WeightsReply) -> Table {
+    let headings = ["POOL", "SPLIT", "ENDS", "SET AT", "SINCE", "WHO"];
+    let mut table = Table::new(&headings).optional(&["SET AT"]);
+    for SplitLine { pool, weights, actor, at_ms, changed, expires_ms } in &reply.splits {
+        let (ends, since) = ends_and_since(actor, *at_ms, *expires_ms, reply.now_ms);
+        table.row(&[pool, &format_weights(weights), &ends, changed, &since, actor]);
+    }
+    table
+}
+
+/// Describes the end and the start of a split or shift. An observer receives neither, and no author.
+fn ends_and_since(
+    actor: &str,
+    at_ms: u64,
+    expires_ms: Option<u64>,
+    now_ms: u64,
+) -> (String, String) {
+    match expires_ms {
+        _ if actor.is_empty() => ("unknown".to_owned(), String::new()),
+        Some(end) => (format!("in {}", span(end.saturating_sub(now_ms))), ago(at_ms, now_ms)),
+        None => ("when cleared".to_owned(), ago(at_ms, now_ms)),
+    }
 }
 
 /// Describes when a runtime weight ends, and which weight follows it.

@@ -25,14 +25,14 @@ const HEALTH_PAUSE_FACTOR: u32 = 199;
 /// The settings with which operators steer traffic.
 pub(super) struct SteeringSettings {
     config: Revision,
-    /// A state with only the overrides, weights and drills.
+    /// A state with only the overrides, weights, splits and drills.
     runtime: State,
 }
 
 impl SteeringSettings {
     pub(super) fn new(state: &State) -> Self {
-        let State { overrides, weights, drills, .. } = state.clone();
-        let runtime = State { overrides, weights, drills, ..State::default() };
+        let State { overrides, weights, splits, drills, .. } = state.clone();
+        let runtime = State { overrides, weights, splits, drills, ..State::default() };
         Self { config: state.config_revision(), runtime }
     }
 
@@ -40,6 +40,7 @@ impl SteeringSettings {
         self.config == state.config_revision()
             && self.runtime.overrides == state.overrides
             && self.runtime.weights == state.weights
+            && self.runtime.splits == state.splits
             && self.runtime.drills.running == state.drills.running
     }
 }

@@ -1,7 +1,10 @@
-//! Reports the applies that broke answers in use without confirmation, until the answers are back or the time is up.
+//! Reports the applies and the changes of dynamic records that broke answers in use without confirmation, until the
+//! answers are back or the time is up.
 
+use crate::capacity::broken_aliases::BrokenAlias;
 use crate::context::finding::Finding;
 use crate::context::text::format_span;
+use crate::control::status::affected_names::format_names;
 use crate::telemetry::{Exposition, by};
 use gslb_api::WarningCode;
 use gslb_data_path::compare::still_lost;
@@ -67,15 +70,38 @@ pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
     alarms(state, now_ms).map(|alarm| alarm.warning(now_ms)).collect()
 }
 
-pub(crate) fn write_metrics(state: &State, now_ms: u64, out: &mut Exposition<'_>) -> fmt::Result {
+/// Returns the warning about the names in use whose CNAME targets a change of dynamic records has removed.
+pub(crate) fn alias_finding(broken: &[BrokenAlias]) -> Option<Finding> {
+    let BrokenAlias { answer, target, since, .. } = broken.first()?;
+    let ago = format_span(since.elapsed().as_secs());
+    let (name, target) = (format_names(&[&answer.name]), format_names(&[target]));
+    let more = match broken.len() - 1 {
+        0 => String::new(),
+        others => format!(", and {others} more"),
+    };
+
+    let problem = format!(
+        "a change of dynamic records broke names in use {ago} ago: {name} is a CNAME to {target}, which has no \
+         address{more}"
+    );
+    let finding = Finding::warning(WarningCode::UnconfirmedLoss, "alias_broken", problem);
+    Some(finding.object(name).command("Restore the records. To find the change", "gslbctl audit"))
+}
+
+pub(crate) fn write_metrics(
+    state: &State,
+    broken: &[BrokenAlias],
+    now_ms: u64,
+    out: &mut Exposition<'_>,
+) -> fmt::Result {
     let series =
         alarms(state, now_ms).map(|alarm| (alarm.loss.revision.to_string(), alarm.count as f64));
     let mut series: Vec<(String, f64)> = series.collect();
-    if series.is_empty() {
-        series.push((String::new(), 0.0));
+    if series.is_empty() || !broken.is_empty() {
+        series.push((String::new(), broken.len() as f64));
     }
-    let help = "Answers in use that an unconfirmed apply of the last 15 minutes broke and that are still lost, by the \
-                revision of the apply";
+    let help = "Answers in use that an unconfirmed change of the last 15 minutes broke and that are still lost, by the \
+                revision of the apply. It is empty for dynamic records";
     out.gauges("unconfirmed_losses", help, by("revision", series))
 }
 

@@ -25,11 +25,13 @@ use crate::context::consistency::has_lost_quorum;
 use crate::context::error::EMERGENCY_HINT;
 use crate::context::finding::Finding;
 use crate::context::{ApiError, Context, Operator, Result, now_ms};
+use crate::control::changes::split_notes::check_split;
 use crate::control::changes::{Changes, Turn, node_names};
 use crate::trial::runner::{LargeChange, Purpose};
 use findings::Objection;
 use gslb_api::{ConfigApplied, ConfigParams, Consistency, ErrorCode};
 use gslb_consensus::raft::Acceptance;
+use gslb_data_path::outlook::with_own_lineups;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
 use gslb_state::safety::Violation;
@@ -49,6 +51,7 @@ enum Check {
     /// The rights for the pools that an apply links to a name with `single_site`.
     Links,
     Switches,
+    Split,
     Answers,
     Delegations,
     RuntimeSettings,
@@ -59,7 +62,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 13] = [
+const CHECKS: [Check; 14] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -67,6 +70,7 @@ const CHECKS: [Check; 13] = [
     Check::Rules,
     Check::Links,
     Check::Switches,
+    Check::Split,
     Check::Answers,
     Check::Delegations,
     Check::RuntimeSettings,
@@ -161,6 +165,7 @@ impl Case {
                     switches::forbidden_link(self).map_or(Ok(()), |it| self.forbid(it))?
                 }
                 Check::Switches => switches::check(self),
+                Check::Split => self.check_split().await?,
                 Check::Answers => answers::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
@@ -380,12 +385,14 @@ impl Case {
             (probes.board.verdicts(), survivor, changes.context.cluster.emergency_view())
         });
 
+        let is_plan = self.params.plan;
         let work = move || {
             let by =
                 Sender { name: &principal.name, caller: may_change.then_some(&principal.caller) };
             let now_ms = now_ms(&state);
             let Some((own_verdicts, survivor, view)) = alone else {
                 let (after, violations) = state.rehearse(by, &proposal, now_ms)?;
+                let after = if is_plan { with_own_lineups(&after) } else { after };
                 return Ok((state.derive(|_| after), violations));
             };
 
@@ -395,6 +402,15 @@ impl Case {
             Ok((preview.unwrap_or_else(|| state.derive(|_| after)), violations))
         };
         self.compute(work).await
+    }
+
+    async fn check_split(&self) -> Result<()> {
+        let (Command::SplitPool(_), Some(after)) = (&self.command, self.after.clone()) else {
+            return Ok(());
+        };
+        let before = self.before.clone();
+        let command = self.command.clone();
+        self.compute(move || check_split(&before, &after, &command)).await?
     }
 
     fn adds_below_wildcard(&self) -> bool {

@@ -14,7 +14,9 @@ use gslb_consensus::raft::Origin;
 use gslb_consensus::trail::Trail;
 use gslb_model::limits::AUDIT_MAX;
 use gslb_state::Setting;
-use gslb_state::command::{ClearOverride, OverrideAddresses, RemoveNode, ShiftPool, ShiftTo};
+use gslb_state::command::{
+    ClearOverride, OverrideAddresses, RemoveNode, ShiftPool, ShiftTo, SplitPool, SplitTo,
+};
 use gslb_state::{Audit, AuditEntry, Command, OverrideTarget, Proposal, Removal, Revision, State};
 
 /// Number of recent audit records that are searched for an earlier removal.
@@ -262,6 +264,10 @@ fn already_ended_note(state: &State, proposal: &Proposal) -> Option<Finding> {
             let has_pool = state.config.names.get(name)?.uses_pool(pool);
             (has_pool && state.shift_of(name, pool).is_none())
                 .then(|| format!("pool {pool} of {name} has no shift"))
+        }
+        Command::SplitPool(SplitPool { pool, to: SplitTo::Declared, .. }) => {
+            (state.config.pools.contains_key(pool) && state.split_of(pool).is_none())
+                .then(|| format!("pool {pool} has no split"))
         }
         Command::PauseProbes(pause) if pause.for_ms.is_none() => {
             let (region, regions) = (&pause.region, &state.config.regions);

@@ -47,7 +47,7 @@ pub(crate) struct Summary {
 
 impl Changes {
     /// Summarizes the effect of a committed command on the answers. The summary is empty unless the command concerns a
-    /// region, an address or the mass-failure brake.
+    /// region, an address, a split or the mass-failure brake.
     pub(crate) async fn summary(
         &self,
         before: ServedState,
@@ -56,7 +56,10 @@ impl Changes {
     ) -> Summary {
         let proposal = &case.proposal;
         if affected_region(&before, &proposal.command).is_none()
-            && !matches!(proposal.command, Command::AcceptBrake(_) | Command::OverrideAddresses(_))
+            && !matches!(
+                proposal.command,
+                Command::AcceptBrake(_) | Command::OverrideAddresses(_) | Command::SplitPool(_)
+            )
         {
             return Summary::default();
         }

@@ -1,7 +1,8 @@
 //! Warns that a change sends clients to an address that fails, to a name that does not exist, or to failing requests.
-//! The warning refuses nothing, and a reply computes it after the commit.
+//! It adds the `cautions`. No warning refuses anything, and a reply computes them after the commit.
 
 use super::Changes;
+use super::cautions::cautions;
 use super::failing_requests::FailingBalancers;
 use crate::capacity::projection::settled;
 use crate::context::finding::{Finding, texts};
@@ -41,7 +42,11 @@ pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Vec<
             .then(|| Finding::reply(format!("with this change, {}", parts.join("; "))))
     };
     let warning = case.warning.clone();
-    move || warning.into_iter().chain(dead_ends()).collect()
+    let (before, after, command) = (case.before.clone(), case.after.clone(), case.command.clone());
+    move || {
+        let cautions = cautions(&before, after.as_ref().map(|after| &***after), &command);
+        warning.into_iter().chain(dead_ends()).chain(cautions).collect()
+    }
 }
 
 /// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.

@@ -12,6 +12,7 @@ use super::node_names;
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
+use super::split_notes::{resulting_split, split_notes};
 use super::summaries::omitted_note;
 use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::context::finding::{Finding, texts};
@@ -194,7 +195,8 @@ fn reply(
 
     let endpoints = covered_endpoints(&before, &command);
     let change = node_names::summary(&before, &command).unwrap_or_else(|| proposal.summary());
-    Applied { effect, notes, stays, endpoints, ..Applied::new(revision, change) }
+    let split = resulting_split(&before, after.as_ref().unwrap_or(&before), &command);
+    Applied { effect, notes, stays, split, endpoints, ..Applied::new(revision, change) }
 }
 
 /// The commands that carry out a request.
@@ -237,6 +239,8 @@ pub(crate) fn notes(
     // A command without a result is refused or repeated, so it ends no override.
     let after = after.unwrap_or(state);
     let lists = [
+        Vec::from_iter(resulting_split(state, after, command).map(Finding::reply)),
+        split_notes(state, after, command),
         permanent_notes(state, after),
         switched_notes(state, after),
         override_notes(state, after, command),

@@ -10,6 +10,7 @@
 mod accepted_errors;
 mod address_overrides;
 mod already_removed;
+mod cautions;
 pub(crate) mod drill;
 pub(crate) mod effect;
 mod failing_requests;
@@ -25,6 +26,7 @@ mod shared_addresses;
 mod shift_notes;
 mod site_change;
 mod site_notes;
+pub(crate) mod split_notes;
 mod static_records;
 pub(crate) mod staying;
 pub(crate) mod summaries;

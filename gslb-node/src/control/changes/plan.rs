@@ -5,6 +5,7 @@ use super::already_removed::already_declared;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after, has_failing_answers};
 use super::harm::{find_harm, lead_with};
+use super::split_notes::resulting_split;
 use super::staying::staying_after;
 use super::{Changes, make, node_names, safety_rule};
 use crate::anycast::arrivals::clients_of_site;
@@ -133,6 +134,7 @@ fn verdict(case: &Case) -> Result<PlanReply> {
         change: node_names::summary(before, command).unwrap_or_else(|| proposal.summary()),
         revision: before.revision(),
         notes: texts(&notes),
+        split: resulting_split(before, case.after.as_ref().unwrap_or(before), command),
         endpoints: covered_endpoints(before, command),
         refused: case.refused(),
         forbidden: case.forbidden.clone(),

@@ -35,7 +35,6 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<Finding> {
     }
     let mut notes: Vec<Finding> = ended_weight_note(state, set).into_iter().collect();
     notes.extend(expiry_note(state, set));
-    notes.extend(pool_weights_note(state, set));
     if set.pool.is_none() {
         let pools = state.weights.pools.iter().filter(|((_, region), _)| *region == set.region);
         notes.extend(pools.map(|((pool, region), own)| {
@@ -74,26 +73,6 @@ fn ended_weight_note(state: &State, set: &SetWeight) -> Option<Finding> {
     Some(Finding::reply(format!(
         "this {verb} the runtime weight {weight} set by {actor} {since} ago{reason_suffix}"
     )))
-}
-
-/// Explains how a runtime weight scales the weight that a pool declares for the region. Names only the first such pool.
-fn pool_weights_note(state: &State, set: &SetWeight) -> Option<Finding> {
-    let (region, weight) = (&set.region, set.weight.filter(|weight| *weight > 0)?);
-    let declared = state.config.regions.get(region)?.weight;
-    let mut pools = state.config.pools.values();
-    let (pool, own) = pools.find_map(|pool| {
-        let is_affected = set.pool.as_ref().is_none_or(|only| *only == pool.id);
-        Some((&pool.id, pool.weights.get(region).filter(|_| is_affected)?))
-    })?;
-    if declared == 0 {
-        return None;
-    }
-    let problem = format!("pool {pool} declares the weight {own} for {region}");
-    let advice = format!(
-        "The runtime weight does not replace it, but multiplies it by {weight}/{declared}, because the region's \
-         declared weight is {declared}"
-    );
-    Some(Finding::reply(problem).advice(advice))
 }
 
 /// Describes the weight that returns after a temporary weight, or the expiry that a change cancels.

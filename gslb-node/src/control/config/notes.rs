@@ -4,6 +4,7 @@ use crate::control::admission::Case;
 use gslb_api::shell::quoted;
 use gslb_data_path::compile::Group;
 use gslb_model::AppId;
+use gslb_model::PoolId;
 use gslb_model::document::ToleratedErrors;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Config, DnsName, Fault, Faults};
@@ -13,6 +14,7 @@ use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::settings::{Setting, SettingTarget, SettingValue};
 use gslb_state::{RuntimeWeight, Shift, State, WeightKey};
+use gslb_state::{Split, format_weights};
 use std::collections::BTreeSet;
 
 /// Maximum number of notes of one kind.
@@ -143,7 +145,7 @@ fn leftover_notes(state: &State, app: Option<&AppId>) -> Vec<String> {
     notes
 }
 
-/// Returns a note for each of an owner's runtime weights and shifts that stays, and for each setting that ends.
+/// Returns a note for each of an owner's runtime weights, splits and shifts that stays, and for each setting that ends.
 pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>) -> Vec<String> {
     let (owners, next) = (&state.apps.owners, &after.config);
     let weights = state
@@ -166,7 +168,10 @@ pub(super) fn runtime_notes(state: &State, after: &State, owner: Option<&AppId>)
     let shifts = state.shifts.iter().filter(|(name, _)| owners.names.get(*name) == owner);
     let shifts = shifts.flat_map(|(name, all)| all.iter().map(move |it| (name, it)));
     let shifts = shifts.map(|(name, shift)| shift_note(after, owner, name, shift));
-    weights.chain(shifts).chain(lost).collect()
+    let splits = state.splits.iter().filter(|(pool, _)| owners.pools.get(*pool) == owner);
+    let splits =
+        splits.flat_map(|(pool, all)| all.iter().map(|split| split_note(after, pool, split)));
+    weights.chain(splits).chain(shifts).chain(lost).collect()
 }
 
 /// Describes whether a runtime weight stays or ends in the state `after`.
@@ -187,6 +192,20 @@ fn weight_note(after: &State, key: &WeightKey, runtime: &RuntimeWeight) -> Strin
         None => format!(
             "the runtime weight {weight} of region {region}{scope} ends, because the region is removed"
         ),
+    }
+}
+
+/// Describes whether a split stays or ends in the state `after`.
+fn split_note(after: &State, pool: &PoolId, split: &Split) -> String {
+    let weights = format_weights(&split.weights);
+    if after.splits_of(pool).contains(split) {
+        format!(
+            "pool {pool} has the split {weights} (by {}) instead of the declared weights; to clear it: gslbctl \
+             set-weight --pool {pool} --clear",
+            split.actor
+        )
+    } else {
+        format!("the split {weights} of pool {pool} ends: the file changes its weights or regions")
     }
 }
 

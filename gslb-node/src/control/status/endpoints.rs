@@ -97,6 +97,8 @@ fn health_reply(
         let selected: BTreeSet<&str> = endpoints.iter().map(|line| line.id.as_str()).collect();
         probes.retain(|probe| selected.contains(probe.endpoint.as_str()));
     }
+    let splittable = state.config.pools.get(params.pool.as_str());
+    let splittable = splittable.filter(|pool| !pool.expects_one() && pool.regions().len() > 1);
     HealthReply {
         revision: state.revision(),
         read,
@@ -107,6 +109,7 @@ fn health_reply(
         overrides: override_lines(state),
         probes: sorted(probes),
         frozen,
+        pool_weights: splittable.map(|pool| state.weights_by_region(pool)),
         disabled: if params.state.is_empty() { disabled(state, filter) } else { Vec::new() },
     }
 }

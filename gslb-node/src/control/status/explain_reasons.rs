@@ -55,28 +55,27 @@ fn region_reason(
         None => {
             let weight = weight_reason(state, pool, explained.weight, region);
             let pool = state.config.pools.get(pool);
-            let in_pool = pool.map(|pool| state.region_in(pool, &region.id));
-            let dial = in_pool.map_or_else(String::new, |in_pool| dial_reason(in_pool.dial));
-            weight + &dial + &drill_reason(explained.drill, explained.kept_per_mille)
+            let dial = pool.map_or(Dial::WHOLE, |pool| state.region_in(pool, &region.id).dial);
+            weight + &kept_reason(dial, explained)
         }
     }
 }
 
-fn drill_reason(drill: Option<u64>, kept: u16) -> String {
-    drill.map_or_else(String::new, |id| {
-        format!("; drill {id}: keeps {:.1} % of its traffic", f64::from(kept) / 10.0)
-    })
-}
-
-fn dial_reason(dial: Dial) -> String {
-    match dial.millionths() {
-        0 | 1_000_000.. => String::new(),
-        part => format!("; keeps {:.1} % of its traffic", f64::from(part) / 10_000.0),
+/// Describes what a runtime weight and a drill leave a region.
+fn kept_reason(dial: Dial, explained: &ExplainedRegion) -> String {
+    let drill = explained.drill.map(|id| format!("drill {id}: "));
+    if drill.is_none() && (dial == Dial::WHOLE || dial == Dial::ZERO) {
+        return String::new();
     }
+
+    let set = u16::try_from(dial.scale(explained.kept_per_mille.into())).unwrap_or(u16::MAX);
+    let kept = if explained.up { explained.client_kept_per_mille } else { Some(0) };
+    format!("; {}{}", drill.unwrap_or_default(), ExplainedRegion::describe_kept(set, kept))
 }
 
 fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> String {
-    let own = state.config.pools.get(pool).and_then(|pool| pool.weights.get(&region.id));
+    let own =
+        state.config.pools.get(pool).and_then(|pool| state.pool_weights(pool).get(&region.id));
     let mut pool_weights = state.weights.pools.iter();
     let pool_weight = pool_weights.find(|((p, r), _)| p.as_str() == pool && *r == region.id);
     let runtime = pool_weight

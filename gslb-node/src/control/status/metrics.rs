@@ -121,7 +121,7 @@ impl FeatureMetrics {
         let forgotten = state.all_overrides().filter(|(_, set)| set.is_forgotten(now_ms)).count();
         let help = "Overrides without an expiry time that are older than 72 h";
         out.gauge("overrides_forgotten", help, forgotten as f64)?;
-        alarm::write_metrics(&state, now_ms, out)?;
+        alarm::write_metrics(&state, &self.features.capacity.broken_aliases(&state), now_ms, out)?;
         capacity::metrics::write_capacities(&state, out)?;
         capacity::metrics::write_balancers(&self.features.capacity, &state, out)?;
         capacity::region_loss::report::write_metrics(&self.features.capacity, out)?;

@@ -29,8 +29,8 @@ use crate::{drills, emergency, hosts, latency, members};
 use axum::Json;
 use gslb_api::{
     ClientsNow, ClientsState, Expiry, FindingSeverity, IncidentLine, NodeStatus, OldMeaning,
-    OverrideScope, ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, StatusFinding,
-    StatusParams, StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
+    OverrideScope, ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, SplitLine,
+    StatusFinding, StatusParams, StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
@@ -72,6 +72,34 @@ pub(super) struct Overview {
 pub(super) struct OverviewKey {
     leader: Option<u64>,
     has_lost_quorum: bool,
+    silent_members: Vec<u64>,
+    /// The IDs of the open incidents. Failing requests open one without any change of the state.
+    incidents: Vec<String>,
+}
+
+impl OverviewKey {
+    fn new(features: &Features, state: &State) -> Self {
+        let Context { cluster, heartbeats, .. } = &*features.context;
+        let raft = cluster.status();
+        Self {
+            leader: raft.leader,
+            has_lost_quorum: has_lost_quorum(&raft),
+            silent_members: state
+                .nodes
+                .keys()
+                .copied()
+                .filter(|id| heartbeats.is_silent(*id))
+                .collect(),
+            incidents: features
+                .incidents
+                .sightings
+                .borrow()
+                .open()
+                .iter()
+                .map(Incident::id)
+                .collect(),
+        }
+    }
 }
 
 /// Handles the operation `GetStatus`.
@@ -87,8 +115,7 @@ pub(crate) async fn status(
         state.check_app(app)?;
     }
 
-    let raft = context.cluster.status();
-    let key = OverviewKey { leader: raft.leader, has_lost_quorum: has_lost_quorum(&raft) };
+    let key = OverviewKey::new(&features, &state);
     let served = || context.cluster.served_state();
     let collect = |_| Overview::collect(Arc::clone(&features), reports, Arc::clone(&clients));
     let view = clients.overviews.get(key, served, collect).await?;
@@ -99,7 +126,8 @@ pub(crate) async fn status(
         let shared = slot
             .get_or_init(|| describe(&features, &clients, collected, params.app.as_ref(), read));
 
-        let mut reply = StatusReply { read: view.label(read), ..shared.clone() };
+        let mut reply =
+            StatusReply { read: view.label(read), now_ms: now_ms(&state), ..shared.clone() };
         reply.judge();
         reply
     };
@@ -404,8 +432,20 @@ pub(crate) async fn weights(
             expires_ms: shift.expires_ms,
         })
     });
+    let splits = state.splits.iter().flat_map(|(pool, all)| {
+        all.iter().rev().map(|split| SplitLine {
+            pool: pool.to_string(),
+            weights: split.weights.clone(),
+            actor: split.actor.clone(),
+            at_ms: split.at_ms,
+            changed: split.changed,
+            expires_ms: split.expires_ms,
+        })
+    });
+    let splits = splits.collect();
+
     let (revision, shifts) = (state.revision(), shifts.collect());
-    Ok(Json(WeightsReply { revision, read, now_ms: now_ms(&state), weights, shifts }))
+    Ok(Json(WeightsReply { revision, read, now_ms: now_ms(&state), weights, shifts, splits }))
 }
 
 /// Returns the reason if this node's state is too stale to show which answers clients get.

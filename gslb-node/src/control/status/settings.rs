@@ -6,7 +6,7 @@ use axum::{Extension, Json};
 use gslb_api::{AcceptedErrorsLine, SettingKind, SettingLine, SettingsParams, SettingsReply};
 use gslb_model::AppId;
 use gslb_state::settings::{Setting, SettingTarget, SettingValue};
-use gslb_state::{Grant, OverrideKind, OverrideTarget, State};
+use gslb_state::{Grant, OverrideKind, OverrideTarget, State, format_weights};
 use std::sync::Arc;
 
 /// Handles the operation `ListSettings`.
@@ -53,6 +53,7 @@ fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {
         SettingValue::Override(OverrideKind::ForceUp) => (SettingKind::ForceUp, None),
         SettingValue::Override(OverrideKind::ForceDown) => (SettingKind::ForceDown, None),
         SettingValue::Weight(weight) => (SettingKind::Weight, Some(weight.into())),
+        SettingValue::Split(_) => (SettingKind::Split, None),
         SettingValue::Shift { per_mille } => (SettingKind::Shift, Some(per_mille.into())),
         SettingValue::Drill { id } => (SettingKind::Drill, Some(id)),
         SettingValue::ProbePause => (SettingKind::ProbePause, None),
@@ -64,6 +65,7 @@ fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {
             (region.to_string(), Some(pool.to_string()))
         }
         SettingTarget::Endpoints(OverrideTarget::Endpoint(id)) => (id.to_string(), None),
+        SettingTarget::Split(pool) => (pool.to_string(), Some(pool.to_string())),
         SettingTarget::Share(name, pool) => (name.to_string(), Some(pool.to_string())),
     };
     let (owner, region) = setting.target.app_and_region(state);
@@ -73,7 +75,7 @@ fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {
     SettingLine {
         kind,
         value,
-        description: setting.value.to_string(),
+        description: describe(state, &setting),
         target,
         region: region.map(String::from),
         pool,
@@ -85,4 +87,13 @@ fn line(state: &State, grant: &Grant, setting: Setting<'_>) -> SettingLine {
             && state.may_end(grant, &setting.target, setting.origin.is_protected),
         reason: audited.map_or(setting.origin.reason, |entry| entry.reason.clone()),
     }
+}
+
+fn describe(state: &State, setting: &Setting<'_>) -> String {
+    if let SettingTarget::Split(pool) = &setting.target
+        && let Some(split) = state.splits_of(pool).iter().find(|it| it.changed == setting.changed)
+    {
+        return format!("split {}", format_weights(&split.weights));
+    }
+    setting.value.to_string()
 }

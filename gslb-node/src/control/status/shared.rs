@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long measurements are reused for each steered name. The cost of a view grows with the names in the same way.
-const REUSE_PER_NAME: Duration = Duration::from_millis(1);
-const REUSE_MAX: Duration = Duration::from_secs(5);
+const REUSE_PER_NAME: Duration = Duration::from_millis(2);
+const REUSE_MAX: Duration = Duration::from_secs(10);
 /// The age from which a reply states the age of its measurements, in ms.
 const STATED_AGE_MS_MIN: u64 = 1_000;
 
@@ -177,7 +177,7 @@ mod tests {
 
         node.change_state();
         assert_eq!(node.read("all").await, 2);
-        sleep(Duration::from_millis(200)).await;
+        sleep(REUSE_PER_NAME * 200).await;
         assert_eq!(node.read("all").await, 3);
         assert_eq!(node.read("app").await, 4);
 

@@ -18,7 +18,9 @@ use gslb_api::{
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_model::DnsName;
+use gslb_model::PoolId;
 use gslb_model::percent::format_per_mille;
+use gslb_state::format_weights;
 
 /// Maximum number of regions that the summary lists by name.
 pub(super) const LISTED_REGIONS_MAX: usize = 3;
@@ -247,7 +249,8 @@ impl SummaryInputs<'_> {
         self.answers.clients.as_ref().is_some_and(|clients| clients.state == ClientsState::Moved)
     }
 
-    /// Describes the regions whose runtime weight differs from the weight in the traffic file, and the shifts.
+    /// Describes the regions whose runtime weight differs from the weight in the traffic file, the splits and the
+    /// shifts.
     fn weights(&self) -> String {
         let is_set = |region: &&RegionStatus| region.weight != region.declared;
         let set = self.regions.iter().filter(is_set).take(LISTED_REGIONS_MAX);
@@ -259,7 +262,13 @@ impl SummaryInputs<'_> {
         let shifts = shifts.take(LISTED_REGIONS_MAX).map(|(name, shift)| {
             format!(" {name} has {} shifted to {}.", shift.pool, format_per_mille(shift.per_mille))
         });
-        sentences.chain(shifts).collect()
+        let is_own = |pool: &&PoolId| state.config.pools.contains_key(*pool);
+        let splits =
+            state.splits.keys().filter(is_own).take(LISTED_REGIONS_MAX).filter_map(|pool| {
+                let weights = format_weights(&state.split_of(pool)?.weights);
+                Some(format!(" Pool {pool} has the split {weights}."))
+            });
+        sentences.chain(splits).chain(shifts).collect()
     }
 
     fn without_key(&self) -> Option<String> {

@@ -246,6 +246,7 @@ impl ClusterView<'_> {
     fn zone_findings(&self, features: &Features) -> Vec<Finding> {
         let &Self { state, now_ms, nodes, .. } = self;
         let lists = [
+            Vec::from_iter(alarm::alias_finding(&features.capacity.broken_aliases(state))),
             zones::warnings::findings(&features.zones, state, self.failed_copies, now_ms),
             dnssec::warnings::findings(&features.dnssec, state, nodes, self.serving),
             dns::warnings::findings(state, nodes, self.servfail),

@@ -487,7 +487,8 @@ fn touched(last: &State, state: &State, pools: &BTreeSet<PoolId>) -> Scope {
             (state.override_for(pool, endpoint), Vec::from_iter(endpoint.regions().map(of_region)))
         };
         let switch = state.active_sites.get(&pool.id).filter(|it| it.cause != SwitchCause::Failure);
-        (pool, switch.map(|it| &it.regions), Vec::from_iter(pool.endpoints.iter().map(of_endpoint)))
+        let endpoints = Vec::from_iter(pool.endpoints.iter().map(of_endpoint));
+        (pool, state.pool_weights(pool), switch.map(|it| &it.regions), endpoints)
     }
     let (old, new) = (&*last.config, &*state.config);
     let monitors = differing(&old.monitors, &new.monitors);

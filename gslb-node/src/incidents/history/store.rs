@@ -54,6 +54,17 @@ impl Kind {
     }
 }
 
+/// The size up to which the records of a file stay in memory, in bytes of the file.
+const PARSED_BYTES_MAX: u64 = 8 << 20;
+
+/// The records of one file. A file only grows, so its size identifies its content.
+#[derive(Clone)]
+struct ParsedFile {
+    day: u64,
+    bytes: u64,
+    records: Arc<[Record]>,
+}
+
 pub(crate) struct History {
     directory: Box<Path>,
     /// The recorded periods, including the part of the current one that is not on disk yet.
@@ -63,6 +74,8 @@ pub(crate) struct History {
     summaries: Mutex<Summaries>,
     /// The start of the oldest day that the size limit leaves room for, in ms since 1970.
     floor_ms: Mutex<u64>,
+    /// The newest file of each kind that was read, because an open console page reads it every few seconds.
+    parsed: Mutex<BTreeMap<Kind, ParsedFile>>,
     /// Serialises the writers.
     writing: Mutex<()>,
     /// Limits the concurrent requests that read the files.
@@ -77,6 +90,7 @@ impl History {
             requested: Mutex::default(),
             summaries: Mutex::default(),
             floor_ms: Mutex::default(),
+            parsed: Mutex::default(),
             writing: Mutex::default(),
             readers: Arc::new(Semaphore::new(2)),
         }
@@ -195,11 +209,29 @@ impl History {
         Ok(())
     }
 
+    fn read_file(&self, kind: Kind, day: u64) -> io::Result<Arc<[Record]>> {
+        let files = self.files(kind);
+        let bytes = files.bytes(day);
+        let known = self.parsed.lock().get(&kind).cloned();
+        if let Some(known) = &known
+            && (known.day, known.bytes) == (day, bytes)
+        {
+            return Ok(Arc::clone(&known.records));
+        }
+
+        let records: Arc<[Record]> = files.read(day)?.into();
+        if bytes <= PARSED_BYTES_MAX && known.is_none_or(|known| known.day <= day) {
+            let parsed = ParsedFile { day, bytes, records: Arc::clone(&records) };
+            self.parsed.lock().insert(kind, parsed);
+        }
+        Ok(records)
+    }
+
     /// Returns the records of a day in chronological order, including the summaries that are not stored yet.
     pub(super) fn day(&self, day: u64) -> io::Result<Vec<Record>> {
         let mut records: Vec<Record> = Vec::new();
         for kind in Kind::ALL {
-            records.extend(self.files(kind).read(day)?);
+            records.extend_from_slice(&self.read_file(kind, day)?);
         }
         let summaries = self.summaries.lock();
         records.extend(summaries.pending().filter(|it| it.at_ms / DAY_MS == day).cloned());

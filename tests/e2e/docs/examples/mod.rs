@@ -78,7 +78,9 @@ fn fixed_split(lab: &mut Lab) {
     wait::until_matches("a split of 70 to 30", to_fra, |count| (640..=760).contains(count));
     lab.gslbctl("set-weight fra 50% --pool web --wait");
     wait::until_matches("a split of 35 to 30", to_fra, |count| (478..=598).contains(count));
-    lab.gslbctl("set-weight fra --clear --pool web --wait");
+    lab.gslbctl("set-weight --pool web fra=20 iad=80 --wait");
+    wait::until_matches("a split of 20 to 80", to_fra, |count| (140..=260).contains(count));
+    lab.gslbctl("set-weight --pool web --clear --wait");
 }
 
 fn canary(lab: &mut Lab) {

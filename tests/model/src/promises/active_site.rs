@@ -102,7 +102,7 @@ pub(super) fn is_followed(
     );
     // The file can contradict itself with a weight of 0 in only one of the pools.
     let has_weight =
-        |it: &&Server<'_>| it.path[0].pool.weights.get(&it.path[0].endpoint.region) != Some(&0);
+        |it: &&Server<'_>| it.path[0].weights.get(&it.path[0].endpoint.region) != Some(&0);
     // An alias follows the public pools of its target, which is the exception `Alias`.
     let is_public = truth.client != Client::Office || here.iter().all(|it| it.path.len() == 1);
     let is_whole = active.len() == 1

@@ -163,7 +163,7 @@ impl<'c> Case<'c> {
             self.truth.settings.awaits_failback(&step.pool.id, &step.endpoint.region)
         };
         let waiting = manual.filter(|_| other.any(waits));
-        let is_standby = |step: &Step<'_>| step.pool.weights.get(&step.endpoint.region) == Some(&0);
+        let is_standby = |step: &Step<'_>| step.weights.get(&step.endpoint.region) == Some(&0);
         if served.is_drained || served.is_drilled || served.is_deleted {
             Some((Promise::Moved, general))
         } else if served.is_turned_off {
@@ -399,8 +399,8 @@ fn is_standby_of(served: &Server<'_>, other: &Server<'_>) -> bool {
         order.tiers.iter().take_while(|it| !it.regions.contains(&step.endpoint.region)).count()
     };
     order.is_plain()
-        && own.pool.weights.is_empty()
+        && own.weights.is_empty()
         && served.address.is_ipv4()
         && tier(own) > tier(other)
-        || (order.is_manual() && own.pool.weights.is_empty() && tier(own) > tier(other))
+        || (order.is_manual() && own.weights.is_empty() && tier(own) > tier(other))
 }

@@ -39,6 +39,7 @@ fn events(scope: &Scope, number: u16) -> Vec<(&'static str, Event)> {
         ("shed", Event::Shed(scope.clone(), number)),
         ("shed-errors", Event::ShedErrors(scope.clone(), number)),
         ("shift", Event::Shift(scope.clone(), number)),
+        ("split", Event::Split(scope.clone(), number)),
         ("uplink-down", Event::Uplink(scope.clone(), false)),
         ("uplink-up", Event::Uplink(scope.clone(), true)),
         ("delete-addresses", Event::DeleteAddresses(scope.clone())),
@@ -86,6 +87,7 @@ impl Event {
             Self::Weight(scope, number) => (scope, number),
             Self::Shed(scope, number)
             | Self::ShedErrors(scope, number)
+            | Self::Split(scope, number)
             | Self::Shift(scope, number) => (scope, Some(number)),
             Self::Briefly(event) => event.arguments(),
             _ => Default::default(),

@@ -54,6 +54,8 @@ pub enum Event {
     /// Sheds failing requests. The share 1,000 ends that.
     ShedErrors(Scope, u16),
     Shift(Scope, u16),
+    /// Gives one region of a pool this weight, and the others 1.
+    Split(Scope, u16),
     Uplink(Scope, bool),
     DeleteAddresses(Scope),
     Unfreeze,
@@ -415,6 +417,9 @@ impl Draft<'_> {
             3..=5 => Event::Weight(region, pick(self.random, &[Some(0), Some(0), Some(1), None])),
             6..=8 => Event::Drill(region, self.one_in(3)),
             9 => Event::Shed(site, 10),
+            10 if self.servers.len().is_multiple_of(3) => {
+                Event::Split(deployment, pick(self.random, &[0, 1, 3]))
+            }
             10 => Event::Shift(pool, pick(self.random, &[0, 500, 1_000])),
             11 => Event::Uplink(site, self.one_in(4)),
             12 => Event::DeleteAddresses(pool),

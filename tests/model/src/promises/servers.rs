@@ -7,6 +7,7 @@ use super::world::{World, servers};
 use gslb_model::{
     AllDown, Endpoint, Fallback, MonitorId, Policy, Pool, RegionId, SteeredName, Target,
 };
+use gslb_state::PoolWeights;
 use gslb_state::{OverrideKind, OverrideTarget, State};
 use std::net::IpAddr;
 
@@ -31,6 +32,8 @@ pub struct Step<'w> {
     pub name: &'w SteeredName,
     pub policy: Option<&'w Policy>,
     pub pool: &'w Pool,
+    /// The split or the `weights` of the pool.
+    pub weights: &'w PoolWeights,
     pub endpoint: &'w Endpoint,
     pub is_fallback: bool,
     /// Whether the client gets a CNAME for this step.
@@ -183,7 +186,8 @@ impl<'w> Truth<'w> {
                 if !is_fenced || ["fra", "ams", "europe"].contains(&region.as_str()) {
                     let step = |endpoint: &'w Endpoint| {
                         let is_cname = !is_flattened && servers(endpoint).is_empty();
-                        Step { name, policy, pool, endpoint, is_fallback, is_cname }
+                        let weights = self.settings.pool_weights(pool);
+                        Step { name, policy, pool, weights, endpoint, is_fallback, is_cname }
                     };
                     let behind = endpoints.into_iter().map(|it| self.behind(step(it))).collect();
                     found.extend(match name.single_site && !is_fallback {

@@ -69,6 +69,7 @@ impl Run {
             .overrides
             .values()
             .map(|it| it.expires_ms)
+            .chain(state.splits.values().flatten().map(|split| split.expires_ms))
             .chain(state.shifts.values().flatten().map(|it| it.expires_ms));
         if !self.world.nodes.is_alone()
             || expiries.any(|it| it.is_some_and(|at_ms| at_ms <= now_ms))

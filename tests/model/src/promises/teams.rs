@@ -65,6 +65,7 @@ fn of_admin(state: &State) -> BTreeSet<u64> {
     overrides
         .chain(weights)
         .chain(shifts)
+        .chain(state.splits.values().flatten().map(|split| (&split.actor, split.at_ms)))
         .chain(drills)
         .filter(|(author, _)| *author == ADMIN)
         .map(|it| it.1)
@@ -171,9 +172,11 @@ impl Teams {
     fn set(&mut self, actor: &str, event: &Event) -> Option<()> {
         let app = "shop".parse().ok().filter(|_| !one_in(&mut self.random, 3));
         let mut command = match event {
-            Event::Override(..) | Event::Weight(..) | Event::Drill(_, false) | Event::Shift(..) => {
-                self.run.world.command_for(event)?
-            }
+            Event::Override(..)
+            | Event::Weight(..)
+            | Event::Drill(_, false)
+            | Event::Shift(..)
+            | Event::Split(..) => self.run.world.command_for(event)?,
             Event::Drill(..) => Command::StopDrill(StopDrill {
                 id: self.run.world.committed().drills.last_id,
                 ramp: false,

@@ -8,7 +8,7 @@ use gslb_data_path::outlook::lost_settings;
 use gslb_model::{Config, DnsName, Endpoint, EndpointId, Pool, Target, document};
 use gslb_state::command::{
     AcceptBrake, ClearOverride, PutConfig, Resume, SetLoadShedding, SetOverride, SetWeight,
-    ShiftPool, ShiftTo, Switchover,
+    ShiftPool, ShiftTo, SplitPool, SplitTo, Switchover,
 };
 use gslb_state::drill::{StartDrill, StopDrill};
 use gslb_state::health::{PauseProbes, Relearn};
@@ -388,6 +388,16 @@ impl World {
                     (id(&scope.pool)?, ShiftTo::Share { per_mille, for_ms: Some(HOUR_MS) });
                 let name = self.config.names.values().find(|it| it.uses_pool(&pool))?.name.clone();
                 Command::ShiftPool(ShiftPool { name, pool, to, reason })
+            }
+            Event::Split(ref scope, weight) => {
+                let pool: gslb_model::PoolId = id(&scope.pool)?;
+                let regions = self.config.pools.get(&pool)?.regions().into_iter();
+                let weights = regions.map(|region| {
+                    let is_selected = scope.site.as_deref() == Some(region.as_str());
+                    (region.clone(), if is_selected { weight } else { 1 })
+                });
+                let to = SplitTo::Weights { weights: weights.collect(), for_ms: Some(HOUR_MS) };
+                Command::SplitPool(SplitPool { pool, to, reason })
             }
             Event::Pause(ref scope) => Command::PauseProbes(PauseProbes {
                 region: id(&scope.site)?,

@@ -123,10 +123,9 @@ impl<'s> LinkedPools<'s> {
         let has_own_weight =
             self.state.config.regions.get(id).is_some_and(|region| region.weight > 0);
         has_own_weight
-            && self
-                .pools
-                .iter()
-                .any(|pool| has_region(pool, id) && pool.weights.get(id) != Some(&0))
+            && self.pools.iter().any(|pool| {
+                has_region(pool, id) && self.state.pool_weights(pool).get(id) != Some(&0)
+            })
     }
 
     /// Returns the region that was chosen last in any of the pools.

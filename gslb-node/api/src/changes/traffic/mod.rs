@@ -1,4 +1,4 @@
-//! Requests that move traffic: weights, shifts, overrides, failback, confirmations, GeoIP data and latency tables.
+//! Requests that move traffic: weights, splits, shifts, overrides, failback, confirmations, GeoIP data and latency tables.
 //!
 //! Each file validates the fields of a request and converts them into a command for the replicated state.
 
@@ -13,4 +13,5 @@ pub(super) mod pause_probes;
 pub(super) mod relearn;
 pub(super) mod resume;
 pub(super) mod shift;
+pub(super) mod split;
 pub(super) mod weight;

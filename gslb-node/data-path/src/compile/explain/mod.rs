@@ -57,7 +57,7 @@ pub fn explain(
         if answers.depends_on_network() { scope.max(length) } else { scope }.max(pool_scope);
     let (outcome, all_down_answer) = answer_source.outcome_for(&ranks);
     let (own, fallback) = chosen_regions(state, view, (&outcome, all_down_answer), &ranks, kind);
-    let own = own.assign(&answers, sticky_client);
+    let own = own.assign(&answers, sticky_client).within(pools.as_ref());
     let trace = trace(policy, &view.regions(), &view.status, &ranks);
     let unsettled = state.unsettled(pool);
     Some(Explanation {
@@ -77,7 +77,7 @@ pub fn explain(
         class,
         scope,
         revision: state.revision(),
-        steps: steps(view, policy, &trace),
+        steps: steps(state, view, policy, &trace),
         basis: decision_basis(&Decider::new(view, policy).parts(&ranks, kind)),
         all_down: all_down_answer.map(|all_down_answer| all_down_answer.keyword().into()),
         regions: regions(state, view, &own, &causes),
@@ -137,7 +137,12 @@ fn decision_basis(parts: &[Part]) -> DecisionBasis {
     }
 }
 
-fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<ExplainedStep> {
+fn steps(
+    state: &State,
+    view: &PoolView,
+    policy: Option<&Policy>,
+    steps: &[Step],
+) -> Vec<ExplainedStep> {
     let id = |region: usize| view.regions.get(region).map_or(String::new(), |r| r.id.to_string());
     let each = |label: &str, numbers: Vec<u16>| {
         let numbers = numbers.iter().enumerate();
@@ -153,7 +158,13 @@ fn steps(view: &PoolView, policy: Option<&Policy>, steps: &[Step]) -> Vec<Explai
             (None, Some(Filter::Failover(failover))) => stage_notes(view, policy, failover),
             (None, Some(_)) => Vec::new(),
             (None, None) => {
-                each("weight", view.status.iter().map(|status| status.weight).collect())
+                // With weights of the pool, the effective weight is an internal product.
+                let own = state.pool_weights(&view.pool);
+                let weights =
+                    view.regions.iter().zip(&view.status).map(|(region, status)| {
+                        own.get(&region.id).copied().unwrap_or(status.weight)
+                    });
+                each("weight", weights.collect())
             }
         };
         ExplainedStep { filter: step.filter.into(), tiers, notes }

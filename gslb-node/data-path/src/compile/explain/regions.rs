@@ -10,14 +10,16 @@ use crate::compile::pool::rulings::Service;
 use crate::steer::blend::WHOLE;
 use crate::steer::{Avoidance, Part, Ranks, RegionStatus, Serving, shares};
 use gslb_api::released_text::FAILING;
-use gslb_api::{ExplainedEndpoint, ExplainedFallback, ExplainedRegion, StickyAssignment};
+use gslb_api::{
+    ExplainedEndpoint, ExplainedFallback, ExplainedPools, ExplainedRegion, StickyAssignment,
+};
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Endpoint, EndpointId, Policy, Region};
 use gslb_state::Degradation;
 use gslb_state::StateSource;
 use gslb_state::addresses::Exclusion;
 use gslb_state::{CheckResult, Checks, Dial, EndpointState, State};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -31,13 +33,53 @@ pub(super) struct Chosen<'v> {
     answers_all: bool,
     /// The endpoints of a sticky client for A and for AAAA queries.
     assigned: [Option<&'v Endpoint>; 2],
+    /// The share that each region would have of the client's answers if no region were dialled down.
+    undialled_shares: BTreeMap<usize, f64>,
+    /// The fraction of its usual share of the name's answers that the pool has.
+    pool_kept: f64,
 }
 
 impl<'v> Chosen<'v> {
-    fn new(decider: &Decider<'v>, ranks: &Ranks, query_kind: Kind) -> Self {
+    fn new(state: &State, decider: &Decider<'v>, ranks: &Ranks, query_kind: Kind) -> Self {
         let [v4, v6] = [Kind::V4, Kind::V6].map(|kind| decider.parts(ranks, kind));
         let answers_all = decider.policy.is_some_and(Policy::answers_all);
-        Self { view: decider.view, v4, v6, query_kind, answers_all, assigned: [None; 2] }
+        let undialled = without_dials(state, decider.view);
+        let usual = Decider::new(&undialled, decider.policy).parts(ranks, query_kind);
+        Self {
+            v4,
+            v6,
+            answers_all,
+            undialled_shares: shares(&usual),
+            ..Self::nothing(decider.view, query_kind)
+        }
+    }
+
+    fn nothing(view: &'v PoolView, query_kind: Kind) -> Self {
+        Self {
+            view,
+            v4: Vec::new(),
+            v6: Vec::new(),
+            query_kind,
+            answers_all: false,
+            assigned: [None; 2],
+            undialled_shares: BTreeMap::new(),
+            pool_kept: 1.0,
+        }
+    }
+
+    /// Takes into account that the name's other pools have taken a part of this pool's share.
+    pub(super) fn within(self, pools: Option<&ExplainedPools>) -> Self {
+        let mut all = pools.into_iter().flat_map(|pools| &pools.pools);
+        let own = all.find(|own| own.pool == self.view.pool.id.as_str() && own.usual_share > 0.0);
+        Self { pool_kept: own.map_or(1.0, |own| own.share / own.usual_share), ..self }
+    }
+
+    /// Returns the share of its traffic from such clients that a region keeps, in per mille. That includes the clients
+    /// that no other region takes. Returns `None` if the region would not get them anyway.
+    fn kept_per_mille(&self, region: usize) -> Option<u16> {
+        let usual = self.undialled_shares.get(&region).filter(|share| **share > 0.0)?;
+        let now = shares(self.parts(self.query_kind)).get(&region).copied().unwrap_or(0.0);
+        Some(((now * self.pool_kept / usual).min(1.0) * f64::from(WHOLE)).round() as u16)
     }
 
     /// Returns whether the filter `all` puts a region into the same answers as another region.
@@ -91,6 +133,23 @@ impl<'v> Chosen<'v> {
     }
 }
 
+/// Returns a view in which no runtime weight, ramp, shedding or partial failure reduces a region.
+fn without_dials(state: &State, view: &PoolView) -> PoolView {
+    let weights = state.weights_by_region(&view.pool);
+    let mut undialled = view.clone();
+    for (region, status) in view.regions.iter().zip(&mut undialled.status) {
+        if status.weight > 0 {
+            status.weight = weights.get(&region.id).copied().unwrap_or(0).max(1);
+        }
+        status.kept_per_mille = WHOLE;
+        status.capacity = Dial::WHOLE;
+        if status.dial != Dial::ZERO {
+            status.dial = Dial::WHOLE;
+        }
+    }
+    undialled
+}
+
 /// Returns the regions that are chosen from the name's own pool, and the fallback if there is one.
 pub(super) fn chosen_regions<'v>(
     state: &State,
@@ -99,26 +158,19 @@ pub(super) fn chosen_regions<'v>(
     ranks: &Ranks,
     query_kind: Kind,
 ) -> (Chosen<'v>, Option<ExplainedFallback>) {
-    let nothing = Chosen {
-        view,
-        v4: Vec::new(),
-        v6: Vec::new(),
-        query_kind,
-        answers_all: false,
-        assigned: [None; 2],
-    };
+    let nothing = Chosen::nothing(view, query_kind);
     match outcome {
         Outcome::Regions(decider) if all_down_answer == Some(AllDownAnswer::Fallback) => {
             let pool = Some(decider.view.pool.id.to_string());
             let regions = regions(
                 state,
                 decider.view,
-                &Chosen::new(decider, ranks, query_kind),
+                &Chosen::new(state, decider, ranks, query_kind),
                 &Causes::new(),
             );
             (nothing, Some(ExplainedFallback { pool, regions, addresses: Vec::new() }))
         }
-        Outcome::Regions(decider) => (Chosen::new(decider, ranks, query_kind), None),
+        Outcome::Regions(decider) => (Chosen::new(state, decider, ranks, query_kind), None),
         Outcome::Addresses(addresses) => {
             let addresses = addresses.iter().map(ToString::to_string).collect();
             (nothing, Some(ExplainedFallback { pool: None, regions: Vec::new(), addresses }))
@@ -138,13 +190,12 @@ fn state_in_name(
     ruled.map_or_else(|| state.endpoint_state(&view.pool, endpoint), |cause| (grade.state, cause))
 }
 
-/// Returns the reason why a region of a pool is out of service or keeps only part of its traffic. `is_combined`
-/// is set if the region shares its answers with other regions.
+/// Returns the reason why a region of a pool is out of service or keeps only part of its traffic.
 fn reduction_reason(
     state: &State,
     view: &PoolView,
     position: usize,
-    is_combined: bool,
+    chosen: &Chosen<'_>,
     causes: &Causes<'_>,
 ) -> Option<String> {
     let (pool, status) = (&view.pool, view.status.get(position)?);
@@ -198,14 +249,14 @@ fn reduction_reason(
         let up = format_per_mille(status.capacity.scale(WHOLE.into()) as u16);
         reasons.push(format!("{up} of its servers are up (partial_weight)"));
     }
-    if is_combined && status.dial.times(status.capacity) != Dial::WHOLE {
+    if chosen.is_combined(position) && status.dial.times(status.capacity) != Dial::WHOLE {
         let reasons = reasons.join(" and ");
         return Some(format!(
             "is dialled down, but the filter `all` uses the highest dial of the tied regions: {reasons}"
         ));
     }
     let kept = status.capacity.scale(status.kept_per_mille.into()) as u16;
-    let keeps = format!("keeps {} of its traffic", format_per_mille(kept));
+    let keeps = ExplainedRegion::describe_kept(kept, chosen.kept_per_mille(position));
     (kept < WHOLE).then(|| format!("{keeps}: {}", reasons.join(" and ")))
 }
 
@@ -291,6 +342,7 @@ pub(super) fn regions(
         ExplainedRegion {
             id: region.id.to_string(),
             weight: status.weight,
+            pool_weight: state.pool_weights(&view.pool).get(&region.id).copied(),
             up: status.up
                 || (view.is_standby(n) && state.region_in(&view.pool, &region.id).is_up()),
             drained: here().all(|e| state_in_name(state, view, e).0 == EndpointState::Drained),
@@ -298,7 +350,8 @@ pub(super) fn regions(
             left: status.awaits_failback,
             drill: state.drill_on(&view.pool.id, &region.id).map(|drill| drill.id),
             kept_per_mille: status.kept_per_mille,
-            against: reduction_reason(state, view, n, chosen.is_combined(n), causes)
+            client_kept_per_mille: chosen.kept_per_mille(n),
+            against: reduction_reason(state, view, n, chosen, causes)
                 .or_else(|| {
                     // A fence can keep a client in a region that other clients avoid for this address family.
                     let serving = serving.as_ref().filter(|_| !shares.contains_key(&n))?;

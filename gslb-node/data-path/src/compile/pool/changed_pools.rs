@@ -2,7 +2,7 @@
 
 use gslb_model::{Config, Pool, PoolId, RegionId, differing};
 use gslb_state::Replica;
-use gslb_state::{OverrideTarget, State, Structure, Traffic};
+use gslb_state::{OverrideTarget, Split, State, Structure, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -13,6 +13,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     let Traffic {
         weights,
         shifts,
+        splits,
         overrides,
         health,
         drills,
@@ -58,6 +59,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     pools.extend(differing(&old.undone_moves, undone_moves).into_iter().cloned());
     pools.extend(pairs.map(|(pool, _)| pool.clone()));
     pools.extend(differing(&old.active_sites, active_sites).into_iter().cloned());
+    pools.extend(differing(&old.splits, splits).into_iter().cloned());
 
     for target in differing(&old.overrides, overrides) {
         match target {
@@ -77,7 +79,8 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     if is_rescaled || !regions.is_empty() {
         let touched = config.pools.values().filter(|pool| {
             let mut own = pool.endpoints.iter().flat_map(|endpoint| endpoint.regions());
-            (is_rescaled && !pool.weights.is_empty()) || own.any(|id| regions.contains(id))
+            (is_rescaled && !new.pool_weights(pool).is_empty())
+                || own.any(|id| regions.contains(id))
         });
         pools.extend(touched.map(|pool| pool.id.clone()));
     }
@@ -148,6 +151,7 @@ fn has_same_structure(old: &State, new: &State) -> bool {
 pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &Config) {
     let Traffic {
         shifts,
+        splits,
         slow_starts,
         awaiting_failback,
         load_shedding,
@@ -182,6 +186,14 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         let ended = Vec::from_iter(gone.filter(|shift| !shift.has_same_weights(old, new)).cloned());
         if !ended.is_empty() {
             Arc::make_mut(&mut state.shifts).entry(name.clone()).or_default().splice(..0, ended);
+        }
+    }
+    for (id, all) in splits.iter() {
+        let (old, new) = (active.config.pools.get(id), pending.pools.get(id));
+        let outlasts =
+            |split: &Split| old.zip(new).is_some_and(|(old, new)| split.outlasts(old, new));
+        if !all.iter().all(outlasts) && state.split_of(id).is_none() {
+            copy_entry(&mut state.splits, id, all);
         }
     }
     keep(&mut state.awaiting_failback, awaiting_failback, is_removed);

@@ -21,22 +21,38 @@ struct Remembered {
 ///
 /// Results never depend on this call. Without it, each prediction decides every group again.
 pub fn remember_lineups(state: &State) {
-    carry_over(state);
-    carry_over(&baseline_state(state));
+    carry_over(state, state);
 }
 
-fn carry_over(state: &State) {
+/// Returns a planned state that keeps the lineups of its changed groups, for the several predictions of one preview.
+pub fn with_own_lineups(planned: &State) -> State {
+    let own = State { memo: Memo::default(), ..planned.clone() };
+    carry_over(planned, &own);
+    own
+}
+
+/// Gives the memo of `state` the lineups in the memo of `source` that hold in `state`, and likewise for its baseline.
+fn carry_over(source: &State, state: &State) {
     let Some(remembered) = state.memo.get_or_default::<Remembered>() else { return };
-    let earlier = remembered.lineups.lock().clone();
-    let known = match earlier {
-        Some(earlier) => earlier.carry_over(state),
-        None => KnownResults::new(state),
-    };
-    *remembered.lineups.lock() = Some(Arc::new(known));
+    let earlier = source.memo.get::<Remembered>();
+    remembered.start_from(earlier, state);
+
+    let Some(usual) = remembered.baseline.get_or_default::<Remembered>() else { return };
+    usual.start_from(earlier.and_then(|earlier| earlier.baseline.get()), &baseline_state(state));
+}
+
+impl Remembered {
+    fn start_from(&self, earlier: Option<&Self>, state: &State) {
+        let known = match earlier.and_then(|earlier| earlier.lineups.lock().clone()) {
+            Some(earlier) => earlier.carry_over(state),
+            None => KnownResults::new(state),
+        };
+        *self.lineups.lock() = Some(Arc::new(known));
+    }
 }
 
 /// Returns the baseline of a state: everything is up, nothing is taken out of service, and the declared weights apply.
-/// Switchovers, shifts between pools and the server shares of load balancers stay.
+/// Switchovers, splits, shifts between pools and the server shares of load balancers stay.
 /// Elected leaders stay, because any server may lead while all is well.
 pub(crate) fn baseline_state(state: &State) -> State {
     let remembered = state.memo.get::<Remembered>();
@@ -46,6 +62,7 @@ pub(crate) fn baseline_state(state: &State) -> State {
         server_shares: Arc::clone(&state.server_shares),
         disputed: Arc::clone(&state.disputed),
         shifts: Arc::clone(&state.shifts),
+        splits: Arc::clone(&state.splits),
         memo: remembered.map(|remembered| remembered.baseline.clone()).unwrap_or_default(),
         ..state.clone().with_traffic(State::default().traffic())
     }

@@ -22,15 +22,13 @@ impl<T> KnownResults<T> {
         Self { state, by_group: Mutex::default() }
     }
 
-    /// Moves the results that also hold in `state` to a new collection.
+    /// Copies the results that also hold in `state` to a new collection.
     pub(crate) fn carry_over(&self, state: &State) -> Self {
         let carried = Self::new(state);
         let Some(changed) = changed_pools(&self.state, state) else { return carried };
 
-        let mut results = std::mem::take(&mut *self.by_group.lock());
-        if !changed.is_empty() {
-            results.retain(|key, _| !key.group().uses_any(state, &changed));
-        }
+        let mut results = self.by_group.lock().clone();
+        results.retain(|key, _| !key.group().uses_any(state, &changed));
         Self { by_group: Mutex::new(results), ..carried }
     }
 }

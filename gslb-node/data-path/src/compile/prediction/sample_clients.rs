@@ -44,7 +44,7 @@ impl<'p> SampleClient<'p> {
             for rule in &fence.rules {
                 let client = clients
                     .entry((position, &rule.regions))
-                    .or_insert_with(|| Self::default().inside(&rule.places));
+                    .or_insert_with(|| Self::in_area(&rule.places));
                 client.fenced.push(&rule.places);
             }
         }
@@ -73,6 +73,11 @@ impl<'p> SampleClient<'p> {
             lists.push(vec![client]);
         }
         lists
+    }
+
+    /// Returns a client in the area of a selector.
+    pub(crate) fn in_area(selector: &Selector) -> Self {
+        Self::default().inside(selector)
     }
 
     fn with_asn(asn: Option<u32>) -> Self {

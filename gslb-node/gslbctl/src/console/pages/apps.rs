@@ -267,6 +267,9 @@ impl AppPage<'_> {
                     ("pool", pool),
                 ]));
             }
+            SettingKind::Split => {
+                return Some(self.change_link(&[("action", "split"), ("pool", pool)]));
+            }
             SettingKind::Weight => "unweight",
             SettingKind::ProbePause => "unpause",
             _ => "clear",

@@ -85,7 +85,7 @@ fn with_defaults(
     status: &StatusReply,
     filter: &Filter,
 ) -> Result<ChangeForm, Failure> {
-    if form.is_shift() {
+    if form.is_shift() || form.is_split() {
         return Ok(form);
     }
     let first = super::region::first_match(status, filter)?;

@@ -25,6 +25,8 @@ struct PoolPage<'s> {
     id: PoolId,
     /// The number of endpoints in each state.
     states: BTreeMap<&'static str, usize>,
+    /// The present weights of the regions, if the pool can be split.
+    weights: Option<String>,
     endpoints: Paged<&'s EndpointHealth>,
     disabled: Vec<DisabledEndpoint>,
     names: Paged<&'s NameLine>,
@@ -49,7 +51,8 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
         visit.client().get_with(ListNames, &names),
         visit.client().get_with(GetHealth, &health),
     );
-    let (status, reply, HealthReply { mut endpoints, disabled, .. }) = (status?, reply?, health?);
+    let (status, reply, HealthReply { mut endpoints, disabled, pool_weights, .. }) =
+        (status?, reply?, health?);
     let mut states = BTreeMap::new();
     for endpoint in &endpoints {
         *states.entry(endpoint.condition().as_str()).or_default() += 1;
@@ -74,6 +77,7 @@ pub(in crate::console) async fn pool(visit: Visit, Path(id): Path<String>) -> Pa
         reply: &reply,
         id,
         states,
+        weights: pool_weights.as_ref().map(gslb_state::format_weights),
         disabled,
         endpoints: Paged::new(&endpoints, "endpoints", filter),
         names: table::rows(&reply.names, filter),

@@ -1,0 +1,82 @@
+//! Finds the fenced clients that a new configuration lets use a region outside their fence.
+
+use super::{Outlook, SampleClient};
+use crate::compile::Group;
+use geo::Selector;
+use gslb_model::{Client, Config, DnsName, Filter, RegionId, SteeredName};
+use gslb_state::State;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Clients that can get regions that their fence excluded.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OpenedFence {
+    pub clients: Selector,
+    pub regions: BTreeSet<RegionId>,
+}
+
+/// Returns the opened fences, each with its names. The cause can be a changed rule, or another policy for the name.
+pub fn opened_fences(before: &State, after: &State) -> BTreeMap<OpenedFence, BTreeSet<DnsName>> {
+    let mut found = BTreeMap::<_, BTreeSet<_>>::new();
+    let mut known = BTreeMap::new();
+    for old in before.config.names.values() {
+        let Some(new) = after.config.names.get(&old.name) else { continue };
+        let old_fences = fences_of(&before.config, old);
+        let new_fences = fences_of(&after.config, new);
+        if old_fences.is_empty() || old_fences == new_fences {
+            continue;
+        }
+
+        for group in Group::all_of(new, false) {
+            let opened = known
+                .entry((&old.policy, group))
+                .or_insert_with(|| opened_for_group(&old_fences, &new_fences, after, group));
+            for fence in &*opened {
+                found.entry(fence.clone()).or_default().insert(new.name.clone());
+            }
+        }
+    }
+    found
+}
+
+fn fences_of<'c>(config: &'c Config, name: &SteeredName) -> Vec<&'c Filter> {
+    let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
+    let filters = policy.into_iter().flat_map(|policy| &policy.filters);
+    filters.filter(|filter| matches!(filter, Filter::Fence(_))).collect()
+}
+
+fn opened_for_group(
+    old_fences: &[&Filter],
+    new_fences: &[&Filter],
+    after: &State,
+    group: Group<'_>,
+) -> Vec<OpenedFence> {
+    let Some(outlook) = Outlook::eligible(after, group) else { return Vec::new() };
+
+    // A new rule for a smaller area can make an exception from an old rule, so both provide clients.
+    let mut areas = BTreeSet::new();
+    for filter in old_fences.iter().chain(new_fences) {
+        if let Filter::Fence(fence) = filter {
+            areas.extend(fence.rules.iter().map(|rule| &rule.places));
+        }
+    }
+
+    let mut opened = Vec::new();
+    for area in areas {
+        let client = SampleClient::in_area(area);
+        let allowed = outlook.allowed(&outlook.ranks(&client));
+        let mut regions: BTreeSet<RegionId> =
+            allowed.into_iter().map(|(region, _)| region.clone()).collect();
+        regions.retain(|region| excludes(old_fences, &Client::from(&client), region));
+        if !regions.is_empty() {
+            opened.push(OpenedFence { clients: area.clone(), regions });
+        }
+    }
+    opened
+}
+
+fn excludes(fences: &[&Filter], client: &Client<'_>, region: &RegionId) -> bool {
+    fences.iter().any(|filter| match filter {
+        Filter::Fence(fence) => fence.rule(client).is_some_and(|it| !it.regions.contains(region)),
+        _ => false,
+    })
+}

@@ -1,0 +1,265 @@
+//! Explains the split of a pool that a change results in, and refuses a split that can affect no name.
+
+use crate::context::finding::Finding;
+use crate::context::text::format_list;
+use crate::context::{ApiError, Result};
+use crate::control::status::affected_names::format_names;
+use gslb_data_path::outlook::{SplitException, split_reach};
+use gslb_model::percent::Rounding;
+use gslb_model::text::abbreviated_list;
+use gslb_model::{Filter, Policy, Pool, PoolId};
+use gslb_state::command::{SetWeight, SplitPool, SplitTo};
+use gslb_state::{Command, Feature, RefusalCode, State, format_weights};
+use std::collections::BTreeSet;
+
+/// Maximum number of pools that a note names, and of client groups of a rule.
+const LISTED_MAX: usize = 5;
+
+/// Returns the line that starts the preview and the reply of a split, or of a runtime weight that scales one.
+pub(super) fn resulting_split(before: &State, after: &State, command: &Command) -> Option<String> {
+    let pool = match command {
+        Command::SplitPool(split) => after.config.pools.get(&split.pool)?,
+        Command::SetWeight(set) => *pools_with_weights(after, set).first()?,
+        _ => return None,
+    };
+    let old = describe_shares(before, pool);
+    let new = describe_shares(after, pool);
+    let change = if old == new { "as before".to_owned() } else { format!("was {old}") };
+    Some(format!("the split of pool {} is {new} ({change})", pool.id))
+}
+
+/// Describes the shares that its weights give each region of a pool, runtime weights included.
+fn describe_shares(state: &State, pool: &Pool) -> String {
+    let regions = pool.regions();
+    let total: f64 = regions.iter().map(|region| f64::from(state.share(pool, region))).sum();
+    let describe = |region| {
+        let per_mille = (1e3 * f64::from(state.share(pool, region)) / total.max(1.0)).round();
+        format!("{region} {}", Rounding::TenthsNearLimits.format(per_mille / 10.0))
+    };
+    Vec::from_iter(regions.iter().copied().map(describe)).join(", ")
+}
+
+/// Returns the pools whose own weights a runtime weight multiplies.
+fn pools_with_weights<'s>(state: &'s State, set: &SetWeight) -> Vec<&'s std::sync::Arc<Pool>> {
+    let limits: BTreeSet<PoolId> = set.parts(state).into_iter().filter_map(|it| it.pool).collect();
+    let is_whole_region = set.pool.is_none() && set.app.is_none();
+    let pools = state.config.pools.values();
+    let pools = pools.filter(|pool| is_whole_region || limits.contains(&pool.id));
+    pools.filter(|pool| state.pool_weights(pool).contains_key(&set.region)).collect()
+}
+
+pub(super) fn split_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
+    match command {
+        Command::SetWeight(set) => multiplication_notes(before, set),
+        Command::SplitPool(split) => {
+            let mut notes = runtime_weight_notes(before, after, &split.pool);
+            if after.split_of(&split.pool).is_some() {
+                let reach = split_reach(before, after, &split.pool);
+                notes.extend(reach.exceptions.iter().map(exception_note));
+            }
+            notes
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Explains how a runtime weight scales the weights of a pool, and offers the split with the number that was typed.
+fn multiplication_notes(state: &State, set: &SetWeight) -> Vec<Finding> {
+    let pools = pools_with_weights(state, set);
+    let (Some(weight), Some((pool, others))) = (set.weight, pools.split_first()) else {
+        return Vec::new();
+    };
+    let region = &set.region;
+    let declared = state.config.regions.get(region).map_or(0, |region| region.weight);
+    if declared == 0 {
+        return Vec::new();
+    }
+
+    let mut weights = state.weights_by_region(pool);
+    let own = weights.insert(region.clone(), weight).unwrap_or_default();
+    let problem = format!(
+        "pool {} has the weight {own} for {region}. A runtime weight does not replace it, but multiplies it by \
+         {weight}/{declared}",
+        pool.id
+    );
+    let command = format!("gslbctl set-weight --pool {} {}", pool.id, format_weights(&weights));
+    let mut note = Finding::reply(problem);
+    if state.has(Feature::Splits) && weights.values().any(|weight| *weight > 0) {
+        note = note.change("To set the split instead", command);
+    }
+
+    let mut notes = vec![note];
+    if !others.is_empty() {
+        let ids = abbreviated_list(others.iter().map(|pool| &pool.id), LISTED_MAX);
+        notes.push(Finding::reply(format!("the same applies to the weights of {ids}")));
+    }
+    notes
+}
+
+/// Describes the runtime weights that a split ends, and those that still scale it.
+fn runtime_weight_notes(before: &State, after: &State, id: &PoolId) -> Vec<Finding> {
+    let mut notes = Vec::new();
+    for region in after.config.pools.get(id).into_iter().flat_map(|pool| pool.regions()) {
+        let in_pool = (Some(id.clone()), region.clone());
+        let own = after.weights.get(&in_pool);
+        if let (Some(ended), None) = (before.weights.get(&in_pool), own) {
+            let problem = format!(
+                "this ends the runtime weight {} of {region} in pool {id}, set by {}",
+                ended.weight, ended.actor
+            );
+            notes.push(Finding::reply(problem));
+        }
+
+        let Some(set) = own.or(after.weights.regions.get(region)) else { continue };
+        let option = match &set.origin.for_app {
+            Some(app) => format!(" --app {app}"),
+            None if own.is_some() => format!(" --pool {id}"),
+            None => String::new(),
+        };
+        let problem = format!(
+            "the runtime weight {} of {region}, set by {}, stays and multiplies its share",
+            set.weight, set.actor
+        );
+        let command = format!("gslbctl set-weight {region} --clear{option}");
+        notes.push(Finding::reply(problem).change("To end it", command));
+    }
+    notes
+}
+
+fn exception_note(exception: &SplitException<'_>) -> Finding {
+    let names = format_names(&Vec::from_iter(exception.names.iter().map(|name| &name.name)));
+    let who = if exception.is_total { "the" } else { "some" };
+    let reason = describe_steering(exception.policy);
+    Finding::reply(format!("{who} clients of {names} do not follow the split: {reason}"))
+}
+
+/// Describes the filters of a policy that decide before the weights of a pool do.
+fn describe_steering(policy: &Policy) -> String {
+    let mut reasons = Vec::new();
+    for filter in &policy.filters {
+        let keyword = filter.keyword();
+        let places = abbreviated_list(filter.selectors(), LISTED_MAX);
+        reasons.push(match filter {
+            Filter::Weighted | Filter::Sticky => continue,
+            Filter::Weights(rules) => {
+                let clients = BTreeSet::from_iter(rules.rows().iter().map(|row| row.clients));
+                let clients = abbreviated_list(clients, LISTED_MAX);
+                format!("has `weighted` rules with their own weights for {clients}")
+            }
+            Filter::All => "puts all tied regions into one answer".to_owned(),
+            Filter::Failover(_) => "prefers the regions in its `failover` order".to_owned(),
+            _ if !places.is_empty() => format!("has `{keyword}` rules for {places}"),
+            _ => format!("ranks the regions by `{keyword}`"),
+        });
+    }
+    format!("policy {} {}", policy.id, format_list(&reasons, "and", "filters"))
+}
+
+/// Refuses a new split that can affect no name.
+pub(crate) fn check_split(before: &State, after: &State, command: &Command) -> Result<()> {
+    let Command::SplitPool(SplitPool { pool, to: SplitTo::Weights { .. }, .. }) = command else {
+        return Ok(());
+    };
+    let reach = split_reach(before, after, pool);
+    if reach.has_effect {
+        return Ok(());
+    }
+
+    let message = match reach.exceptions.first() {
+        _ if !reach.is_used => {
+            format!(
+                "no name uses pool {pool}, so a split would affect no client: gslbctl names lists the pools"
+            )
+        }
+        Some(exception) => format!(
+            "a split of pool {pool} would affect no client, because {}. Weights divide only the clients of tied \
+             regions.\nTo split the traffic, give the name a policy with only the filter `weighted`. To take a part \
+             off one region instead:\n  gslbctl set-weight REGION 95% --pool {pool}",
+            describe_steering(exception.policy)
+        ),
+        None => format!(
+            "a split of pool {pool} would affect no client, because no name chooses between its regions by weight. To \
+             divide a name's traffic between pools, use gslbctl shift"
+        ),
+    };
+    Err(ApiError::refused(RefusalCode::Invalid, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::control::tests::test_node::TestNode;
+    use serde_json::{Value, json};
+
+    fn file(filter: &str, weights: &str) -> String {
+        format!(
+            r#"
+regions = [{{ id = "fra" }}, {{ id = "iad" }}]
+zones = [{{ name = "g.example", records = "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.example.net." }}]
+policies = [{{ id = "p", filters = [{filter}] }}]
+names = [{{ name = "www.g.example", pool = "web", policy = "p" }}]
+[[pools]]
+id = "web"
+weights = {{ {weights} }}
+endpoints = [
+    {{ id = "f", region = "fra", address = "192.0.2.1" }},
+    {{ id = "i", region = "iad", address = "192.0.2.2" }},
+]
+"#
+        )
+    }
+
+    const WEIGHTED: &str = r#"{ kind = "weighted" }"#;
+
+    async fn node_with(filter: &str) -> TestNode {
+        let node = TestNode::start().await;
+        node.request_ok("PUT", "/v1/config", &file(filter, "fra = 70, iad = 30")).await;
+        node
+    }
+
+    fn split(fra: u16, iad: u16) -> String {
+        json!({ "split": { "pool": "web", "weights": { "fra": fra, "iad": iad } } }).to_string()
+    }
+
+    #[track_caller]
+    fn assert_note(reply: &Value, part: &str) {
+        let notes = reply["notes"].as_array().unwrap();
+        assert!(notes.iter().any(|note| note.as_str().unwrap().contains(part)), "{reply}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn old_form_starts_with_its_result_and_offers_the_split() {
+        let node = node_with(WEIGHTED).await;
+        let weight = json!({ "weight": { "region": "iad", "pool": "web", "weight": 70 } });
+        for path in ["/v1/plan", "/v1/changes"] {
+            let reply = node.request_ok("POST", path, &weight.to_string()).await;
+            let result = "the split of pool web is fra 77 %, iad 23 % (was fra 70 %, iad 30 %)";
+            assert_eq!(reply["split"], result, "{reply}");
+            assert_note(&reply, "gslbctl set-weight --pool web fra=70 iad=70");
+        }
+
+        let reply = node.request_ok("POST", "/v1/changes", &split(70, 70)).await;
+        assert!(reply["split"].as_str().unwrap().contains("is fra 50 %, iad 50 %"), "{reply}");
+        assert_note(&reply, "this ends the runtime weight 70 of iad in pool web");
+
+        let reply = node.request_ok("PUT", "/v1/config", &file(WEIGHTED, "fra = 1, iad = 1")).await;
+        assert_note(&reply, "the split fra=70 iad=70 of pool web ends");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn reply_lists_the_clients_that_do_not_follow() {
+        let rules = r#"{ kind = "weighted", rules = [{ clients = "DE", weights = { fra = 1 } }] }"#;
+        let node = node_with(rules).await;
+        let reply = node.request_ok("POST", "/v1/plan", &split(5, 95)).await;
+        assert_note(&reply, "some clients of www.g.example do not follow the split");
+        assert_note(&reply, "rules with their own weights for DE");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn split_under_a_fixed_order_is_refused_unless_it_makes_a_standby() {
+        let node = node_with(r#"{ kind = "failover", order = ["fra", "iad"] }"#).await;
+        let (status, error) = node.request("POST", "/v1/changes", &split(5, 95)).await;
+        assert_eq!(status, 422, "{error}");
+        assert!(error["message"].as_str().unwrap().contains("`failover` order"), "{error}");
+        node.request_ok("POST", "/v1/changes", &split(0, 100)).await;
+    }
+}
