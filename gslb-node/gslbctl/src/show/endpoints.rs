@@ -400,6 +400,7 @@ mod tests {
         let drain = r#"{"scope":"region","target":"fra","kind":"drain","reason":"CHG-1","owner":"ann",
             "since_ms":1000,"expires_ms":121000,"changed":"1.41"}"#;
         HealthReply {
+            pool_weights: None,
             revision: "1.42".parse().unwrap(),
             read: ReadLabel::new(Consistency::Local, Some(90)),
             time_ms: 61_000,

@@ -412,6 +412,8 @@ mod tests {
             given: id != 4,
         };
         let region = ExplainedRegion {
+            pool_weight: None,
+            client_kept_per_mille: None,
             id: "fra".to_owned(),
             weight: 100,
             up: true,
