@@ -389,16 +389,7 @@ impl World {
                 let name = self.config.names.values().find(|it| it.uses_pool(&pool))?.name.clone();
                 Command::ShiftPool(ShiftPool { name, pool, to, reason })
             }
-            Event::Split(ref scope, weight) => {
-                let pool: gslb_model::PoolId = id(&scope.pool)?;
-                let regions = self.config.pools.get(&pool)?.regions().into_iter();
-                let weights = regions.map(|region| {
-                    let is_selected = scope.site.as_deref() == Some(region.as_str());
-                    (region.clone(), if is_selected { weight } else { 1 })
-                });
-                let to = SplitTo::Weights { weights: weights.collect(), for_ms: Some(HOUR_MS) };
-                Command::SplitPool(SplitPool { pool, to, reason })
-            }
+            Event::Split(ref scope, weight) => self.split(scope, weight)?,
             Event::Pause(ref scope) => Command::PauseProbes(PauseProbes {
                 region: id(&scope.site)?,
                 for_ms: Some(60_000),
@@ -425,6 +416,18 @@ impl World {
                 Command::Revert(Revert { to, expect: None, reason, overrules: false })
             }
         })
+    }
+
+    /// Returns a split that gives `weight` to the site of a scope, and 1 to the other regions of its pool.
+    fn split(&self, scope: &Scope, weight: u16) -> Option<Command> {
+        let pool: gslb_model::PoolId = id(&scope.pool)?;
+        let regions = self.config.pools.get(&pool)?.regions().into_iter();
+        let weights = regions.map(|region| {
+            let is_selected = scope.site.as_deref() == Some(region.as_str());
+            (region.clone(), if is_selected { weight } else { 1 })
+        });
+        let to = SplitTo::Weights { weights: weights.collect(), for_ms: Some(HOUR_MS) };
+        Some(Command::SplitPool(SplitPool { pool, to, reason: reason() }))
     }
 
     /// Restores the quorum, repairs all servers, ends all settings and fails back.

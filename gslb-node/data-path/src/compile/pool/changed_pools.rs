@@ -73,19 +73,25 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         differing(&old.shifts, shifts).into_iter().filter_map(|name| config.names.get(name));
     pools.extend(shifted.flat_map(|name| name.pool_ids()).cloned());
     pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
+    pools.extend(pools_with_other_shares(old, new, &regions));
+    new.add_outer_pools(&mut pools);
+    Some(pools)
+}
+
+/// Returns the pools that use one of the changed `regions`, and those whose weights have a new scale.
+fn pools_with_other_shares(old: &State, new: &State, regions: &BTreeSet<&RegionId>) -> Vec<PoolId> {
     // Declared pool weights are scaled differently while any runtime weight exists. Setting the first runtime weight or
     // clearing the last one therefore affects every pool that declares weights.
     let is_rescaled = has_weights(old) != has_weights(new);
-    if is_rescaled || !regions.is_empty() {
-        let touched = config.pools.values().filter(|pool| {
-            let mut own = pool.endpoints.iter().flat_map(|endpoint| endpoint.regions());
-            (is_rescaled && !new.pool_weights(pool).is_empty())
-                || own.any(|id| regions.contains(id))
-        });
-        pools.extend(touched.map(|pool| pool.id.clone()));
+    if !is_rescaled && regions.is_empty() {
+        return Vec::new();
     }
-    new.add_outer_pools(&mut pools);
-    Some(pools)
+
+    let touched = new.config.pools.values().filter(|pool| {
+        let mut own = pool.endpoints.iter().flat_map(|endpoint| endpoint.regions());
+        (is_rescaled && !new.pool_weights(pool).is_empty()) || own.any(|id| regions.contains(id))
+    });
+    touched.map(|pool| pool.id.clone()).collect()
 }
 
 fn has_weights(state: &State) -> bool {
