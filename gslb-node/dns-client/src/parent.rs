@@ -2,6 +2,7 @@
 
 use crate::QueryError;
 use crate::exchange::{QueryMode, error_rcode, lookup};
+use crate::keys::{Ds, rdata_of};
 use crate::stub::ResolvConf;
 use futures::future::join_all;
 use gslb_model::DnsName;
@@ -12,8 +13,6 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Maximum number of parent servers that are queried.
 const SERVERS_MAX: usize = 8;
-/// The type number of DS records (RFC 4034 5).
-const DS: u16 = 43;
 
 /// The delegation as one server of the parent zone reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,13 +20,19 @@ pub struct ParentView {
     pub ns: BTreeSet<Name>,
     /// The glue addresses that the server returned for each name server.
     pub glue: BTreeMap<Name, BTreeSet<IpAddr>>,
-    /// The key tags of the DS records.
-    pub ds: BTreeSet<u16>,
+    /// The DS records, sorted.
+    pub ds: Vec<Ds>,
     /// The TTL of the DS records, in seconds.
     pub ds_ttl: u32,
     /// Whether the server also hosts the child zone. It then answers from the child zone and does not show the
     /// delegation.
     pub has_child: bool,
+}
+
+impl ParentView {
+    pub fn ds_tags(&self) -> BTreeSet<u16> {
+        self.ds.iter().map(Ds::tag).collect()
+    }
 }
 
 /// Returns the key tags of the zone's DS records at the parent, and their TTL in seconds. If `parents` is empty, finds
@@ -50,7 +55,7 @@ pub async fn ds_at_parent(
     // Merge the answers of all servers. They may differ for a while, so a DS record is gone only when no server has it.
     for result in join_all(servers.iter().map(|server| view(*server, &zone))).await {
         let view = result.map_err(|error| error.message)?;
-        tags.extend(view.ds);
+        tags.extend(view.ds_tags());
         ttl = ttl.max(view.ds_ttl);
     }
     Ok((tags, ttl))
@@ -147,22 +152,12 @@ pub async fn view(server: SocketAddr, zone: &Name) -> Result<ParentView, QueryEr
     if ds.answers.is_empty() && !ds.metadata.authoritative {
         return Err(format!("it is not a server of the parent zone of {zone}").into());
     }
-    let key_tags = ds.answers.iter().filter_map(key_tag).collect();
+    let mut records: Vec<Ds> =
+        rdata_of(&ds.answers, RecordType::DS).map(|rdata| Ds(rdata.to_vec())).collect();
+    records.sort();
     let ds_ttl = ds.answers.iter().map(|record| record.ttl).max().unwrap_or(0);
     let has_child = answer.metadata.authoritative;
-    Ok(ParentView { ns, glue, ds: key_tags, ds_ttl, has_child })
-}
-
-/// Queries a server of `zone` for the RDATA of its DNSKEY records.
-pub async fn keys(server: SocketAddr, zone: &Name) -> Result<Vec<Vec<u8>>, QueryError> {
-    let answer = lookup(server, zone, RecordType::DNSKEY, QueryMode::Authoritative).await?;
-    if !answer.metadata.authoritative || error_rcode(&answer).is_some() {
-        return Err(format!("it does not answer for {zone}").into());
-    }
-    let keys = answer.answers.into_iter().filter(|it| it.record_type() == RecordType::DNSKEY);
-    let rdata =
-        |data| if let RData::Unknown { rdata, .. } = data { Some(rdata.anything) } else { None };
-    Ok(keys.filter_map(|it| rdata(it.data)).collect())
+    Ok(ParentView { ns, glue, ds: records, ds_ttl, has_child })
 }
 
 pub fn ns_host(record: &Record) -> Option<Name> {
@@ -170,14 +165,4 @@ pub fn ns_host(record: &Record) -> Option<Name> {
         RData::NS(ns) => Some(ns.0.to_lowercase()),
         _ => None,
     }
-}
-
-/// Returns the key tag of a DS record, which is the first two bytes of its RDATA (RFC 4034 5.1).
-fn key_tag(record: &Record) -> Option<u16> {
-    if u16::from(record.record_type()) != DS {
-        return None;
-    }
-    let RData::Unknown { rdata, .. } = &record.data else { return Some(0) };
-    let tag = rdata.anything.first_chunk::<2>()?;
-    Some(u16::from_be_bytes(*tag))
 }

@@ -6,7 +6,7 @@
 
 use crate::context::reports::Reports;
 use crate::context::{Context, Operator};
-use crate::control::admission::propose;
+use crate::control::admission::{delegations, propose};
 use crate::control::changes::Changes;
 use crate::drills::leader::Supervisor;
 use crate::features::Features;
@@ -49,6 +49,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = zones::secondary::leader::run(zones, capacity) => return,
             () = zones::primary::serials::run(zones) => return,
             () = capacity::leader::server_shares::reconcile(capacity) => return,
+            () = delegations::dynamic::watch(&changes) => return,
             () = dnssec::leader::run(dnssec, &reports, passes_trial) => return,
         }
     }

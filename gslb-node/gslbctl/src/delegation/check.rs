@@ -5,14 +5,16 @@ use super::findings::{Finding, Findings, Level, table};
 use super::judge::evaluate;
 use super::served::Served;
 use super::signatures::Signature;
+use super::steering::STEERING_CHECK;
 use crate::print::{Output, Tone, now_ms};
 use crate::{CtlError, Result, Session};
 use clap::Args;
+use data_encoding::BASE64;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
-use gslb_data_path::compile::signing::key_tag;
-use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup};
+use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup, nsid};
+use gslb_dns_client::keys::{self, Dnskey, Ds, trusted_key};
 use gslb_dns_client::parent::{self, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
@@ -117,11 +119,58 @@ async fn examine_with(
         evidence.address_servers = find_address_servers(&zone, &evidence).await;
         let mut findings = Findings(evaluate(&zone, &evidence));
         findings.0.retain(|finding| finding.what != "ds");
-        compare_ds_with_keys(&zone, &evidence, &mut findings).await;
+        compare_ds_with_keys(apex, &zone, &evidence, &mut findings).await;
         return Ok(findings.0);
     };
     query_nodes(&zone, &served.status, &mut evidence).await;
+    evidence.identified = Some(identify_nodes(&zone, &served.status, &evidence).await);
+    evidence.has_secondary = served.has_secondary(apex);
+    evidence.dnskeys = own_keys(&zone, &evidence).await;
     Ok(evaluate(&zone, &evidence))
+}
+
+/// Returns the name servers whose NSID is the name of a node. Addresses cannot identify a node, because it may be
+/// behind NAT or have an anycast address.
+async fn identify_nodes(
+    zone: &Name,
+    status: &StatusReply,
+    evidence: &Evidence,
+) -> BTreeMap<SocketAddr, String> {
+    let answering = evidence.servers.iter().filter(|(_, view)| view.serial.is_some());
+    let queries = answering.map(async |(server, _)| {
+        let id = nsid(*server, zone).await.ok()??;
+        let mut names = status.serving_nodes().map(|node| &node.node.name);
+        let name = names.find(|name| name.as_bytes() == id)?;
+        Some((*server, name.clone()))
+    });
+    join_all(queries).await.into_iter().flatten().collect()
+}
+
+/// Returns the cluster's keys for a zone. The API has only the active KSK, so the other keys come from a node.
+async fn own_keys(zone: &Name, evidence: &Evidence) -> Vec<Dnskey> {
+    let Some(key) = &evidence.key else { return Vec::new() };
+    let mut found = Vec::from_iter(parse_dnskey(&key.dnskey));
+
+    let direct = evidence.nodes.values().flatten().filter(|(_, view)| view.serial.is_some());
+    let public = evidence.identified.iter().flat_map(BTreeMap::keys);
+    let node = direct.map(|(address, _)| address).chain(public).next();
+    if let Some(node) = node {
+        found.extend(keys::fetch(*node, zone).await.unwrap_or_default());
+    }
+    found
+}
+
+/// Parses the active KSK as the API has it: `OWNER TTL IN DNSKEY FLAGS PROTOCOL ALGORITHM KEY`.
+fn parse_dnskey(record: &str) -> Option<Dnskey> {
+    let fields: Vec<&str> = record.split_whitespace().collect();
+    let [_, _, _, _, flags, protocol, algorithm, public @ ..] = fields.as_slice() else {
+        return None;
+    };
+    let mut rdata = flags.parse::<u16>().ok()?.to_be_bytes().to_vec();
+    rdata.push(protocol.parse().ok()?);
+    rdata.push(algorithm.parse().ok()?);
+    rdata.extend(BASE64.decode(public.concat().as_bytes()).ok()?);
+    Some(Dnskey { rdata, is_signing: true })
 }
 
 /// Returns the servers that answer address queries for the apex, although they have returned no SOA record.
@@ -135,17 +184,23 @@ async fn find_address_servers(zone: &Name, evidence: &Evidence) -> BTreeSet<Sock
 }
 
 /// Checks the DS records of a zone whose keys only its servers know.
-async fn compare_ds_with_keys(zone: &Name, evidence: &Evidence, findings: &mut Findings) {
-    let ds = BTreeSet::from_iter(evidence.parents.values().flatten().flat_map(|view| &view.ds));
+async fn compare_ds_with_keys(
+    apex: &DnsName,
+    zone: &Name,
+    evidence: &Evidence,
+    findings: &mut Findings,
+) {
+    let views = evidence.parents.values().flatten();
+    let ds: Vec<Ds> = views.flat_map(|view| view.ds.clone()).collect();
     let servers =
         evidence.servers.iter().filter(|(_, view)| view.serial.is_some() && !ds.is_empty());
     for (server, _) in servers {
-        let Ok(keys) = parent::keys(*server, zone).await else { continue };
+        let Ok(keys) = keys::fetch(*server, zone).await else { continue };
         let mut check = findings.check("ds");
-        match keys.iter().map(|key| key_tag(key)).find(|tag| ds.contains(tag)) {
+        match trusted_key(apex, &ds, &keys).map(Dnskey::tag) {
             Some(tag) => check.ok(format!("the parent has a DS record for key {tag} of {server}")),
             None => check.fault(
-                format!("no DS record of the parent matches a key of {server}"),
+                format!("no DS record of the parent matches a signing key of {server}"),
                 "validating resolvers reject the zone: replace or remove the DS record",
             ),
         }
@@ -180,12 +235,19 @@ async fn gather(
         .flat_map(|view| view.glue.values().flatten().copied())
         .collect();
     servers.extend(evidence.declared.values().flatten().copied());
+    let mut addresses = evidence.declared.clone();
     for host in hosts_without_address(evidence) {
         let found = if has_resolver { parent::addresses_of(&host).await } else { Vec::new() };
         if found.is_empty() {
-            evidence.unqueried.insert(host);
+            evidence.unqueried.insert(host.clone());
         }
-        servers.extend(found);
+        servers.extend(&found);
+        addresses.entry(host).or_default().extend(found);
+    }
+    for view in evidence.parents.values().flatten() {
+        let of_hosts =
+            view.ns.iter().filter_map(|host| view.glue.get(host).or(addresses.get(host)));
+        evidence.delegated.extend(of_hosts.flatten());
     }
     let servers = servers.into_iter().map(|ip| SocketAddr::new(ip, port));
     let views = join_all(servers.map(async |server| (server, query_child(server, zone).await)));
@@ -272,10 +334,28 @@ async fn query_child(server: SocketAddr, zone: &Name) -> ChildView {
 
 fn print_report(report: &Report, output: Output) {
     output.table(&table(&report.findings));
-    let (tone, verdict) = match report.verdict {
-        Level::Ok => (Tone::Good, "the delegation is correct"),
-        Level::Warn | Level::Unknown => (Tone::Warn, "the delegation works; see the warnings"),
-        Level::Fault => (Tone::Bad, "the delegation is broken; see the faults"),
+    let unsteered = report
+        .findings
+        .iter()
+        .find(|finding| finding.what == STEERING_CHECK && finding.level == Level::Warn);
+    let (tone, verdict) = match (report.verdict, unsteered) {
+        (Level::Ok, _) => (Tone::Good, "the delegation is correct".to_owned()),
+        (Level::Fault, _) => (Tone::Bad, "the delegation is broken; see the faults".to_owned()),
+        (_, Some(finding)) => (Tone::Warn, finding.found.clone()),
+        (_, None) => (Tone::Warn, "the delegation works; see the warnings".to_owned()),
     };
     output.styled_line(tone, &format!("{}: {verdict}", report.zone));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn active_key_is_parsed_from_its_record() {
+        // The first example from RFC 8080 6.1.
+        let record =
+            "example.com. 3600 IN DNSKEY 257 3 15 l02Woi0iS8Aa25FQkUd9RMzZHJpBoRQwAQEX1SxZJA4=";
+        assert_eq!(parse_dnskey(record).map(|key| key.tag()), Some(3_613));
+    }
 }

@@ -3,6 +3,7 @@
 use super::signatures::Signature;
 use gslb_api::ZoneKeyLine;
 use gslb_dns_client::QueryError;
+use gslb_dns_client::keys::Dnskey;
 use gslb_dns_client::parent::ParentView;
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,7 +33,16 @@ pub(super) struct Evidence {
     pub(super) servers: BTreeMap<SocketAddr, ChildView>,
     /// The servers that answer address queries, but have no SOA record. Empty if the cluster serves the zone.
     pub(super) address_servers: BTreeSet<SocketAddr>,
+    /// The addresses of the name servers that the parent names.
+    pub(super) delegated: BTreeSet<IpAddr>,
+    /// The name of the node behind each of `servers` that is a node. `None` if the cluster does not serve the zone, or
+    /// if its nodes are unknown.
+    pub(super) identified: Option<BTreeMap<SocketAddr, String>>,
+    /// Whether the cluster transfers the zone to a secondary server.
+    pub(super) has_secondary: bool,
     pub(super) key: Option<ZoneKeyLine>,
+    /// The cluster's keys for the zone: the active KSK, and the keys that a node has returned.
+    pub(super) dnskeys: Vec<Dnskey>,
     /// The time of the queries, in seconds since the Unix epoch.
     pub(super) now_s: u64,
     /// The answers from each DNS address of each node, by node name.

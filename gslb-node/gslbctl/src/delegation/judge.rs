@@ -3,9 +3,12 @@
 use super::evidence::Evidence;
 use super::findings::{Check, Finding, Findings, Level, Obstacle};
 use super::signatures;
+use super::steering::{STEERING_CHECK, check_steering};
 use gslb_api::{RolloverLine, RolloverStage};
+use gslb_dns_client::keys::Ds;
 use gslb_dns_client::parent::ParentView;
 use gslb_dns_client::{QueryError, QueryErrorKind};
+use gslb_model::DnsName;
 use hickory_proto::rr::Name;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,9 +22,10 @@ pub(super) fn evaluate(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     if let Some(view) = views.first() {
         check_name_servers(evidence, view, findings.check("ns"));
         check_glue(zone, evidence, view, findings.check("glue"));
-        check_ds(evidence, view, findings.check("ds"));
+        check_ds(zone, evidence, view, findings.check("ds"));
     }
     check_servers(evidence, &mut findings);
+    check_steering(evidence, findings.check(STEERING_CHECK));
     check_serials(evidence, findings.check("serial"));
     signatures::check_signatures(evidence, findings.check("signature"));
     findings.0
@@ -134,15 +138,27 @@ fn check_glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Ch
     }
 }
 
-/// Checks the parent's DS records against the zone's keys.
-fn check_ds(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
+/// Returns the key tags of the DS records, without the records whose digest differs from the key with that tag.
+fn matching_tags(zone: &Name, evidence: &Evidence, view: &ParentView) -> BTreeSet<u16> {
+    let Ok(apex) = zone.to_ascii().parse::<DnsName>() else { return view.ds_tags() };
+    let may_match = |ds: &&Ds| {
+        let mut keys = evidence.dnskeys.iter().filter(|key| key.tag() == ds.tag()).peekable();
+        // If no node has answered, only the tags of the inactive keys are known.
+        keys.peek().is_none() || keys.any(|key| ds.matches(&apex, key))
+    };
+    view.ds.iter().filter(may_match).map(Ds::tag).collect()
+}
+
+/// Checks the parent's DS records against the zone's keys. One record for a signing key is enough.
+fn check_ds(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
+    let tags = view.ds_tags();
     let has_ds = !view.ds.is_empty();
     let Some(key) = &evidence.key else {
         if !has_ds {
             return check.ok("no DS record, which is correct: the zone is not signed");
         }
         return check.fault(
-            format!("the parent has a DS record for key {}", list(&view.ds)),
+            format!("the parent has a DS record for key {}", list(&tags)),
             "remove it: validating resolvers reject the answers, because the zone is not signed",
         );
     };
@@ -154,22 +170,27 @@ fn check_ds(evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
                 .warn("the parent has a DS record, and the zone is being disabled", "remove it"),
         };
     }
+    let matching = matching_tags(zone, evidence, view);
     let is_old = |rollover: &&RolloverLine| {
         matches!(rollover.stage, RolloverStage::Previous | RolloverStage::Retired)
     };
     let old =
-        key.rollover.as_ref().filter(is_old).filter(|rollover| view.ds.contains(&rollover.tag));
+        key.rollover.as_ref().filter(is_old).filter(|rollover| matching.contains(&rollover.tag));
     if let Some(old) = old.map(|rollover| rollover.tag) {
         let found = format!("the parent has the DS record of key {old}, which {tag} replaces");
         check.warn(found, format!("replace it by {}, then run gslbctl dnssec roll again", key.ds));
-    } else if view.ds.contains(&tag) {
+    } else if matching.contains(&tag) {
         check.ok(format!("the parent has the DS record of key {tag}"));
-    } else if let Some(kept) = key.kept_signing_tags.iter().find(|kept| view.ds.contains(*kept)) {
+    } else if let Some(kept) = key.kept_signing_tags.iter().find(|kept| matching.contains(*kept)) {
         let found =
             format!("the parent has the DS record of key {kept}, which was kept after a takeover");
         check.warn(found, format!("replace it by {}", key.ds));
     } else if has_ds {
-        let found = format!("the parent has a DS record for key {}, not {tag}", list(&view.ds));
+        let found = if tags.contains(&tag) {
+            format!("the parent's DS record for key {tag} has the wrong digest or algorithm")
+        } else {
+            format!("the parent has a DS record for key {}, not {tag}", list(&tags))
+        };
         let advice = format!("validating resolvers reject the zone: replace it by {}", key.ds);
         check.fault(found, advice);
     } else {
@@ -257,7 +278,7 @@ fn out_of_reach(error: &QueryError) -> Option<Obstacle> {
     (error.kind == QueryErrorKind::NoRoute).then_some(Obstacle::OutOfReach)
 }
 
-fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+pub(super) fn list<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
     items.into_iter().map(|item| item.to_string()).collect::<Vec<_>>().join(", ")
 }
 
@@ -267,6 +288,8 @@ mod tests {
     use crate::delegation::evidence::ChildView;
     use crate::delegation::signatures::Signature;
     use gslb_api::{DisablingLine, ZoneKeyLine};
+    use gslb_dns_client::keys::Dnskey;
+    use gslb_model::digest::sha256;
     use std::net::{IpAddr, SocketAddr};
 
     fn name(text: &str) -> Name {
@@ -336,12 +359,39 @@ mod tests {
         }
     }
 
+    /// Returns a DS record whose SHA-256 digest matches no key.
+    fn ds_with_tag(tag: u16) -> Ds {
+        Ds([&tag.to_be_bytes()[..], &[13, 2], &[0; 32]].concat())
+    }
+
+    #[test]
+    fn one_ds_record_with_the_right_digest_is_enough() {
+        let dnskey = Dnskey { rdata: vec![1, 1, 3, 13, 7, 7], is_signing: true };
+        let tag = dnskey.tag();
+        let digest = sha256(&[&b"\x01g\x07example\0"[..], &dnskey.rdata].concat());
+        let right = Ds([&tag.to_be_bytes()[..], &[13, 2], &digest].concat());
+        for (records, expected) in [
+            (vec![right.clone()], Level::Ok),
+            (vec![ds_with_tag(1), ds_with_tag(tag), right], Level::Ok),
+            (vec![ds_with_tag(tag)], Level::Fault),
+        ] {
+            let evidence = Evidence {
+                key: Some(ZoneKeyLine { tag, ..key() }),
+                dnskeys: vec![dnskey.clone()],
+                ..with_view(|view| view.ds.clone_from(&records))
+            };
+            let findings = evaluate(&name("g.example."), &evidence);
+            let finding = findings.iter().find(|finding| finding.what == "ds").unwrap();
+            assert_eq!(finding.level, expected, "{finding:?}");
+        }
+    }
+
     #[test]
     fn each_delegation_error_is_reported() {
         let one = (Level::Warn, "ns");
         let no_glue = with_view(|view| view.glue.clear());
         assert_eq!(levels(&no_glue), [one, (Level::Fault, "glue")]);
-        let ds = with_view(|view| view.ds = [4711].into());
+        let ds = with_view(|view| view.ds = vec![ds_with_tag(4_711)]);
         assert_eq!(levels(&ds), [one, (Level::Fault, "ds")]);
         let mut signed = Evidence { key: Some(key()), ..ds };
         let without = (Level::Fault, "signature");
@@ -363,13 +413,13 @@ mod tests {
         let no_ds = Evidence { parents: evidence().parents, ..signed.clone() };
         assert_eq!(levels(&no_ds), [one, (Level::Warn, "ds")]);
         let disabling = Some(DisablingLine { since_ms: 0, until_ms: None });
-        let has_ds = with_view(|view| view.ds = [4711].into());
+        let has_ds = with_view(|view| view.ds = vec![ds_with_tag(4_711)]);
         let mut leaving = Evidence { parents: has_ds.parents, ..no_ds };
         leaving.key.as_mut().unwrap().disabling = disabling;
         assert_eq!(levels(&leaving), [one, (Level::Warn, "ds")]);
         leaving.parents = evidence().parents;
         assert_eq!(levels(&leaving), [one]);
-        let other = with_view(|view| view.ds = [4712].into());
+        let other = with_view(|view| view.ds = vec![ds_with_tag(4_712)]);
         let mut other = Evidence { parents: other.parents, ..signed };
         assert_eq!(levels(&other), [one, (Level::Fault, "ds")]);
         let stage = RolloverStage::Previous;

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! parent: find the parent's servers --> get NS, glue, DS --\
-//! nodes:  NS and SOA from every name server and node -------+--> evaluate (pure) --> findings --> report
+//! nodes:  NS, SOA, NSID and keys from servers and nodes ----+--> evaluate (pure) --> findings --> report
 //! zone:   its apex NS, as the nodes have them -------------/
 //! ```
 
@@ -13,8 +13,10 @@ mod findings;
 mod judge;
 mod served;
 mod signatures;
+mod steering;
 
 pub(crate) use check::CheckDelegation;
 pub(crate) use check::{dns_addresses, examine, is_local, server_address};
 pub(crate) use findings::{Check, Finding, Findings, Level, Obstacle, table};
 pub(crate) use served::Served;
+pub(crate) use steering::STEERING_CHECK;

@@ -3,8 +3,10 @@
 use crate::client::Client;
 use crate::config::apply::fetch_config;
 use crate::{CtlError, Result};
-use gslb_api::operations::{GetDnssec, ListRecords, ListZones};
-use gslb_api::{DnssecReply, RecordLine, StatusParams, StatusReply, ZoneKeyLine, ZoneLine};
+use gslb_api::operations::{GetDnssec, ListRecords, ListSecondaries, ListZones};
+use gslb_api::{
+    DnssecReply, RecordLine, SecondaryLine, StatusParams, StatusReply, ZoneKeyLine, ZoneLine,
+};
 use gslb_model::Zone;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
@@ -17,6 +19,7 @@ pub(crate) struct Served {
     pub(crate) config: Config,
     pub(crate) status: StatusReply,
     pub(crate) signed: DnssecReply,
+    pub(crate) secondaries: Vec<SecondaryLine>,
     /// The list of all zones. Fetched only if there are secondary zones, whose records are not in the configuration.
     listed: Option<Vec<ZoneLine>>,
 }
@@ -29,7 +32,11 @@ impl Served {
             false => None,
         };
         let status = client.status_with(&StatusParams::default()).await?;
-        Ok(Self { config, status, signed: client.get(GetDnssec).await?, listed })
+        let signed = client.get(GetDnssec).await?;
+        // An observer refuses this request, and most checks do not need it.
+        let secondaries =
+            client.get(ListSecondaries).await.map(|reply| reply.secondaries).unwrap_or_default();
+        Ok(Self { config, status, signed, secondaries, listed })
     }
 
     /// Returns the zones that should be delegated, which excludes catalog zones.
@@ -66,6 +73,12 @@ impl Served {
         };
         !self.config.zones.contains_key(name)
             && (self.config.zones.values().any(has_cut) || is_dynamic().await)
+    }
+
+    /// Returns whether a secondary server may transfer the zone.
+    pub(super) fn has_secondary(&self, apex: &DnsName) -> bool {
+        let is_apex = |zone: &String| zone.parse::<DnsName>().is_ok_and(|zone| zone == *apex);
+        self.secondaries.iter().any(|line| line.zones.is_empty() || line.zones.iter().any(is_apex))
     }
 
     pub(super) fn key(&self, apex: &DnsName) -> Option<ZoneKeyLine> {

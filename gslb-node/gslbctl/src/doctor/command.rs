@@ -5,7 +5,7 @@ use crate::delegation::{Finding, Findings, Level, Served, server_address, table}
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::operations::{ListRules, ListSecondaries};
+use gslb_api::operations::ListRules;
 use gslb_model::DnsName;
 use serde::Serialize;
 use std::net::SocketAddr;
@@ -59,12 +59,10 @@ impl Doctor {
         session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
         let validity = context.validity()?;
-        let (mut secondaries, mut rules) = (Vec::new(), Vec::new());
+        let mut rules = Vec::new();
         let served = match api::check(&context, &mut findings).await? {
             Some(client) => {
-                // An observer refuses these requests, and the other checks do not need them.
-                let reply = client.get(ListSecondaries).await;
-                secondaries.extend(reply.into_iter().flat_map(|it| it.secondaries));
+                // An observer refuses this request, and the other checks do not need it.
                 let reply = client.get(ListRules).await;
                 rules.extend(reply.into_iter().flat_map(|it| it.rules).map(|it| it.rule));
                 Served::read(&client).await
@@ -76,7 +74,12 @@ impl Doctor {
                 reports::check_reports(served, &mut findings);
                 let (config, nodes) = (&served.config, &served.status.nodes);
                 checklist::check(
-                    &checklist::Cluster { config, nodes, secondaries: &secondaries, rules: &rules },
+                    &checklist::Cluster {
+                        config,
+                        nodes,
+                        secondaries: &served.secondaries,
+                        rules: &rules,
+                    },
                     &mut findings,
                 );
             }

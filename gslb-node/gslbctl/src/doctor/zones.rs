@@ -2,7 +2,7 @@
 //! check-delegation`.
 
 use super::Doctor;
-use crate::delegation::{Finding, Findings, Level, Obstacle, Served, examine};
+use crate::delegation::{Finding, Findings, Level, Obstacle, STEERING_CHECK, Served, examine};
 use crate::print::plural;
 use futures::future::join_all;
 use gslb_model::DnsName;
@@ -33,6 +33,10 @@ pub(super) async fn check(args: &Doctor, served: Option<&Served>) -> Vec<Finding
 async fn check_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> Vec<Finding> {
     let mut findings = Findings::default();
     let mut check = findings.check("delegation");
+    let mut remark = String::new();
+    if served.is_none() {
+        remark += "; its DS record was not checked";
+    }
     match examine(zone, served, &args.parent, args.port).await {
         Err(error) => check.fault(error.to_string(), "gslbctl zone list shows the zones"),
         Ok(found) => {
@@ -45,6 +49,9 @@ async fn check_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> V
                     ),
                     false => (level, advice),
                 };
+                if what == STEERING_CHECK {
+                    remark = format!("; {found}");
+                }
                 // Unreachable nodes are already reported by the port checks.
                 let is_duplicate = obstacle == Some(Obstacle::SilentNode);
                 if level != Level::Ok && !is_duplicate {
@@ -54,8 +61,7 @@ async fn check_zone(zone: &DnsName, args: &Doctor, served: Option<&Served>) -> V
         }
     }
     if findings.0.is_empty() {
-        let rest = if served.is_some() { "" } else { "; its DS record was not checked" };
-        let found = format!("{zone} is delegated to servers that answer for it{rest}");
+        let found = format!("{zone} is delegated to servers that answer for it{remark}");
         findings.check("delegation").ok(found);
     }
     findings.0

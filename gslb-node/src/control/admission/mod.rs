@@ -10,7 +10,7 @@
 
 pub(crate) mod alarm;
 mod answers;
-mod delegations;
+pub(crate) mod delegations;
 mod findings;
 mod load;
 mod probes;
@@ -211,6 +211,9 @@ impl Case {
         let committed = changes.context.commit(proposal, self.operator.origin.clone()).await;
         let committed =
             committed.map_err(|error| node_names::refusal(&self.before, &self.command, error));
+        if committed.is_ok() {
+            delegations::check_committed(changes, self).await;
+        }
         match committed.as_ref().map_err(|error| (&error.body.code, error)) {
             Err((ErrorCode::SafetyRule | ErrorCode::Drill, _)) => {}
             // The leader runs the trial of a configuration.

@@ -1,0 +1,187 @@
+//! Queries the name servers of a delegated zone in use, whenever its NS, DS or glue records change.
+//!
+//! ```text
+//! states before and after -> records: changed delegations -> those in use -> servers: queries -> verdict
+//! ```
+//!
+//! An apply is checked before its commit, because resolvers keep a broken delegation for its TTL, even after an undo.
+//! An undo and a record command never wait for queries, so they are checked after the commit, for the reply. The
+//! response to a DNS update cannot wait either, so the leader checks those in `dynamic`.
+
+pub(crate) mod dynamic;
+mod records;
+mod servers;
+mod verdict;
+
+use super::Case;
+use crate::capacity::loads::Demand;
+use crate::context::finding::Finding;
+use crate::context::text::{first_and_more, without_dot};
+use crate::control::changes::Changes;
+use futures::future::join_all;
+use gslb_model::record::rtype;
+use gslb_state::records::Edit;
+use gslb_state::safety::{Risk, Rule};
+use gslb_state::{Command, State};
+use records::{ChangedDelegation, changed_delegations};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+use verdict::{Problem, Severity};
+
+/// Maximum number of delegations of one change that are queried.
+const DELEGATIONS_MAX: usize = 16;
+
+/// How long the reply to a committed undo waits for the check. An undo may end an incident.
+const UNDO_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Checks a preview, or an apply before its commit.
+pub(super) async fn check(changes: &Changes, case: &mut Case) {
+    if !(case.is_preview() || is_apply(case)) {
+        return;
+    }
+    let changed = find_changed(case).await;
+    if changed.is_empty() {
+        return;
+    }
+
+    if case.params.no_probe {
+        case.add_notes(unchecked_note(existing(&changed), "--no-probe skips the queries"));
+    } else if case.is_preview() && !case.params.probe {
+        case.add_notes(unchecked_note(existing(&changed), "this preview sends no queries"));
+    } else {
+        case.turn = None;
+        let demand = case.demand(changes).await;
+        let results = examine(changes, &changed, &demand).await;
+        report(case, results);
+    }
+}
+
+/// Checks a committed change that [`check`] has skipped.
+pub(super) async fn check_committed(changes: &Changes, case: &mut Case) {
+    if is_apply(case) {
+        return;
+    }
+    let changed = find_changed(case).await;
+    if changed.is_empty() {
+        return;
+    }
+
+    let examination = async {
+        let demand = case.demand(changes).await;
+        examine(changes, &changed, &demand).await
+    };
+    let results = if case.is_revert() {
+        timeout(UNDO_TIMEOUT, examination).await.ok()
+    } else {
+        Some(examination.await)
+    };
+    match results {
+        Some(results) => report(case, results),
+        None => case.add_notes(unchecked_note(&changed, "an undo does not wait for slow servers")),
+    }
+}
+
+fn is_apply(case: &Case) -> bool {
+    case.put().is_some() && !case.is_revert()
+}
+
+/// Returns `false` for an edit of other records, such as the frequent TXT records of ACME challenges.
+fn may_change_delegation(edit: &Edit) -> bool {
+    matches!(edit.rtype(), None | Some(rtype::NS | rtype::DS | rtype::A | rtype::AAAA))
+}
+
+async fn find_changed(case: &Case) -> Vec<ChangedDelegation> {
+    match &case.command {
+        Command::PutConfig(_) => {}
+        Command::UpdateRecords(update) if update.edits.iter().any(may_change_delegation) => {}
+        _ => return Vec::new(),
+    }
+
+    let before = case.before.clone();
+    let command = case.command.clone();
+    let work = move || {
+        if let Command::PutConfig(put) = &command {
+            let after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
+            let mut changed = changed_delegations(&before, &after);
+            // The comparison of the answers reports the delegations that a configuration removes.
+            changed.retain(|delegation| !delegation.records.servers.is_empty());
+            return changed;
+        }
+        let after = before.dry_run(&command);
+        after.map(|after| changed_delegations(&before, &after)).unwrap_or_default()
+    };
+    case.compute(work).await.unwrap_or_default()
+}
+
+#[derive(Default)]
+struct Results {
+    problems: Vec<Problem>,
+    /// The notes on the delegations that were not checked.
+    unchecked: Vec<Finding>,
+}
+
+/// Queries the servers of those delegations that are in use.
+async fn examine(changes: &Changes, changed: &[ChangedDelegation], demand: &Demand) -> Results {
+    let rates = demand.tally.query_rates();
+    let (in_use, unused): (Vec<&ChangedDelegation>, Vec<_>) =
+        changed.iter().partition(|delegation| rates.name_rate(&delegation.child) > 0.0);
+    let (queried, excess) = in_use.split_at(in_use.len().min(DELEGATIONS_MAX));
+
+    let mut results = Results::default();
+    let limit = format!("only {DELEGATIONS_MAX} delegations are checked for one change");
+    results.unchecked.extend(unchecked_note(excess.iter().copied(), &limit));
+    results.unchecked.extend(unchecked_note(existing(unused), "no recent queries were seen"));
+
+    let mut queries = Vec::new();
+    for delegation in queried {
+        queries.push(servers::query_all(&changes.features.host_names, delegation));
+    }
+    for (delegation, responses) in queried.iter().zip(join_all(queries).await) {
+        results.problems.extend(verdict::judge(delegation, &responses));
+    }
+    results
+}
+
+fn report(case: &mut Case, results: Results) {
+    let mut warnings = Vec::new();
+    for Problem { severity, text } in results.problems {
+        match severity {
+            Severity::Refusable if is_apply(case) => {
+                case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, text, "");
+            }
+            Severity::Refusable | Severity::Warning => warnings.push(text),
+            Severity::Note => case.add_note(Finding::reply(text)),
+        }
+    }
+    case.add_notes(results.unchecked);
+
+    if !warnings.is_empty() {
+        warnings.extend(case.warning.as_ref().map(Finding::text));
+        case.warning = Some(Finding::reply(warnings.join(". Also, ")));
+    }
+}
+
+/// Omits the delegations that the change creates. They usually have no clients yet.
+fn existing<'d>(
+    delegations: impl IntoIterator<Item = &'d ChangedDelegation>,
+) -> impl Iterator<Item = &'d ChangedDelegation> {
+    delegations.into_iter().filter(|delegation| !delegation.is_new)
+}
+
+fn unchecked_note<'d>(
+    delegations: impl IntoIterator<Item = &'d ChangedDelegation>,
+    reason: &str,
+) -> Option<Finding> {
+    let children: Vec<String> = delegations
+        .into_iter()
+        .filter(|delegation| !delegation.records.servers.is_empty())
+        .map(|delegation| without_dot(&delegation.child))
+        .collect();
+    let command = format!("gslbctl zone check-delegation {}", children.first()?);
+    let problem = format!(
+        "the changed delegation of {} was not checked, because {reason}",
+        first_and_more(&children)
+    );
+    Some(Finding::reply(problem).command("After the change, run", command))
+}
