@@ -55,7 +55,7 @@ pub(crate) fn add_filters(steered: &mut Steered, rules: &Rules, draft: &mut Draf
     });
     filters.extend(Filter::subnet(networks));
     filters.extend(asn_filters(rules, count));
-    let geo_rules: Vec<GeoRule> = rules.iter().filter_map(geo_rule).collect();
+    let geo_rules: Vec<GeoRule> = rules.iter().flat_map(geo_rules_of).collect();
     let default_tiers = rules.get(&Clients::ALL).cloned().unwrap_or_default();
     if geo_rules.iter().any(|rule| rule.location != Selector::Anywhere) {
         filters.push(Filter::Geo(geo_rules));
@@ -72,12 +72,11 @@ fn omits_regions(tiers: &Tiers, regions: usize) -> bool {
     tiers.iter().map(Vec::len).sum::<usize>() < regions
 }
 
-fn geo_rule((clients, tiers): (&Clients, &Tiers)) -> Option<GeoRule> {
-    let Clients::Location(places) = clients else { return None };
-    let first = tiers.first()?;
-    let is_order = first.len() == 1;
-    let regions = if is_order { tiers.concat() } else { first.clone() };
-    Some(GeoRule { location: places.clone(), regions, is_order })
+fn geo_rules_of((clients, tiers): (&Clients, &Tiers)) -> Vec<GeoRule> {
+    match clients {
+        Clients::Location(location) => GeoRule::for_tiers(location, tiers),
+        Clients::Network(_) | Clients::Asn(_) => Vec::new(),
+    }
 }
 
 /// Returns one `asn` filter for the first choices, one for the second choices, and so on.

@@ -120,6 +120,31 @@ fn pickclosest_without_geoip_database_is_noted() {
 }
 
 #[test]
+fn every_set_of_pickclosest_is_chosen_by_distance() {
+    // The built-in GeoIP table has these addresses in Japan, China, Germany and the United States.
+    let [japan, china, germany, usa] = ["133.0.0.1", "114.114.114.114", "53.0.0.1", "12.0.0.1"];
+    let closest = |sets: &str| format!("ifportup(443, {{{sets}}}, {{selector='pickclosest'}})");
+    let world = format!("{{'{germany}', '{usa}'}}");
+
+    for first_set in [format!("{{'{japan}'}}"), format!("{{'{japan}', '{china}'}}")] {
+        let both_sets = closest(&format!("{first_set}, {world}"));
+        let for_two_countries = format!(
+            ";if country({{'CA', 'FR'}}) then return {both_sets} end return {}",
+            closest(&format!("'{japan}'"))
+        );
+        for text in [both_sets, for_two_countries] {
+            let imported = script(&text);
+            for (client, expected) in [("CA", [usa, germany]), ("FR", [germany, usa])] {
+                let answer = |down: &[&str]| imported.answer("www.example.com", client, down);
+                assert_eq!(answer(&[china]), japan, "{text}");
+                assert_eq!(answer(&[japan, china]), expected[0], "{text}");
+                assert_eq!(answer(&[japan, china, expected[0]]), expected[1], "{text}");
+            }
+        }
+    }
+}
+
+#[test]
 fn services_derive_rules_from_record_names() {
     let imported = import("powerdns", &[("geo.yml", GEOIP)]);
     assert_eq!(imported.answer("www.example.com", "DE", &[]), "192.0.2.1");
