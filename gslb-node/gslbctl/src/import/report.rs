@@ -15,6 +15,9 @@ const OBJECTS_SHOWN: usize = 3;
 const CHANGES_SHOWN: usize = 40;
 const HARMLESS_SHOWN: usize = 10;
 
+const OLD_SERVERS_HINT: &str = "! The zone files keep the old provider's NS records. To name your nodes instead, \
+    repeat the import with --name-server and --force.";
+
 #[derive(Serialize)]
 pub(super) struct Report<'a> {
     files: Vec<PathBuf>,
@@ -27,6 +30,8 @@ pub(super) struct Report<'a> {
     changes_answers: usize,
     notes: &'a [Note],
     sites: &'a [MappedSite],
+    #[serde(skip)]
+    keeps_old_name_servers: bool,
 }
 
 impl<'a> Report<'a> {
@@ -42,6 +47,7 @@ impl<'a> Report<'a> {
             changes_answers: with_effect(&imported.notes, Effect::ChangesAnswers).count(),
             notes: &imported.notes,
             sites: &imported.sites,
+            keeps_old_name_servers: imported.keeps_old_name_servers,
         }
     }
 
@@ -69,6 +75,10 @@ impl<'a> Report<'a> {
                 Tone::Warn,
                 &format!("! Review the {differences} in what clients get before you apply."),
             );
+        }
+        // The note about each zone is harmless, so a long list of harmless notes may omit it.
+        if self.keeps_old_name_servers {
+            output.paragraph(Tone::Warn, OLD_SERVERS_HINT);
         }
         output.line("Next:");
         output.line(&format!("  gslbctl apply -f {file} --wait"));
@@ -147,6 +157,32 @@ mod tests {
         assert!(!is_exact(imported(|draft| draft.harmless_left_out(&origin, "text"))));
         assert!(!is_exact(imported(|draft| draft.guess(&origin, "text"))));
         assert!(!is_exact(imported(|draft| draft.left_out(&origin, "text"))));
+    }
+
+    #[test]
+    fn kept_ns_records_are_visible_among_many_notes_and_pass_strict() {
+        let own_server = "ns1.example.net".parse().unwrap();
+        for (name_servers, is_kept) in [(Vec::new(), true), (vec![own_server], false)] {
+            let mut draft = Draft::new(Options { name_servers, ..Options::default() });
+            let apex = "example.com".parse().unwrap();
+            let origin = Origin::without_file("www");
+            draft.add_record_text(&origin, &apex, &apex, 3600, "NS ns1.old.example");
+            for number in 0..HARMLESS_SHOWN {
+                draft.harmless_guess(&origin, format!("reason {number}"));
+            }
+            let result = draft.finish("Imported.").unwrap();
+
+            let report = Report::new(&result, Vec::new());
+            let (output, page) = Output::on_page(None);
+            report.print(output);
+
+            assert_eq!(page.take().contains("--name-server"), is_kept);
+            assert_eq!(
+                result.notes.iter().any(|note| note.text.contains("--name-server")),
+                is_kept
+            );
+            assert!(report.is_exact());
+        }
     }
 
     #[test]

@@ -55,6 +55,7 @@ pub struct Draft {
     pub(crate) generate_budget: GenerateBudget,
     /// Directories that belong to the imported files, although they lie beside the specified ones.
     pub(crate) own_directories: Vec<String>,
+    pub(crate) keeps_old_name_servers: bool,
     aliases: BTreeMap<DnsName, Alias>,
     noted: HashSet<Note>,
     disabled: HashMap<Origin, Vec<Endpoint>>,

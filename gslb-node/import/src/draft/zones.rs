@@ -16,6 +16,14 @@ pub(crate) type Zone = BTreeMap<DnsName, Vec<Record>>;
 /// (RFC 2606).
 const PLACEHOLDER_SERVER: &str = "ns1.invalid";
 
+/// A delegated name must be a zone, because resolvers reject a negative answer with the SOA record of a zone above the
+/// delegation (RFC 2308, section 3).
+const GUESSED_ZONE_NOTE: &str = "the source does not name the zone or contain its other records: add the records, or \
+    choose another zone with --zone. To delegate single names, make each name its own zone, with one --zone for each";
+
+const KEPT_SERVERS_NOTE: &str = "its NS records still name the old provider's servers: unless your nodes take over \
+    these names, specify the nodes with --name-server, or resolvers will keep querying the old servers";
+
 impl Draft {
     /// Declares a zone. Missing SOA and NS records are added when the draft is finished.
     pub fn declare_zone(&mut self, apex: &DnsName) {
@@ -142,9 +150,7 @@ impl Draft {
         for apex in guessed {
             if self.zone_of(&apex).is_none() {
                 self.declare_zone(&apex);
-                let reason = "the source does not name the zone or contain its other records: add the records, or delegate \
-                     only these names; use --zone to choose another zone";
-                self.guess(&Origin::without_file(format!("zone {apex}")), reason);
+                self.guess(&Origin::without_file(format!("zone {apex}")), GUESSED_ZONE_NOTE);
             }
         }
         let names: Vec<_> = self
@@ -185,9 +191,8 @@ impl Draft {
                     &format!("NS {PLACEHOLDER_SERVER}"),
                 );
             } else {
-                let reason = "its NS records are copied from the source: if your nodes have other names or addresses, \
-                     specify them with --name-server";
-                self.harmless_guess(&origin, reason);
+                self.harmless_guess(&origin, KEPT_SERVERS_NOTE);
+                self.keeps_old_name_servers = true;
             }
             old.into_iter().for_each(|record| self.add_record(&apex, record));
             // If the parent zone is imported too, replace its delegation, which would still point to the old servers.

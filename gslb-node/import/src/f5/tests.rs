@@ -1,7 +1,7 @@
 use crate::NoteKind::LeftOut;
 use crate::draft::{Filter, Steered};
 use crate::testing::{MemoryFiles, assert_has, damaged, import, seeded, try_import};
-use crate::{Draft, Imported, Input, Options};
+use crate::{Draft, FORMATS, Imported, Input, Options};
 use proptest::prelude::*;
 
 const SERVERS: &str = r#"#TMSH-VERSION: 16.1.4
@@ -96,6 +96,26 @@ fn global_availability_keeps_member_order() {
         "monitor bigip has no equivalent",
         "translation",
     ]);
+}
+
+#[test]
+fn name_that_is_delegated_alone_becomes_its_own_zone() {
+    let wide_ip = "gtm pool a web { members { iad:one { } } }
+                   gtm wideip a www.example.com { pools { web { } } }";
+    with_servers(wide_ip).assert_changes_answers(&["make each name its own zone, with one --zone"]);
+
+    let paths = ["bigip_gtm.conf".to_owned()];
+    let text = format!("{SERVERS}\n{wide_ip}");
+    let files = MemoryFiles(&[("bigip_gtm.conf", &text)]);
+    let options = Options { zones: vec![WWW.parse().unwrap()], ..Options::default() };
+    let format = FORMATS.iter().find(|format| format.name == "f5").unwrap();
+    let imported = format.import(&Input { paths: &paths, files: &files, options }).unwrap();
+
+    // Empty answers get the SOA record of the delegated name, and the parent is not served.
+    let zones: Vec<String> = imported.config.zones.keys().map(ToString::to_string).collect();
+    assert_eq!(zones, [format!("{WWW}.")]);
+    assert_eq!(imported.answer(WWW, "DE", &[]), IAD);
+    assert!(imported.notes.iter().all(|note| !note.text.contains("--zone")));
 }
 
 #[test]

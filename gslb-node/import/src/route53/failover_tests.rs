@@ -107,6 +107,17 @@ fn weight_zero_ranks_before_the_secondary_above_it() {
 }
 
 #[test]
+fn weight_zero_stays_idle_beside_a_record_without_health_check() {
+    let unchecked = "198.51.100.1";
+    let result = imported(&[
+        format!("@ A 50 {EU}"),
+        format!("@ A 0 {GREEN}"),
+        format!("@ A 50 {unchecked}"),
+    ]);
+    assert_eq!(result.answer(APEX, "DE", &[EU]), unchecked);
+}
+
+#[test]
 fn application_load_balancer_is_checked_with_a_request() {
     let result = imported(&failover("www", "A", EU, "net-1.elb.us-east-1.amazonaws.com"));
     result.assert_written(&[

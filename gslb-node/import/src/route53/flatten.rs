@@ -12,6 +12,10 @@ use geo::{Point, Selector};
 use gslb_model::Target;
 use std::collections::BTreeMap;
 
+/// A `fence` would keep the answers of Route 53, but it would also keep clients on a drained site.
+const OTHER_LOCATIONS_NOTE: &str = "if all records for a client's location or network fail, including the default, \
+    the client now gets another working record instead of a failed one";
+
 /// The routing choices at one depth of the tree.
 #[derive(Default)]
 struct Level {
@@ -94,6 +98,22 @@ fn is_by_distance(tree: &Tree) -> bool {
     branches
         .iter()
         .any(|branch| branch.routings.iter().any(uses_distance) || is_by_distance(&branch.tree))
+}
+
+/// Returns whether all geolocation or IP-based records that match a client can fail, while other records remain.
+fn can_run_out_of_records(branches: &[Branch]) -> bool {
+    let is_by_client =
+        |routing: &Routing| matches!(routing, Routing::Geolocation(_) | Routing::Cidr(_));
+    let is_default =
+        |branch: &&Branch| branch.routings.iter().any(|routing| routing.preference() > 0);
+
+    if !branches.iter().flat_map(|branch| &branch.routings).any(is_by_client) {
+        return false;
+    }
+    match branches.iter().find(is_default) {
+        Some(default) => default.tree.endpoints().iter().all(|endpoint| endpoint.monitor.is_some()),
+        None => branches.iter().any(|branch| branch.tree.is_checked()),
+    }
 }
 
 /// Returns the answers of a failover-only tree in order of preference, each with its set identifier. Returns `None` if
@@ -184,6 +204,9 @@ impl Flattener<'_> {
         let routings: Vec<&Routing> = branches.iter().flat_map(|branch| &branch.routings).collect();
         let has_default = routings.iter().any(|routing| routing.preference() > 0);
         let origin = &self.steered.origin;
+        if can_run_out_of_records(branches) {
+            self.draft.harmless_guess(origin, OTHER_LOCATIONS_NOTE);
+        }
         match routings.first() {
             Some(Routing::Weighted(_)) => return self.note_weights(branches, path),
             Some(Routing::Geolocation(_) | Routing::Cidr(_)) if !has_default => {

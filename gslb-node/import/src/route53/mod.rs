@@ -357,6 +357,8 @@ fn add_values(set: &RecordSet, source: &RecordSet, apex: &DnsName, draft: &mut D
 }
 
 #[cfg(test)]
+mod comparison;
+#[cfg(test)]
 mod failover_tests;
 #[cfg(test)]
 mod tests;

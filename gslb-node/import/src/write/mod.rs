@@ -19,8 +19,8 @@ pub(crate) use text::{Ids, comment, quoted, slug};
 
 use crate::draft::Filter;
 use crate::sites::{self, SITE_FILE, SiteMap, Sites};
-use crate::{Draft, Note};
-use gslb_model::limits::{ANSWERS_MAX, TTL_MAX, TTL_MIN};
+use crate::{Draft, Note, Origin};
+use gslb_model::limits::{ANSWERS_MAX, TTL_MAX, TTL_MIN, WEIGHT_MAX};
 use gslb_model::{Config, DnsName, Faults, document, zone};
 use std::collections::{BTreeMap, HashMap};
 use traffic::TrafficText;
@@ -29,6 +29,11 @@ pub const TRAFFIC_FILE: &str = "traffic.toml";
 
 /// Maximum number of validation rounds. Removing one object can invalidate another, such as an alias of that object.
 const ROUNDS_MAX: usize = 12;
+
+/// Maximum relative error of a scaled weight that gets no note.
+const WEIGHT_ERROR_MAX: f64 = 0.1;
+
+const ROUNDED_WEIGHTS_NOTE: &str = "its weights are scaled down to at most 1,000, so its smallest shares are rounded: check its `weights`";
 
 #[derive(Clone, Debug)]
 pub struct OutputFile {
@@ -46,6 +51,8 @@ pub struct Imported {
     /// The configuration that `apply` reads from the generated files.
     pub config: Config,
     pub sites: SiteMap,
+    /// Whether the apex of some zone still has the NS records of the source.
+    pub keeps_old_name_servers: bool,
 }
 
 impl Draft {
@@ -87,6 +94,7 @@ impl Draft {
     fn generate(mut self, heading: &str) -> Result<Imported, Faults> {
         monitors::unify(&mut self);
         self.fit_limits();
+        self.note_rounded_weights();
         let mut errors = Faults::default();
         for _ in 0..ROUNDS_MAX {
             self.notes.sort_by_key(|note| (note.effect, note.kind));
@@ -107,6 +115,7 @@ impl Draft {
                         notes: self.notes,
                         config: read.config,
                         sites: Vec::new(),
+                        keeps_old_name_servers: self.keeps_old_name_servers,
                     });
                 }
                 Ok(read) => Faults(read.strict_errors),
@@ -156,6 +165,15 @@ impl Draft {
         guesses.into_iter().for_each(|(origin, reason)| self.guess(&origin, reason));
     }
 
+    fn note_rounded_weights(&mut self) {
+        let rounded =
+            self.names.values().filter(|steered| is_distorted_by_scaling(&steered.weights));
+        let origins: Vec<Origin> = rounded.map(|steered| steered.origin.clone()).collect();
+        for origin in origins {
+            self.harmless_guess(&origin, ROUNDED_WEIGHTS_NOTE);
+        }
+    }
+
     fn zone_files(&self, heading: &str) -> BTreeMap<DnsName, OutputFile> {
         let mut ids = Ids::default();
         let mut files = BTreeMap::new();
@@ -169,6 +187,19 @@ impl Draft {
         }
         files
     }
+}
+
+/// Returns whether scaling the weights down to [`WEIGHT_MAX`] changes the proportion of some weight noticeably.
+fn is_distorted_by_scaling(weights: &BTreeMap<String, u64>) -> bool {
+    let largest = weights.values().copied().max().unwrap_or(0);
+    if largest <= WEIGHT_MAX.into() {
+        return false;
+    }
+    weights.values().any(|weight| {
+        let exact = *weight as f64 * f64::from(WEIGHT_MAX) / largest as f64;
+        let written = text::scaled(*weight, largest, WEIGHT_MAX) as f64;
+        (written - exact).abs() > exact * WEIGHT_ERROR_MAX
+    })
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 use crate::draft::{AllDown, Endpoint, Filter, GeoRule, Monitor, Steered};
-use crate::{Draft, Imported, NoteKind, Origin};
+use crate::{Draft, Effect, Imported, NoteKind, Origin};
 use geo::Selector;
 
 fn steered(name: &str, endpoints: &[(&str, &str)]) -> Steered {
@@ -43,6 +43,17 @@ fn each_address_family_keeps_its_own_steering() {
     let imported = written([v4, v6]);
     assert_eq!(imported.answer("www.example.com", "DE", &[]), "192.0.2.1 75%, 192.0.2.2 25%");
     assert_eq!(imported.answer_v6("www.example.com", "DE", &[]), "2001:db8::2");
+}
+
+#[test]
+fn weight_that_scaling_distorts_gets_a_note() {
+    // Weights from 1 to 149 become 1.
+    for (smaller, is_noted) in [(0, false), (90, true), (91, false), (111, false), (112, true)] {
+        let mut name = steered("www.example.com", &[("a", "192.0.2.1"), ("b", "192.0.2.2")]);
+        name.weights = [("a".to_owned(), 100_000), ("b".to_owned(), smaller)].into();
+        let notes = written([name]).noted_with(Effect::Harmless);
+        assert_eq!(notes.contains("smallest shares are rounded"), is_noted, "{smaller}");
+    }
 }
 
 #[test]

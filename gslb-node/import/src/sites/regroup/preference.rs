@@ -106,7 +106,9 @@ fn preference(shape: &Shape, ranks: &Ranks<'_>, family: u16, size: usize) -> Pre
             tied.partition(|(_, member, _)| {
                 member.weight == Some(0) && weighted.contains(&*member.group)
             });
-        for (mut members, is_early) in [(active, false), (standby, weighted.len() > 1)] {
+        let is_standby_early =
+            weighted.len() > 1 && standby.iter().any(|entry| can_fail(&entry.1.group, &active));
+        for (mut members, is_early) in [(active, false), (standby, is_standby_early)] {
             if *is_unlisted && !members.is_empty() {
                 reach.get_or_insert(tiers.len().max(1));
             }
@@ -127,6 +129,12 @@ fn preference(shape: &Shape, ranks: &Ranks<'_>, family: u16, size: usize) -> Pre
         }
     }
     Preference { family, reach: reach.unwrap_or(usize::MAX), tiers, is_checked }
+}
+
+/// Returns whether all `active` members of a group have a health check.
+fn can_fail(group: &str, active: &[Ranked<'_>]) -> bool {
+    let members = active.iter().map(|(_, member, _)| member);
+    members.filter(|member| member.group == group).all(|member| member.is_checked)
 }
 
 fn tier(shape: &Shape, members: &[Ranked<'_>], size: usize) -> Tier {
@@ -206,11 +214,14 @@ impl Preference {
             actual.starts_with(&expected)
         };
         let pairs = || self.tiers.iter().zip(&result.tiers).take(self.reach);
-        let is_early = |(old, new): (&Tier, &Tier)| new.is_early && !old.is_early;
+        // An early standby answers while the tier before it is still up, even if that tier is the last within reach.
+        let mut with_standby =
+            self.tiers.iter().zip(&result.tiers).take(self.reach.saturating_add(1));
+        let has_early_standby = with_standby.any(|(old, new)| new.is_early && !old.is_early);
         let fails_alike = |(old, new): (&Tier, &Tier)| {
             old.groups == new.groups || (old.is_proportional && new.is_proportional)
         };
-        if !is_in_order || pairs().any(is_early) {
+        if !is_in_order || has_early_standby {
             found.push(Difference::FailoverOrder);
         } else if found.is_empty()
             && self.is_checked
