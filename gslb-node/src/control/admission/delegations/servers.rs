@@ -8,6 +8,7 @@ use gslb_dns_client::keys::{self, Dnskey};
 use gslb_model::DnsName;
 use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RecordType};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// Maximum number of servers of one delegation, and of addresses of one server, that are queried.
@@ -29,8 +30,8 @@ pub(super) async fn query_all(
 ) -> Vec<(DnsName, Response)> {
     let hosts = &delegation.records.servers;
     let mut queries = Vec::new();
-    for host in hosts.keys().take(SERVERS_MAX) {
-        queries.push(query_host(host_names, delegation, host));
+    for (host, addresses) in hosts.iter().take(SERVERS_MAX) {
+        queries.push(query_host(host_names, delegation, host, addresses));
     }
     let results = join_all(queries).await;
 
@@ -48,8 +49,9 @@ async fn query_host(
     host_names: &HostNames,
     delegation: &ChangedDelegation,
     host: &DnsName,
+    known_addresses: &BTreeSet<IpAddr>,
 ) -> Vec<Response> {
-    let mut addresses: Vec<IpAddr> = delegation.records.servers[host].iter().copied().collect();
+    let mut addresses: Vec<IpAddr> = known_addresses.iter().copied().collect();
     if addresses.is_empty() {
         addresses = host_names.addresses_now(host).await;
     }
