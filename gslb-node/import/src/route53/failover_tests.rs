@@ -118,6 +118,18 @@ fn weight_zero_stays_idle_beside_a_record_without_health_check() {
 }
 
 #[test]
+fn pool_that_loses_its_share_with_a_server_is_noted() {
+    let result = imported(&[
+        format!("w A 1 {EU}"),
+        format!("w A 255 {GREEN}"),
+        format!("w A 255 {US}"),
+        "@ A 255 w.example.com".to_owned(),
+        "@ A 5 web-4.us-west-2.elb.amazonaws.com".to_owned(),
+    ]);
+    result.assert_changes_answers(&["passes part of its share to the other pools"]);
+}
+
+#[test]
 fn application_load_balancer_is_checked_with_a_request() {
     let result = imported(&failover("www", "A", EU, "net-1.elb.us-east-1.amazonaws.com"));
     result.assert_written(&[

@@ -14,6 +14,9 @@ use std::collections::BTreeSet;
 /// The region of the aliases to nested names. Drains of sites act on the endpoints behind these aliases.
 const NESTED_REGION: &str = "nested-names";
 
+const PARTIAL_WEIGHT_NOTE: &str = "while some of its servers are down, a pool with `partial_weight` passes part of \
+    its share to the other pools, instead of keeping it as in the source";
+
 impl Regrouper<'_> {
     /// Replaces the steering of a name with that of its pools, and returns the notes about them. Returns `None` if one
     /// policy and nested names cannot express the pools.
@@ -35,6 +38,7 @@ impl Regrouper<'_> {
             // Any action but the default prevents a fallback pool, which only the whole name can have.
             pool.steered.all_down = AllDown::Nodata;
             notes.extend(self.regroup(&mut pool.steered, draft, parts));
+            notes.extend(pool.steered.partial_weight.then_some(PARTIAL_WEIGHT_NOTE));
             pool.steered.all_down = AllDown::All;
             // The brake would keep clients from a pool with another health check.
             pool.steered.is_brake_off = true;

@@ -52,7 +52,7 @@ enum Difference {
 }
 
 /// Parts of the notes that report a difference.
-const PERMITTED: [(&str, &[Difference]); 11] = {
+const PERMITTED: [(&str, &[Difference]); 12] = {
     use Difference::{
         AfterFailure, AmongFailedServers, AvoidsFailedServer, Unanswered, WhileHealthy,
     };
@@ -68,6 +68,7 @@ const PERMITTED: [(&str, &[Difference]); 11] = {
         ("their shares differ from the source while one of them is out", &[AfterFailure]),
         ("the order of these sites after a failure may differ", &[AfterFailure]),
         ("its last choice is now a fallback pool", &[AmongFailedServers]),
+        ("passes part of its share to the other pools", &[AfterFailure]),
         ("its smallest shares are rounded", ANY_SHARES),
     ]
 };
@@ -84,17 +85,13 @@ impl Comparison {
     fn add(&mut self, tree: &Group, clients: &[Client]) {
         let export = Export::new(NAME, tree);
         let imported = import("route53", &[("records", &export.to_json())]);
-        // The test state does not resolve nested names.
-        if imported.files[0].text.contains("gslb-pool-") {
-            return;
-        }
-
         let mut covered = permitted_differences(&imported);
         let client_count = if export.has_geolocation { CLIENTS.len() } else { 1 };
 
         for failed in failures(&export.checked_servers) {
             let down: Vec<&str> = failed.iter().flat_map(|server| server.values).copied().collect();
             let state = State { generation: Generation::NEWEST, ..imported.state(&down) };
+            let state = state.with_hosts_of(&state.config);
             for (client, (label, locations)) in clients.iter().zip(CLIENTS).take(client_count) {
                 let expected = tree.answer(&Query { locations, failed: &failed });
                 let actual = client.shares(&state, &NAME.parse().unwrap());
