@@ -98,7 +98,7 @@ mod tests {
         assert_released(AddressFamily::KNOWN, "ipv4, ipv6");
         assert_released(
             crate::SettingKind::KNOWN,
-            "drain, force_up, force_down, weight, shift, drill, probe_pause",
+            "drain, force_up, force_down, weight, split, shift, drill, probe_pause",
         );
         assert_released(OverrideScope::KNOWN, "region, pool, endpoint");
         assert_released(

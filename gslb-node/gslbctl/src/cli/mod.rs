@@ -403,12 +403,15 @@ mod tests {
 
     #[test]
     fn set_weight_requires_valid_weight_or_clear() {
-        for line in ["set-weight fra 0", "set-weight fra 1000", "set-weight fra --clear --pool web"]
-        {
-            assert!(parse(&format!("gslbctl {line}")).is_ok(), "{line}");
+        let is_valid = |arguments: &str| {
+            let command = parse(&format!("gslbctl set-weight {arguments}")).map(|cli| cli.command);
+            matches!(command, Ok(Command::SetWeight(set)) if set.request().is_ok())
+        };
+        for arguments in ["fra 0", "fra 1000", "fra --clear --pool web", "--pool web --clear"] {
+            assert!(is_valid(arguments), "{arguments}");
         }
-        for line in ["set-weight fra", "set-weight fra 5 --clear", "set-weight fra 1001"] {
-            assert!(parse(&format!("gslbctl {line}")).is_err(), "{line}");
+        for arguments in ["", "fra", "fra 5 --clear", "fra 1001", "fra=1 iad=2", "--pool web"] {
+            assert!(!is_valid(arguments), "{arguments}");
         }
     }
 

@@ -350,8 +350,8 @@ n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
             pools: vec![RegionPool {
                 degraded: 0,
                 pool: "web".into(),
-                weight: 5,
-                runtime: Some(runtime),
+                weight: 490,
+                runtime: Some(RuntimeWeightLine { weight: 5, ..runtime }),
                 up: 0,
                 sound: 2,
                 failing: 0,

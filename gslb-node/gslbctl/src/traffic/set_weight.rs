@@ -122,9 +122,13 @@ pub(crate) fn split_weights(text: &str) -> Result<BTreeMap<RegionId, u16>, Strin
 
 impl SetWeight {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
+        session.change(&self.request().map_err(CtlError::Usage)?, &self.steering.how).await
+    }
+
+    /// Returns the request for the form that the arguments have.
+    pub(crate) fn request(&self) -> Result<ChangeRequest, String> {
         let is_split = self.words.is_empty() || self.words.iter().any(|word| word.contains('='));
-        let change = if is_split { self.split_request() } else { self.weight_request() };
-        session.change(&change.map_err(CtlError::Usage)?, &self.steering.how).await
+        if is_split { self.split_request() } else { self.weight_request() }
     }
 
     fn split_request(&self) -> Result<ChangeRequest, String> {

@@ -9,6 +9,12 @@ use serde_json::{Value, json};
 
 /// Starts a node with 20 further names. `outer.g.example` is an alias of the first one.
 async fn node_with_many_names() -> TestNode {
+    let node = TestNode::start().await;
+    node.request_ok("PUT", "/v1/config", &many_names().finish()).await;
+    node
+}
+
+fn many_names() -> TrafficFile {
     let mut file = TrafficFile::extending(traffic_file());
     for number in 0..20 {
         file.pool(format!("p{number}"));
@@ -19,10 +25,7 @@ async fn node_with_many_names() -> TestNode {
     file.pool("outer");
     file.endpoint("outer-1", "fra").alias("n0.g.example");
     file.name("outer.g.example", "outer");
-
-    let node = TestNode::start().await;
-    node.request_ok("PUT", "/v1/config", &file.finish()).await;
-    node
+    file
 }
 
 fn drain(target: &str) -> String {
@@ -69,10 +72,12 @@ async fn changes_pages_and_metrics_do_not_wait_for_previews() {
 
     let others = async {
         node.request_ok("POST", "/v1/changes", &drain("f1")).await;
+        let mut extended = many_names();
+        extended.name("new.g.example", "p0");
+        node.request_ok("PUT", "/v1/config", &extended.finish()).await;
         let undo = "/v1/history/newest/undo";
         node.request_ok("POST", &format!("{undo}?dry_run=true"), "").await;
         node.request_ok("POST", undo, "").await;
-        node.request_ok("PUT", "/v1/config", &traffic_file()).await;
         for path in ["/v1/status", "/v1/names", "/metrics", "/livez"] {
             assert_eq!(node.request("GET", path, "").await.0, 200, "{path}");
         }
