@@ -5,7 +5,7 @@
 
 use super::Capacity;
 use gslb_consensus::background::{Priority, on_thread};
-use gslb_data_path::compare::{Destination, new_dead_ends, still_lost};
+use gslb_data_path::compare::{Destination, has_records, new_dead_ends, still_lost};
 use gslb_data_path::demand::QueryRates;
 use gslb_model::DnsName;
 use gslb_model::limits::LOSS_REPORTED_MS;
@@ -34,9 +34,11 @@ pub(crate) struct BrokenAlias {
 }
 
 impl BrokenAlias {
+    /// Returns whether the alias still has to be reported. Its own removal shows that the loss is intended.
     fn is_current(&self, state: &State) -> bool {
         self.since.elapsed() < Duration::from_millis(LOSS_REPORTED_MS)
             && is_lost(state, &self.answer)
+            && has_records(state, &self.answer.name)
     }
 }
 

@@ -14,8 +14,7 @@ use gslb_state::{RefusalCode, Reply};
 pub(crate) type Result<T, E = ApiError> = std::result::Result<T, E>;
 
 /// The last line of every refusal for a missing quorum.
-pub(crate) const EMERGENCY_HINT: &str =
-    "Without a quorum, `drain`, `force`, `set-weight` and `clear` work if you add --emergency";
+pub(crate) const EMERGENCY_HINT: &str = "Without a quorum, `drain`, `force`, `set-weight REGION WEIGHT` and `clear` work if you add --emergency";
 
 #[derive(Clone, Debug)]
 pub(crate) struct ApiError {

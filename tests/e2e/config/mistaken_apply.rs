@@ -218,4 +218,10 @@ fn name_in_use_that_loses_its_cname_target_is_reported() {
 
     operator.run("record set host-1.mail.example A 192.0.2.1 --wait", &[]);
     operator.run("status --check", &[]);
+
+    // The alarm also ends when the alias itself is removed on purpose.
+    operator.run("record remove host-1.mail.example A --wait", &[]);
+    wait::until_matches("the second alarm", status, |check| check.code == 2);
+    operator.run("apply --accept removal=2,lost-answers -f", &[&without_aliases]);
+    operator.run("status --check", &[]);
 }

@@ -68,6 +68,11 @@ pub fn still_lost<'a>(state: &State, answers: &'a [LostAnswer]) -> Vec<&'a LostA
     answers.iter().filter(|lost| !is_back(&view, lost)).collect()
 }
 
+/// Returns whether the cluster answers for a name itself, even if that answer is a CNAME without a target.
+pub fn has_records(state: &State, name: &DnsName) -> bool {
+    View::new(state).lookup(name).is_answered()
+}
+
 fn is_back(view: &View<'_>, LostAnswer { name, types, cause, .. }: &LostAnswer) -> bool {
     if let LossCause::NameServers(nodes) = cause {
         return server_hosts(view, name).iter().any(|host| nodes.contains(&host.to_string()));

@@ -36,7 +36,7 @@ mod tests;
 pub use broken::broken_targets;
 pub use data::is_private;
 pub use destinations::{Destination, FinalShares, final_shares, new_dead_ends};
-pub use losses::still_lost;
+pub use losses::{has_records, still_lost};
 pub use name_servers::Host;
 pub use report::ZoneUsage;
 

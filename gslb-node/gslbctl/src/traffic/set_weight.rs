@@ -139,9 +139,10 @@ impl SetWeight {
             ));
         };
         if self.steering.emergency {
-            return Err(
-                "a split needs a quorum. Without one, lower a weight or drain a region".to_owned()
-            );
+            return Err(format!(
+                "a split needs a quorum. Without one, take the traffic off a region: gslbctl set-weight REGION 0 \
+                 --pool {pool} --for 1h --reason TEXT --emergency"
+            ));
         }
         let weights = match (self.clear, words.is_empty()) {
             (false, false) => Some(split_weights(&words)?),

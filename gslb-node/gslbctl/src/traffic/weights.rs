@@ -80,6 +80,8 @@ fn ends_and_since(
 ) -> (String, String) {
     match expires_ms {
         _ if actor.is_empty() => ("unknown".to_owned(), String::new()),
+        // Only a quorum can end it.
+        Some(end) if end < now_ms => ("overdue".to_owned(), ago(at_ms, now_ms)),
         Some(end) => (format!("in {}", span(end.saturating_sub(now_ms))), ago(at_ms, now_ms)),
         None => ("when cleared".to_owned(), ago(at_ms, now_ms)),
     }

@@ -1,6 +1,7 @@
 //! Warns about changes that are often mistakes, although no answer fails at once: a fence that opens, an address in
-//! another region, an undo that goes back to unprobed addresses, and paused probes.
+//! another region, an undo that goes back to unprobed addresses, a split that ends, and paused probes.
 
+use super::split_notes::ended_splits;
 use crate::context::finding::Finding;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::outlook::{OpenedFence, opened_fences};
@@ -24,7 +25,12 @@ pub(super) fn cautions(before: &State, after: Option<&State>, command: &Command)
                 Some(_) => unprobed_addresses(&before.config, &after.config),
                 None => borrowed_addresses(&before.config, &after.config),
             };
-            let found = [repeated_undo(before, put), addresses, fences(before, after)];
+            let found = [
+                repeated_undo(before, put),
+                addresses,
+                fences(before, after),
+                ended_splits(before, after),
+            ];
             found.into_iter().flatten().collect()
         }
         _ => Vec::new(),
@@ -37,7 +43,7 @@ fn paused_failover(PauseProbes { region, for_ms, app, .. }: &PauseProbes) -> Opt
     let problem = format!(
         "failover is off in {region} during the pause: an endpoint that fails keeps its clients"
     );
-    let drain = format!("gslbctl drain {region}{flag}");
+    let drain = format!("gslbctl drain {region}{flag} --for 1h --reason maintenance");
     Some(Finding::reply(problem).command("For maintenance, move the clients away instead", drain))
 }
 
@@ -247,7 +253,7 @@ mod tests {
             let reply = node.request_ok("POST", path, &pause.to_string()).await;
             let warning = text(&reply["notes"][0]);
             assert!(warning.starts_with("failover is off in fra"), "{warning}");
-            assert!(warning.ends_with("gslbctl drain fra"), "{warning}");
+            assert!(warning.contains("gslbctl drain fra --for 1h --reason"), "{warning}");
         }
     }
 }

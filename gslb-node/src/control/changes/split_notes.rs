@@ -7,9 +7,9 @@ use crate::control::status::affected_names::format_names;
 use gslb_data_path::outlook::{SplitException, split_reach};
 use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
-use gslb_model::{Filter, Policy, Pool, PoolId};
+use gslb_model::{Filter, Policy, Pool, PoolId, RegionId};
 use gslb_state::command::{SetWeight, SplitPool, SplitTo};
-use gslb_state::{Command, Feature, RefusalCode, State, format_weights};
+use gslb_state::{Command, Feature, PoolWeights, RefusalCode, State, format_weights};
 use std::collections::BTreeSet;
 
 /// Maximum number of pools that a note names, and of client groups of a rule.
@@ -22,21 +22,33 @@ pub(super) fn resulting_split(before: &State, after: &State, command: &Command) 
         Command::SetWeight(set) => *pools_with_weights(after, set).first()?,
         _ => return None,
     };
-    let old = describe_shares(before, pool);
-    let new = describe_shares(after, pool);
-    let change = if old == new { "as before".to_owned() } else { format!("was {old}") };
-    Some(format!("the split of pool {} is {new} ({change})", pool.id))
+    let (id, old, new) = (&pool.id, describe_split(before, pool), describe_split(after, pool));
+    Some(match (old, new) {
+        (None, None) => return None,
+        (Some(old), None) => format!("pool {id} has no split any more (was {old})"),
+        (None, Some(new)) => format!("the split of pool {id} is {new} (it had none)"),
+        (Some(old), Some(new)) if old == new => {
+            format!("the split of pool {id} is {new} (as before)")
+        }
+        (Some(old), Some(new)) => format!("the split of pool {id} is {new} (was {old})"),
+    })
 }
 
-/// Describes the shares that its weights give each region of a pool, runtime weights included.
-fn describe_shares(state: &State, pool: &Pool) -> String {
-    let regions = pool.regions();
-    let total: f64 = regions.iter().map(|region| f64::from(state.share(pool, region))).sum();
-    let describe = |region| {
-        let per_mille = (1e3 * f64::from(state.share(pool, region)) / total.max(1.0)).round();
+/// Describes the shares that its own weights give each region of a pool, runtime weights included. Returns `None` if
+/// neither the file nor a split gives the pool any weights.
+fn describe_split(state: &State, pool: &Pool) -> Option<String> {
+    let regions = pool.regions().into_iter();
+    let shares = regions.map(|region| (region.clone(), state.share(pool, region))).collect();
+    (!state.pool_weights(pool).is_empty()).then(|| describe_shares(&shares))
+}
+
+fn describe_shares(weights: &PoolWeights) -> String {
+    let total: f64 = weights.values().copied().map(f64::from).sum();
+    let describe = |(region, weight): (&RegionId, &u16)| {
+        let per_mille = (1e3 * f64::from(*weight) / total.max(1.0)).round();
         format!("{region} {}", Rounding::TenthsNearLimits.format(per_mille / 10.0))
     };
-    Vec::from_iter(regions.iter().copied().map(describe)).join(", ")
+    Vec::from_iter(weights.iter().map(describe)).join(", ")
 }
 
 /// Returns the pools whose own weights a runtime weight multiplies.
@@ -48,6 +60,24 @@ fn pools_with_weights<'s>(state: &'s State, set: &SetWeight) -> Vec<&'s std::syn
     pools.filter(|pool| state.pool_weights(pool).contains_key(&set.region)).collect()
 }
 
+/// Warns about the splits that an apply ends, unless the file gives their pools the same shares.
+pub(super) fn ended_splits(before: &State, after: &State) -> Option<Finding> {
+    let mut ended = Vec::new();
+    for id in before.splits.keys().filter(|id| after.split_of(id).is_none()) {
+        let (Some(split), Some(pool)) = (before.split_of(id), after.config.pools.get(id)) else {
+            continue;
+        };
+        let old = describe_shares(&split.weights);
+        let new = describe_shares(&after.weights_by_region(pool));
+        if old != new {
+            ended.push(format!("of pool {id}: {old} becomes {new}"));
+        }
+    }
+    (!ended.is_empty()).then(|| {
+        Finding::reply(format!("this ends the split {}", abbreviated_list(ended, LISTED_MAX)))
+    })
+}
+
 pub(super) fn split_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
     match command {
         Command::SetWeight(set) => multiplication_notes(before, set),
@@ -56,6 +86,9 @@ pub(super) fn split_notes(before: &State, after: &State, command: &Command) -> V
             if after.split_of(&split.pool).is_some() {
                 let reach = split_reach(before, after, &split.pool);
                 notes.extend(reach.exceptions.iter().map(exception_note));
+                notes.extend(
+                    standby_note(after, &split.pool).filter(|_| !reach.exceptions.is_empty()),
+                );
             }
             notes
         }
@@ -76,6 +109,7 @@ fn multiplication_notes(state: &State, set: &SetWeight) -> Vec<Finding> {
     }
 
     let mut weights = state.weights_by_region(pool);
+    let present_shares = describe_shares(&weights);
     let own = weights.insert(region.clone(), weight).unwrap_or_default();
     let problem = format!(
         "pool {} has the weight {own} for {region}. A runtime weight does not replace it, but multiplies it by \
@@ -84,8 +118,10 @@ fn multiplication_notes(state: &State, set: &SetWeight) -> Vec<Finding> {
     );
     let command = format!("gslbctl set-weight --pool {} {}", pool.id, format_weights(&weights));
     let mut note = Finding::reply(problem);
-    if state.has(Feature::Splits) && weights.values().any(|weight| *weight > 0) {
-        note = note.change("To set the split instead", command);
+    let offered_shares = describe_shares(&weights);
+    let is_possible = state.has(Feature::Splits) && weights.values().any(|weight| *weight > 0);
+    if is_possible && offered_shares != present_shares {
+        note = note.change(format!("To set the split {offered_shares} instead"), command);
     }
 
     let mut notes = vec![note];
@@ -124,6 +160,18 @@ fn runtime_weight_notes(before: &State, after: &State, id: &PoolId) -> Vec<Findi
         notes.push(Finding::reply(problem).change("To end it", command));
     }
     notes
+}
+
+/// Explains that the weight 0 also applies to the clients that do not follow the shares of a split.
+fn standby_note(state: &State, pool: &PoolId) -> Option<Finding> {
+    let weights = state.split_of(pool)?.weights.iter();
+    let standbys = Vec::from_iter(weights.filter(|(_, weight)| **weight == 0).map(|(id, _)| id));
+    (!standbys.is_empty()).then(|| {
+        let standbys = abbreviated_list(standbys, LISTED_MAX);
+        Finding::reply(format!(
+            "the weight 0 applies to these clients too: they get {standbys} only as a standby"
+        ))
+    })
 }
 
 fn exception_note(exception: &SplitException<'_>) -> Finding {
@@ -234,7 +282,10 @@ endpoints = [
             let reply = node.request_ok("POST", path, &weight.to_string()).await;
             let result = "the split of pool web is fra 77 %, iad 23 % (was fra 70 %, iad 30 %)";
             assert_eq!(reply["split"], result, "{reply}");
-            assert_note(&reply, "gslbctl set-weight --pool web fra=70 iad=70");
+            assert_note(
+                &reply,
+                "fra 50 %, iad 50 % instead: gslbctl set-weight --pool web fra=70 iad=70",
+            );
         }
 
         let reply = node.request_ok("POST", "/v1/changes", &split(70, 70)).await;
@@ -243,6 +294,13 @@ endpoints = [
 
         let reply = node.request_ok("PUT", "/v1/config", &file(WEIGHTED, "fra = 1, iad = 1")).await;
         assert_note(&reply, "the split fra=70 iad=70 of pool web ends");
+        assert!(reply["harm"].is_null(), "the shares stay the same: {reply}");
+
+        node.request_ok("POST", "/v1/changes", &split(5, 95)).await;
+        let reply = node.request_ok("PUT", "/v1/config", &file(WEIGHTED, "fra = 3, iad = 1")).await;
+        let warning =
+            "this ends the split of pool web: fra 5 %, iad 95 % becomes fra 75 %, iad 25 %";
+        assert_eq!(reply["harm"], warning);
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -252,6 +310,8 @@ endpoints = [
         let reply = node.request_ok("POST", "/v1/plan", &split(5, 95)).await;
         assert_note(&reply, "some clients of www.g.example do not follow the split");
         assert_note(&reply, "rules with their own weights for DE");
+        let reply = node.request_ok("POST", "/v1/plan", &split(0, 100)).await;
+        assert_note(&reply, "they get fra only as a standby");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

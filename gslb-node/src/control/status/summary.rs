@@ -18,7 +18,6 @@ use gslb_api::{
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_model::DnsName;
-use gslb_model::PoolId;
 use gslb_model::percent::format_per_mille;
 use gslb_state::format_weights;
 
@@ -252,23 +251,30 @@ impl SummaryInputs<'_> {
     /// Describes the regions whose runtime weight differs from the weight in the traffic file, the splits and the
     /// shifts.
     fn weights(&self) -> String {
-        let is_set = |region: &&RegionStatus| region.weight != region.declared;
-        let set = self.regions.iter().filter(is_set).take(LISTED_REGIONS_MAX);
-        let sentences = set.map(|region| {
+        let set = self.regions.iter().filter(|region| region.weight != region.declared);
+        let weights = set.map(|region| {
             format!(" {} has weight {} (file: {}).", region.id, region.weight, region.declared)
         });
         let state = &self.answers.state;
+        let own_pools = state.splits.keys().filter(|pool| state.config.pools.contains_key(*pool));
+        let splits = own_pools.filter_map(|pool| {
+            let weights = format_weights(&state.split_of(pool)?.weights);
+            Some(format!(" Pool {pool} has the split {weights}."))
+        });
         let shifts = state.shifts.iter().filter_map(|(name, all)| Some((name, all.last()?)));
-        let shifts = shifts.take(LISTED_REGIONS_MAX).map(|(name, shift)| {
+        let shifts = shifts.map(|(name, shift)| {
             format!(" {name} has {} shifted to {}.", shift.pool, format_per_mille(shift.per_mille))
         });
-        let is_own = |pool: &&PoolId| state.config.pools.contains_key(*pool);
-        let splits =
-            state.splits.keys().filter(is_own).take(LISTED_REGIONS_MAX).filter_map(|pool| {
-                let weights = format_weights(&state.split_of(pool)?.weights);
-                Some(format!(" Pool {pool} has the split {weights}."))
-            });
-        sentences.chain(splits).chain(shifts).collect()
+
+        let (mut text, mut omitted) = (String::new(), 0);
+        for sentences in [Vec::from_iter(weights), splits.collect(), shifts.collect()] {
+            omitted += sentences.len().saturating_sub(LISTED_REGIONS_MAX);
+            text.extend(sentences.into_iter().take(LISTED_REGIONS_MAX));
+        }
+        if omitted > 0 {
+            text += &format!(" `gslbctl weights` lists {omitted} more.");
+        }
+        text
     }
 
     fn without_key(&self) -> Option<String> {
