@@ -317,7 +317,9 @@ fn one_node() -> Vec<Situation> {
     let (address, router) = (cluster.nodes[0].address(), loopback::fresh());
     cluster.nodes[0].restart_with(|text| {
         let router = format!("[[anycast.routers]]\naddress = \"{router}\"\nas = 65000\n");
-        format!("{text}\n[anycast]\naddresses = [\"{address}\"]\nas = 65010\n{router}")
+        // With these checks, the node would announce its routes only after 100 minutes.
+        let checks = "rise = 100\nfast_interval = \"60s\"\n";
+        format!("{text}\n[anycast]\naddresses = [\"{address}\"]\nas = 65010\n{checks}{router}")
     });
     let alerts = ["GslbAnycastWithdrawn", "GslbAnycastSessionDown"];
     recording.record_lasting("dead router", &alerts, &cluster.nodes, |scrape| {
