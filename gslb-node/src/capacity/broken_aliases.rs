@@ -121,8 +121,9 @@ fn answer_in_use(old: &State, name: DnsName, rates: &QueryRates) -> (LostAnswer,
         description: String::new(),
     };
     let mut types = BTreeSet::from([rtype::A, rtype::AAAA]);
-    types.retain(|it| rates.rate(&name, *it) > 0.0 && !is_lost(old, &answer([*it].into())));
-    let queries = types.iter().map(|it| rates.rate(&name, *it)).sum();
+    types
+        .retain(|rtype| rates.rate(&name, *rtype) > 0.0 && !is_lost(old, &answer([*rtype].into())));
+    let queries = types.iter().map(|rtype| rates.rate(&name, *rtype)).sum();
     (answer(types), queries)
 }
 

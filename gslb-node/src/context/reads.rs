@@ -81,12 +81,13 @@ async fn enter(queue: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit> {
 }
 
 async fn unless_busy<T>(requests: &str, turn: impl Future<Output = Result<T>>) -> Result<T> {
-    timeout(WAIT_MAX, turn).await.unwrap_or_else(|_| {
-        let message = format!(
-            "this node is busy with other {requests}, but it still answers queries and accepts changes: try again"
-        );
-        Err(ApiError::too_many_requests(ErrorCode::Busy, message, RETRY_AFTER_S))
-    })
+    if let Ok(result) = timeout(WAIT_MAX, turn).await {
+        return result;
+    }
+    let message = format!(
+        "this node is busy with other {requests}, but it still answers queries and accepts changes: try again"
+    );
+    Err(ApiError::too_many_requests(ErrorCode::Busy, message, RETRY_AFTER_S))
 }
 
 /// A reply of the type `R`, encoded as JSON.

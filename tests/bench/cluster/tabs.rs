@@ -1,4 +1,4 @@
-//! Measures what open console tabs cost a node with 5,000 names.
+//! Measures the CPU usage of a node with 5,000 names while console tabs are open.
 
 use crate::figures::Figures;
 use crate::lab;
@@ -33,7 +33,7 @@ struct Console {
 
 /// Measures the CPU usage of one node that answers queries, first without and then with tabs.
 pub(crate) fn run(options: &Options, figures: &mut Figures) {
-    let cluster = Cluster::form(&Setup { nodes: 1, ..lab::setup("region") });
+    let mut cluster = Cluster::form(&Setup { nodes: 1, ..lab::setup("region") });
     cluster.apply(&traffic_file());
     let (node, dns) = (cluster.nodes[0].process().id(), cluster.nodes[0].dns());
     time_used::wait_until_idle(&[node]);

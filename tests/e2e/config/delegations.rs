@@ -213,8 +213,10 @@ fn dynamic_records_are_judged_by_the_servers_that_remain() {
     };
     wait::until_matches("a warning", remove_good, |reply| reply["harm"].is_string());
     assert_starts_with_warning(&remove_good(), BREAKS_LAB);
-    let removed = operator.json("record remove lab.shop.example NS");
-    assert_starts_with_warning(&removed, "this removes the delegation of lab.shop.example");
+    for line in ["record remove lab.shop.example NS --plan", "record remove lab.shop.example NS"] {
+        let reply = operator.json(line);
+        assert_starts_with_warning(&reply, "this removes the delegation of lab.shop.example");
+    }
 
     operator
         .run("record set other.shop.example NS good.shop.example. lame.shop.example. --wait", &[]);

@@ -111,7 +111,7 @@ proptest! {
         let expected = answers(&mut declaring);
         prop_assert_eq!(&answers(&mut split), &expected);
 
-        // An observer has only what the feed carries.
+        // An observer has only the objects of the feed.
         split.state = Serving::from_state(&split.state).state().clone();
         prop_assert_eq!(&answers(&mut split), &expected);
     }

@@ -3,7 +3,7 @@
 use super::evidence::Evidence;
 use super::findings::{Check, Finding, Findings, Level, Obstacle};
 use super::signatures;
-use super::steering::{STEERING_CHECK, check_steering};
+use super::steering::{STEERING_CHECK, check_steering, has_foreign_servers};
 use gslb_api::{RolloverLine, RolloverStage};
 use gslb_dns_client::keys::Ds;
 use gslb_dns_client::parent::ParentView;
@@ -92,14 +92,22 @@ fn check_name_servers(evidence: &Evidence, view: &ParentView, mut check: Check<'
     if missing.is_empty() && extra.is_empty() {
         check.ok("the parent and the zone name the same servers");
     }
+
+    // During a migration, either side may still name the old provider.
+    let advise = |usual: String| match has_foreign_servers(evidence) {
+        true => {
+            "name only the nodes of this cluster, both at the parent and in the zone".to_owned()
+        }
+        false => usual,
+    };
     if !missing.is_empty() {
-        let advice = format!("add NS {missing} at the parent, so that those nodes get queries");
-        check.warn(format!("the parent does not name {missing}"), advice);
+        let advice = format!("add NS {missing} at the parent, so that those servers get queries");
+        check.warn(format!("the parent does not name {missing}"), advise(advice));
     }
     if !extra.is_empty() {
         let advice =
             format!("remove {extra} at the parent, or add the NS records to the zone's apex");
-        check.warn(format!("only the parent names {extra}"), advice);
+        check.warn(format!("only the parent names {extra}"), advise(advice));
     }
     if view.ns.len() == 1 {
         let advice = "delegate to at least two nodes, so that one can fail";

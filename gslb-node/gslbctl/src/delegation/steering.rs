@@ -45,6 +45,17 @@ pub(super) fn check_steering(evidence: &Evidence, mut check: Check<'_>) {
     }
 }
 
+/// Returns whether a server that has the zone is neither a node nor possibly a secondary.
+pub(super) fn has_foreign_servers(evidence: &Evidence) -> bool {
+    let Some(nodes) = evidence.identified.as_ref().filter(|_| !evidence.has_secondary) else {
+        return false;
+    };
+    evidence
+        .servers
+        .iter()
+        .any(|(server, view)| view.serial.is_some() && !nodes.contains_key(server))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -86,7 +97,10 @@ mod tests {
             let warning = format!("{reach}, so the cluster does not steer their clients");
             assert_eq!(finding(&evidence), Some((Level::Warn, warning)));
 
+            assert!(has_foreign_servers(&evidence));
+
             let with_secondary = Evidence { has_secondary: true, ..evidence };
+            assert!(!has_foreign_servers(&with_secondary));
             let expected = format!("{reach}, and the zone has a secondary");
             assert_eq!(finding(&with_secondary), Some((Level::Ok, expected)));
         }

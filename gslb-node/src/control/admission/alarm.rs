@@ -74,7 +74,8 @@ pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
 pub(crate) fn alias_finding(broken: &[BrokenAlias]) -> Option<Finding> {
     let BrokenAlias { answer, target, since, .. } = broken.first()?;
     let ago = format_span(since.elapsed().as_secs());
-    let (name, target) = (format_names(&[&answer.name]), format_names(&[target]));
+    let name = format_names(&[&answer.name]);
+    let target = format_names(&[target]);
     let more = match broken.len() - 1 {
         0 => String::new(),
         others => format!(", and {others} more"),

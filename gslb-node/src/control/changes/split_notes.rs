@@ -86,9 +86,9 @@ pub(super) fn split_notes(before: &State, after: &State, command: &Command) -> V
             if after.split_of(&split.pool).is_some() {
                 let reach = split_reach(before, after, &split.pool);
                 notes.extend(reach.exceptions.iter().map(exception_note));
-                notes.extend(
-                    standby_note(after, &split.pool).filter(|_| !reach.exceptions.is_empty()),
-                );
+                if !reach.exceptions.is_empty() {
+                    notes.extend(standby_note(after, &split.pool));
+                }
             }
             notes
         }

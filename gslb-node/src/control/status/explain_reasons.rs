@@ -61,7 +61,7 @@ fn region_reason(
     }
 }
 
-/// Describes what a runtime weight and a drill leave a region.
+/// Describes the share of its traffic that a region keeps under a runtime weight and a drill.
 fn kept_reason(dial: Dial, explained: &ExplainedRegion) -> String {
     let drill = explained.drill.map(|id| format!("drill {id}: "));
     if drill.is_none() && (dial == Dial::WHOLE || dial == Dial::ZERO) {

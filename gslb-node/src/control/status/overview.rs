@@ -60,14 +60,14 @@ pub(crate) struct Collected {
     pub(crate) balancer_probes: Arc<Vec<ProbeResult>>,
 }
 
-/// What all readers of the status share: its inputs, and the replies that have been built from them.
+/// The inputs of the status and the replies that have been built from them, shared by all readers.
 pub(super) struct Overview {
     collected: Collected,
     /// The status of the cluster, and of each app.
     replies: Mutex<BTreeMap<Option<AppId>, Arc<OnceLock<StatusReply>>>>,
 }
 
-/// What an overview depends on besides the state and the measurements.
+/// The inputs of an overview other than the state and the measurements.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct OverviewKey {
     leader: Option<u64>,

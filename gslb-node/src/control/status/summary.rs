@@ -266,7 +266,8 @@ impl SummaryInputs<'_> {
             format!(" {name} has {} shifted to {}.", shift.pool, format_per_mille(shift.per_mille))
         });
 
-        let (mut text, mut omitted) = (String::new(), 0);
+        let mut text = String::new();
+        let mut omitted = 0;
         for sentences in [Vec::from_iter(weights), splits.collect(), shifts.collect()] {
             omitted += sentences.len().saturating_sub(LISTED_REGIONS_MAX);
             text.extend(sentences.into_iter().take(LISTED_REGIONS_MAX));

@@ -29,7 +29,7 @@ impl GroupLoads {
     }
 }
 
-/// What the loss of each of its regions does to one group.
+/// The effect on one group of losing each of its regions.
 #[derive(Default)]
 pub(super) struct Exposure {
     /// The load without any loss.

@@ -4,7 +4,7 @@
 
 use super::records::changed_delegations;
 use super::{Changes, examine};
-use crate::compiling::run_low_priority;
+use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::State;
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(crate) async fn watch(changes: &Changes) {
             let before = State { dynamic_records: previous, ..State::clone(&now) };
             changed_delegations(&before, &now)
         };
-        let changed = run_low_priority(compare).await.unwrap_or_default();
+        let changed = on_thread(Priority::Low, compare).await.unwrap_or_default();
         if changed.is_empty() {
             continue;
         }

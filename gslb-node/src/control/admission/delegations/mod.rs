@@ -40,7 +40,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
     if !(case.is_preview() || is_apply(case)) {
         return;
     }
-    let changed = find_changed(case).await;
+    let mut changed = find_changed(case).await;
     if changed.is_empty() {
         return;
     }
@@ -49,6 +49,12 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
         case.add_notes(unchecked_note(existing(&changed), "--no-probe skips the queries"));
     } else if case.is_preview() && !case.params.probe {
         case.add_notes(unchecked_note(existing(&changed), "this preview sends no queries"));
+        // A delegation without servers needs no queries.
+        changed.retain(|delegation| delegation.records.servers.is_empty());
+        if !changed.is_empty() {
+            let demand = case.demand(changes).await;
+            report(case, examine(changes, &changed, &demand).await);
+        }
     } else {
         case.turn = None;
         let demand = case.demand(changes).await;
