@@ -3,6 +3,7 @@
 use crate::audit::AuditEntry;
 use crate::command::{ClearOverride, PassTime, PutConfig, PutUser, SetOverride, SetWeight};
 use crate::drill::StartDrill;
+use crate::history::{Revert, RevertTarget};
 use crate::safety::SetRule;
 use crate::{
     Caller, Command, EndpointState, Envelope, Generation, Grant, NodeRecord, OverrideKind,
@@ -126,6 +127,12 @@ impl Bench {
     }
 
     /// Returns the newest audit record.
+    pub(crate) fn undo_last(&mut self) {
+        let to = RevertTarget::Undo(self.state.revision());
+        let revert = Revert { to, expect: None, reason: String::new(), overrules: false };
+        self.done(Command::Revert(revert));
+    }
+
     pub(crate) fn last_audit_entry(&self) -> &AuditEntry {
         self.state.audit.entries.back().unwrap()
     }

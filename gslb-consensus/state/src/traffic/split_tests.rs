@@ -3,8 +3,7 @@
 use super::{SplitPool, SplitTo, format_weights};
 use crate::bench::{Bench, rule, weigh};
 use crate::command::SetWeight;
-use crate::history::RevertTarget;
-use crate::{Command, Generation, RefusalCode, Revert, State};
+use crate::{Command, Generation, RefusalCode, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 
 const FILE: &str = r#"
@@ -40,16 +39,6 @@ fn split(text: &str) -> Command {
     split_for(text, None)
 }
 
-fn undo_last(bench: &mut Bench) {
-    let to = RevertTarget::Undo(bench.state.revision());
-    bench.done(Command::Revert(Revert {
-        to,
-        expect: None,
-        reason: String::new(),
-        overrules: false,
-    }));
-}
-
 fn weights(bench: &Bench) -> String {
     format_weights(bench.state.pool_weights(&bench.state.config.pools["web"]))
 }
@@ -62,7 +51,7 @@ fn temporary_split_returns_to_the_lasting_one_and_can_be_undone() {
     bench.done(command(SplitTo::Declared));
     assert_eq!(weights(&bench), DECLARED);
 
-    undo_last(&mut bench);
+    bench.undo_last();
     assert_eq!(State::decode(&bench.state.encode()).as_ref(), Ok(&bench.state));
     bench.pass(4_999);
     assert_eq!(weights(&bench), "new=50 old=50 spare=0");
@@ -85,7 +74,7 @@ fn only_an_apply_that_changes_the_weights_or_regions_ends_a_split() {
         bench.put(&file);
         assert_eq!(!bench.state.splits.is_empty(), stays, "{file}");
 
-        undo_last(&mut bench);
+        bench.undo_last();
         assert_eq!(weights(&bench), "new=5 old=95 spare=0", "{file}");
     }
 }
@@ -106,7 +95,7 @@ fn split_ends_only_the_weights_above_0_that_were_set_for_its_pool() {
     let left = bench.state.weights.iter().map(|((_, region), _)| region.to_string());
     assert_eq!(Vec::from_iter(left), ["new", "spare"]);
 
-    undo_last(&mut bench);
+    bench.undo_last();
     assert_eq!(bench.state.weights, before);
 }
 
