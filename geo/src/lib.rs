@@ -32,10 +32,11 @@ pub mod places;
 pub mod table;
 
 pub use address::{networks, prefix};
-pub use database::{builtin, edition, load};
+pub use database::{builtin, contents, edition, load};
 pub use location::{country, distance, place, point, selector};
 
-pub use edition::{Edition, EditionId};
+pub use contents::{Contents, Field};
+pub use edition::{Edition, EditionId, SourceFile};
 pub use error::{LoadError, LoadFault};
 pub use locator::{Located, Locator};
 pub use networks::NetworkTable;

@@ -3,7 +3,7 @@
 use crate::address::packed::PackedRuns;
 use crate::address::prefix::Prefix;
 use crate::address::runs::{Key, Runs, last_of_block};
-use crate::address::special::EMBEDDING_RANGES;
+use crate::address::special::{EMBEDDING_RANGES, embedded};
 use crate::database::edition::Edition;
 use crate::database::merge::Interner;
 use crate::location::country;
@@ -11,7 +11,7 @@ use crate::location::place::{Continent, Country, Place, Subdivision};
 use crate::location::point::Point;
 use crate::places::PlaceTable;
 use serde::{Deserialize, Serialize};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 
@@ -177,6 +177,26 @@ impl PlaceTable {
             _ => joined.get(&(number, chain)).copied().unwrap_or(number),
         };
         Ok(self.joined(edition_with_overlay(self.edition(), overlay), &added, &v4, &v6, join))
+    }
+
+    /// Returns the location that `address` would have after [`Self::with_overlay`], without copying the table.
+    #[must_use]
+    pub fn place_with_overlay(
+        &self,
+        overlay: &BTreeMap<Prefix, PlacePatch>,
+        address: IpAddr,
+    ) -> Place {
+        let address = match address {
+            IpAddr::V4(_) => address,
+            IpAddr::V6(v6) => embedded(v6).map_or(address, |inner| inner.host.into()),
+        };
+
+        let mut place = self.place_of(address).0.clone();
+        let widest_first = (0..=64).map_while(|length| Prefix::containing(address, length));
+        for patch in widest_first.filter_map(|prefix| overlay.get(&prefix)) {
+            place = patch.apply(&place);
+        }
+        country::complete(&place)
     }
 }
 

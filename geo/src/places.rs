@@ -5,7 +5,7 @@ use crate::address::prefix::Prefix;
 use crate::address::runs::{Runs, exact};
 use crate::address::special::{embedded, shortest_length_outside};
 use crate::database::builtin;
-use crate::database::edition::{Edition, EditionId};
+use crate::database::edition::{Edition, EditionId, SourceFile};
 use crate::database::merge::Interner;
 use crate::location::country;
 use crate::location::place::{Country, Place};
@@ -22,6 +22,7 @@ pub struct PlaceTable {
     edition: Edition,
     /// ID of the GeoIP edition before any overlay of operator-defined locations was applied.
     pub(crate) base: EditionId,
+    pub(crate) files: Vec<SourceFile>,
     storage: Storage,
 }
 
@@ -80,7 +81,7 @@ impl PlaceTable {
     #[must_use]
     pub fn builtin() -> Self {
         let edition = builtin::edition();
-        Self { base: edition.id, edition, storage: Storage::Builtin }
+        Self { base: edition.id, edition, files: Vec::new(), storage: Storage::Builtin }
     }
 
     pub(crate) fn assemble(
@@ -92,6 +93,7 @@ impl PlaceTable {
         Self {
             base: edition.id,
             edition,
+            files: Vec::new(),
             storage: Storage::Own(Places::assemble(interner, v4, v6)),
         }
     }
@@ -129,7 +131,8 @@ impl PlaceTable {
         let v6 =
             PackedRuns::joined(self.v6().entries(), v6, move |own, other| number(join(own, other)));
         places.shrink_to_fit();
-        Self { edition, base: self.base, storage: Storage::Own(Places { places, v4, v6 }) }
+        let storage = Storage::Own(Places { places, v4, v6 });
+        Self { edition, base: self.base, files: self.files.clone(), storage }
     }
 
     fn data(&self) -> &Places {
@@ -149,6 +152,12 @@ impl PlaceTable {
     #[must_use]
     pub fn base_edition(&self) -> EditionId {
         self.base
+    }
+
+    /// Returns the files from which the table was loaded, highest priority first.
+    #[must_use]
+    pub fn files(&self) -> &[SourceFile] {
+        &self.files
     }
 
     /// Returns the distinct locations. Index 0 is the unknown location.

@@ -209,6 +209,11 @@ fn longest_overlay_prefix_wins_and_inherits_fields() {
     assert_eq!(text("10.3.0.1"), "EU FR Paris 8 10.3.0.0/16");
     assert_eq!(text("10.4.0.1"), "EU NL Amsterdam 0 10.4.0.0/16");
     assert_eq!(text("2001:db8:1::1"), "SA BO - 0 2001:db8::/32");
+    let by_prefix = BTreeMap::from_iter(entries.clone());
+    for address in ["10.1.2.3", "10.3.0.1", "10.4.0.1", "::ffff:10.1.0.1", "2001:db8:1::1"].map(ip)
+    {
+        assert_eq!(below.place_with_overlay(&by_prefix, address), *table.place_of(address).0);
+    }
     assert_ne!(table.edition().id, below.edition().id);
     let reversed: Vec<_> = entries.iter().rev().cloned().collect();
     let other = below.with_overlay(&reversed).unwrap();

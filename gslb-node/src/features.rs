@@ -10,6 +10,7 @@ use crate::certificates::expiries::Expiries;
 use crate::context::Context;
 use crate::dns::server::Dns;
 use crate::dnssec::Dnssec;
+use crate::drills::counts::DrillCounts;
 use crate::geoip::Geoip;
 use crate::health::Probes;
 use crate::hosts::HostNames;
@@ -35,6 +36,7 @@ pub(crate) struct Features {
     pub(crate) certificates: watch::Receiver<CertificateReport>,
     pub(crate) dns: Arc<Dns>,
     pub(crate) dnssec: Arc<Dnssec>,
+    pub(crate) drill_counts: Arc<DrillCounts>,
     pub(crate) expiries: Arc<Expiries>,
     pub(crate) geoip: Arc<Geoip>,
     pub(crate) host_names: Arc<HostNames>,

@@ -87,7 +87,7 @@ const NODE: &[Row] = &[
     ),
     ("trial", &["compiling", "config", "context", "dnssec", "geoip"]),
     ("anycast", &["capacity", "config", "context", "probe", "telemetry"]),
-    ("drills", &["capacity", "context", "incidents", "outcomes", "telemetry"]),
+    ("drills", &["capacity", "context", "dns", "incidents", "outcomes", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
     (
@@ -116,6 +116,7 @@ const NODE: &[Row] = &[
             "context",
             "dns",
             "dnssec",
+            "drills",
             "geoip",
             "health",
             "hosts",

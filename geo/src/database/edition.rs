@@ -94,6 +94,15 @@ pub struct Edition {
     pub label: String,
 }
 
+/// A file from which a table was loaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SourceFile {
+    /// The name of the file, without its directory.
+    pub name: String,
+    /// Build time of the file, in seconds since the Unix epoch.
+    pub build_epoch_s: u64,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,7 +2,7 @@
 
 use crate::address::runs::{Key, Runs};
 use crate::checkpoint;
-use crate::database::edition::{Edition, EditionId};
+use crate::database::edition::{Edition, EditionId, SourceFile};
 use crate::database::merge::{Interner, fill};
 use crate::database::mmdb;
 use crate::error::{LoadError, LoadFault};
@@ -88,7 +88,7 @@ struct Loader {
     v4: Runs<u32, u32>,
     v6: Runs<u64, u32>,
     id: EditionId,
-    build_epoch_s: Option<u64>,
+    files: Vec<SourceFile>,
     kinds: Vec<String>,
 }
 
@@ -99,7 +99,7 @@ impl Loader {
             v4: Runs::whole(0),
             v6: Runs::whole(0),
             id: EditionId::default(),
-            build_epoch_s: None,
+            files: Vec::new(),
             kinds: Vec::new(),
         }
     }
@@ -115,23 +115,24 @@ impl Loader {
             self.v6 = merge(&self.v6, &layer.v6, &mut self.interner, &mut merged);
         }
         self.id = self.id.with(bytes);
-        let oldest = self.build_epoch_s.unwrap_or(u64::MAX);
-        self.build_epoch_s = Some(oldest.min(layer.build_epoch_s));
-        let file = Path::new(name).file_name().map(|file| file.to_string_lossy().into_owned());
-        self.kinds.push(format!("{} ({})", layer.kind, file.unwrap_or_default()));
+        let name = Path::new(name).file_name().unwrap_or_default().to_string_lossy().into_owned();
+        self.kinds.push(format!("{} ({name})", layer.kind));
+        self.files.push(SourceFile { name, build_epoch_s: layer.build_epoch_s });
         Ok(())
     }
 
     fn finish(self) -> PlaceTable {
         let edition = Edition {
             id: self.id,
-            build_epoch_s: self.build_epoch_s.unwrap_or(0),
+            build_epoch_s: self.files.iter().map(|file| file.build_epoch_s).min().unwrap_or(0),
             label: self.kinds.join(" + "),
         };
         if self.kinds.is_empty() {
             return PlaceTable::empty();
         }
-        PlaceTable::assemble(edition, &self.interner, &self.v4, &self.v6)
+        let mut table = PlaceTable::assemble(edition, &self.interner, &self.v4, &self.v6);
+        table.files = self.files;
+        table
     }
 }
 

@@ -4,6 +4,7 @@
 //! several files have for one address, and `edition` identifies the files. `builtin` needs no file.
 
 pub mod builtin;
+pub mod contents;
 pub mod edition;
 pub mod load;
 pub(crate) mod merge;

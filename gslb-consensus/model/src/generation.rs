@@ -189,6 +189,8 @@ generations! {
         StandbyTransitions: "A health transition states that an endpoint is up only as a standby.",
         ClearedRelearning: "`relearn --clear` ends an accepted error rate.",
         Splits: "`set-weight` can replace the weights of a pool.",
+        MeasuredDrills: "The report of a drill has the answers that the nodes counted.",
+        GeoIpRollbacks: "The audit trail distinguishes the rollback of GeoIP data from a rollout.",
     ]
 }
 

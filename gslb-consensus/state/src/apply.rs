@@ -290,7 +290,7 @@ impl State {
                     proposal.summary_in(self.generation)
                 ),
                 (_, Command::RollOutPlaces(roll_out)) => roll_out
-                    .cancellation(before)
+                    .rollback_summary(before)
                     .unwrap_or_else(|| proposal.summary_in(self.generation)),
                 _ => proposal.summary_in(self.generation),
             },

@@ -18,7 +18,9 @@ pub struct Effect {
     /// 0 to 1.
     pub failing: f64,
     /// True if no queries have been observed yet, so the estimate gives every country the same weight.
-    pub assumed: bool,
+    #[serde(rename = "assumed", with = "crate::traffic::basis::as_assumed")]
+    #[cfg_attr(feature = "schema", schemars(with = "bool"))]
+    pub basis: crate::Basis,
     /// Each region's share of all answers, from 0 to 1.
     pub shares: BTreeMap<RegionId, RegionShare>,
 }

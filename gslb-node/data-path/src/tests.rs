@@ -94,6 +94,7 @@ pub(crate) fn sampled_a_query(name: u64, client: &str) -> SampledQuery {
         name,
         client: ClientPrefix::from_address(client.parse().unwrap()),
         qtype: 1,
+        region: 0,
         source: ClientPrefix::from_address([192, 0, 2, 53].into()),
     }
 }

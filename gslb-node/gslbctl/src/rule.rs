@@ -46,6 +46,7 @@ RULE is one of the following, where R is a region and S is an anycast site:
   protect-answers
       An apply needs confirmation to break other answers that receive queries.
       A zone transfer that removes most zones or answers is held.
+      A GeoIP rollout needs confirmation to lose a kind of data.
   probe-first
       An apply may not leave a working name with only failing endpoints.
   protect-regions

@@ -5,6 +5,7 @@
 //! way an observer is counted once, with its newest report, even if it has switched to another upstream node.
 
 use super::Capacity;
+use crate::dns::sampler::Sampler;
 use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
@@ -21,7 +22,7 @@ use tokio::time::sleep;
 pub(crate) const PEER_PATH: &str = "/v1/demand";
 /// Maximum number of lines in a member's demand tally. A line holds the query rate for one name from one location, and
 /// takes about 40 bytes.
-const MEMBER_LINES_MAX: usize = 4_096;
+pub(super) const MEMBER_LINES_MAX: usize = 4_096;
 /// Number of lines that all observers share for their demand tallies. Each observer may send at least 32 lines, so more
 /// than 256 observers can exceed this total.
 const OBSERVER_LINES_TOTAL: usize = 8_192;
@@ -122,6 +123,12 @@ impl ClusterDemand {
     }
 }
 
+/// Encodes a node's tally with at most `lines_max` lines, and adds the node's rates by name. This call blocks.
+pub(super) fn encode_tally(tally: Tally, sampler: &Sampler, lines_max: usize) -> Vec<u8> {
+    let rates_max = lines_max * RATES_PER_LINE;
+    tally.thinned(lines_max).with_questions(&sampler.questions(), rates_max).encode()
+}
+
 impl Capacity {
     pub(crate) async fn own_demand(&self) -> Vec<u8> {
         let (context, sampler) = (Arc::clone(&self.context), self.sampler.clone());
@@ -135,8 +142,7 @@ impl Capacity {
                 MEMBER_LINES_MAX
             };
             let tally = Tally::by_subnet_rule(&sampler.sample(), &geoip.table(), &cluster.state());
-            let rates_max = max_lines * RATES_PER_LINE;
-            tally.thinned(max_lines).with_questions(&sampler.questions(), rates_max).encode()
+            encode_tally(tally, &sampler, max_lines)
         };
         // Processing a full sample is slow, so use the blocking pool.
         spawn_blocking(work).await.unwrap_or_default()
@@ -156,7 +162,10 @@ impl Capacity {
 
     /// Collects the demand of all nodes that report it.
     pub(crate) async fn collect_demand(&self) -> ClusterDemand {
-        let state = self.context.cluster.state();
+        self.combine(self.fetch_all_reports().await).await
+    }
+
+    pub(super) async fn fetch_all_reports(&self) -> Vec<ObserverReport> {
         let theirs = join_all(
             self.context
                 .other_serving_members()
@@ -164,12 +173,18 @@ impl Capacity {
                 .map(|id| self.fetch_demand_reports(id)),
         );
         let (own, theirs) = tokio::join!(self.local_demand_reports(), theirs);
-        let theirs: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
+        let mut reports: Vec<ObserverReport> = theirs.into_iter().flatten().collect();
         // Also store the observer reports that were fetched from other members. After a restart, this member would
         // otherwise have no such reports until its observers report again.
-        self.context.cluster.remember_demands(theirs.clone());
+        self.context.cluster.remember_demands(reports.clone());
+        reports.extend(own);
+        reports
+    }
+
+    pub(super) async fn combine(&self, reports: Vec<ObserverReport>) -> ClusterDemand {
+        let state = self.context.cluster.state();
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let mut demand = ClusterDemand::new(&state, theirs.into_iter().chain(own), up_ms);
+        let mut demand = ClusterDemand::new(&state, reports.into_iter(), up_ms);
         let is_nested = |host: &HostName| matches!(host, HostName::Steered(_));
         if state.has(Feature::NestedLoad) && state.own_hosts.values().any(is_nested) {
             let (tally, served) = (demand.tally.clone(), self.context.cluster.served_state());

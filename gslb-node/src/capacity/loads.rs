@@ -1,7 +1,7 @@
 //! Computes the load of the regions from the demand of all nodes.
 
 use super::Capacity;
-use super::demand::DemandSources;
+use super::demand::{ClusterDemand, DemandSources};
 use gslb_data_path::demand::{Arrivals, Cells, Tally, overloaded};
 use gslb_state::{Command, State};
 use std::sync::Arc;
@@ -28,6 +28,29 @@ pub(crate) struct Demand {
     requested: Instant,
     /// Whether all nodes reported their demand. A missing report must not be mistaken for zero demand.
     pub(crate) is_complete: bool,
+}
+
+impl Demand {
+    /// Groups the collected demand by the pools and policies of `state`.
+    pub(super) async fn new(
+        collected: ClusterDemand,
+        state: Arc<State>,
+        requested: Instant,
+    ) -> Self {
+        let is_complete = collected.is_complete();
+        let tally = Arc::new(collected.tally);
+        let shared_tally = Arc::clone(&tally);
+        let cells = spawn_blocking(move || Cells::new(&shared_tally, &state)).await;
+
+        Self {
+            is_complete: is_complete && cells.is_ok(),
+            cells: Arc::new(cells.unwrap_or_default()),
+            tally,
+            arrivals: Arc::new(collected.arrivals),
+            sources: collected.sources,
+            requested,
+        }
+    }
 }
 
 #[derive(Default)]
@@ -70,14 +93,7 @@ impl Capacity {
         }
 
         let requested = Instant::now();
-        let collected = self.collect_demand().await;
-        let (is_complete, tally) = (collected.is_complete(), Arc::new(collected.tally));
-        let shared_tally = Arc::clone(&tally);
-        let cells = spawn_blocking(move || Cells::new(&shared_tally, &state)).await;
-        let is_complete = is_complete && cells.is_ok();
-        let (cells, arrivals) = (Arc::new(cells.unwrap_or_default()), Arc::new(collected.arrivals));
-        let demand =
-            Demand { cells, tally, arrivals, sources: collected.sources, requested, is_complete };
+        let demand = Demand::new(self.collect_demand().await, state, requested).await;
         *cached = Some((Instant::now(), demand.clone()));
         demand
     }

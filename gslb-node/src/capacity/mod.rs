@@ -3,6 +3,7 @@
 //!
 //! ```text
 //! sampled queries of all nodes -> demand -> loads, projection -> previews, refusal of overloads
+//! samples of all members -> regrouped: the demand under a planned file
 //! probes of all nodes -> balancers ------------+-> leader: sheds load
 //!                                              `-> history -> history_files: each minute, for eight days
 //! demand, own probes -> last_hour: by name and pool, in memory
@@ -25,6 +26,7 @@ pub(crate) mod loads;
 pub(crate) mod metrics;
 pub(crate) mod projection;
 pub(crate) mod region_loss;
+pub(crate) mod regrouped;
 pub(crate) mod uniform;
 pub(crate) mod warnings;
 

@@ -2,6 +2,7 @@
 
 use super::Capacity;
 use crate::context::{ApiError, Result};
+use gslb_api::{Basis, TrafficShares};
 use gslb_state::drill::{Drill, Test};
 use gslb_state::{Command, ServedState, State};
 use std::collections::BTreeMap;
@@ -32,40 +33,32 @@ pub(crate) fn settled(
     [before, after]
 }
 
-/// The predicted shares of the regions while a drill has taken its region out of service.
-#[derive(Default)]
-pub(crate) struct Projection {
-    /// Share of each region, in per mille.
-    pub(crate) shares: BTreeMap<String, u16>,
-    /// Whether the shares are based on recent queries.
-    pub(crate) is_measured: bool,
-}
-
 impl Capacity {
     /// Returns each region's share of the load in `state`. With too few queries, every country counts equally.
-    pub(crate) async fn project(&self, state: State) -> Result<Projection> {
+    pub(crate) async fn project(&self, state: State) -> Result<TrafficShares> {
         let (measured, uniform) =
             (self.demand_for_check().await.cells, Arc::clone(&self.uniform_demand));
         let work = move || {
-            let is_measured = measured.is_representative();
-            let cells = if is_measured { measured } else { uniform.cells(&state) };
+            let basis = Basis::of_prediction(measured.is_representative());
+            let cells = if basis == Basis::Assumed { uniform.cells(&state) } else { measured };
             let (all, loads) = (cells.queries().max(f64::MIN_POSITIVE), cells.loads(&state));
             let share = |id| (loads.get(id).unwrap_or(&0.0) / all * 1_000.0).round() as u16;
             let shares: BTreeMap<_, _> =
                 state.config.regions.keys().map(|id| (id.to_string(), share(id))).collect();
-            Projection { shares, is_measured }
+            TrafficShares::new(basis, shares)
         };
         spawn_blocking(work).await.map_err(ApiError::internal)
     }
 }
 
 /// Describes the first share condition whose threshold is exceeded, including the actual share.
-pub(crate) fn exceeded_share(tests: &[Test], shares: &BTreeMap<String, u16>) -> Option<String> {
+pub(crate) fn exceeded_share(tests: &[Test], shares: &TrafficShares) -> Option<String> {
+    let (basis, shares) = shares.parts();
     tests.iter().find_map(|test| {
         let Test::Share(region, threshold) = test else { return None };
         let share = shares.get(region.as_str()).copied().unwrap_or(0);
         let is_over = share > u16::from(*threshold) * 10;
-        is_over.then(|| format!("{test}: it is {}.{}%", share / 10, share % 10))
+        is_over.then(|| basis.label(&format!("{test}: it is {}.{}%", share / 10, share % 10)))
     })
 }
 
@@ -77,10 +70,15 @@ mod tests {
     #[test]
     fn exceeded_share_is_reported_with_its_value() {
         let condition: Condition = "healthy(fra)<50% or share(iad)>60%".parse().unwrap();
-        let shares = |iad: u16| BTreeMap::from([("iad".to_owned(), iad)]);
+        let shares = |iad: u16| {
+            TrafficShares::new(Basis::Forecast, BTreeMap::from([("iad".to_owned(), iad)]))
+        };
         assert_eq!(exceeded_share(condition.tests(), &shares(600)), None);
         let message = exceeded_share(condition.tests(), &shares(601));
-        assert_eq!(message.as_deref(), Some("share(iad)>60%: it is 60.1%"));
-        assert_eq!(exceeded_share(condition.tests(), &BTreeMap::new()), None);
+        assert_eq!(
+            message.as_deref(),
+            Some("share(iad)>60%: it is 60.1% (forecast from sampled queries)")
+        );
+        assert_eq!(exceeded_share(condition.tests(), &TrafficShares::default()), None);
     }
 }

@@ -232,6 +232,10 @@ pub(crate) fn peer_routes(slot: ControlSlot) -> Router {
             capacity::demand::PEER_PATH,
             get(async |capacity: Arc<Capacity>| capacity.encoded_demand_reports().await),
         )
+        .route(
+            capacity::regrouped::PEER_PATH,
+            post(capacity::regrouped::for_peer).layer(DefaultBodyLimit::max(DOCUMENT_BYTES_MAX)),
+        )
         .route(capacity::last_hour::routes::PEER_PATH, get(capacity::last_hour::routes::for_peer))
         .route(
             latency::rtt::PEER_PATH,

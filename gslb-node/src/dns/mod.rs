@@ -6,11 +6,12 @@
 //!                                                                      `-> servfail -> node reports -> cluster_servfail
 //! ```
 
-mod answer_rates;
+pub(crate) mod answer_rates;
 pub(crate) mod cluster_servfail;
 pub(crate) mod cookies;
 pub(crate) mod metrics;
 mod pool_answers;
+pub(crate) mod sampled_answers;
 pub(crate) mod sampler;
 pub(crate) mod server;
 mod servfail;

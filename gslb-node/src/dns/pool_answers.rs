@@ -89,6 +89,7 @@ mod tests {
             name: Steered::key_of(name.parse::<DnsName>().unwrap().wire()),
             client: ClientPrefix::from_address([192, 0, 2, 1].into()),
             qtype: 1,
+            region: 0,
             source: ClientPrefix::from_address([192, 0, 2, 53].into()),
         };
         answers.add(&state, 400, &[sample("both.g.example".to_owned())]);

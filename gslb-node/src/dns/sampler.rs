@@ -1,5 +1,6 @@
 //! Measures demand. Collects the query samples of the DNS workers every second, and adjusts their sampling rate.
 
+use super::sampled_answers::{SampledAnswer, SampledAnswers};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::Steered;
 use gslb_model::SteeredName;
@@ -29,6 +30,7 @@ const QUESTIONS_PER_SECOND: u64 = 4_096;
 #[derive(Clone, Default)]
 pub(crate) struct Sampler {
     steered: Arc<Mutex<Sample>>,
+    answers: Arc<Mutex<SampledAnswers>>,
     questions: Arc<Mutex<QuestionCounts>>,
     /// The listeners, and the time at which sampling started.
     source: Arc<OnceLock<(Weak<Dns>, Instant)>>,
@@ -54,6 +56,18 @@ impl Sampler {
         self.collect_questions().clone()
     }
 
+    /// Returns the present time, and the answers that were sampled from `start` until then. The answers are `None` if
+    /// the node samples no clients.
+    pub(crate) fn answers_since(
+        &self,
+        dns: &Dns,
+        start: Instant,
+    ) -> (Instant, Option<Vec<SampledAnswer>>) {
+        let mut answers = self.answers.lock();
+        let now = answers.collect(&dns.samples());
+        (now, answers.since(start))
+    }
+
     /// Collects the workers' samples until the node stops. If `samples_clients` is false, only questions are sampled.
     pub(crate) async fn run(
         self,
@@ -69,17 +83,14 @@ impl Sampler {
         let mut tick = clock::ticks(COLLECT_INTERVAL);
         loop {
             tick.tick().await;
-            let (now_s, mut batch) = (started.elapsed().as_secs(), Vec::new());
+            let now_s = started.elapsed().as_secs();
             let steered_queries = steered.count(dns.total(Counters::steered));
             let every = if samples_clients {
                 steered.one_in(steered_queries, SAMPLES_PER_SECOND)
             } else {
                 0
             };
-            for ring in dns.samples() {
-                ring.take(&mut batch);
-                ring.sample_one_in(every);
-            }
+            let batch = self.answers.lock().next_batch(&dns.samples(), every);
             if samples_clients {
                 let state = cluster.served_state();
                 let suspects = Arc::clone(&suspects.borrow());

@@ -104,10 +104,15 @@ impl Dns {
         self.config.xdp.as_ref()
     }
 
+    /// Returns the IDs of the regions, by their index in the counters and samples.
+    pub(crate) fn regions(&self) -> Arc<[Box<str>]> {
+        Arc::clone(&self.publication.current().regions)
+    }
+
     /// Returns the number of steered answers since the start, by region ID.
-    pub(super) fn answers(&self) -> BTreeMap<String, u64> {
+    pub(crate) fn answers(&self) -> BTreeMap<String, u64> {
         let workers = self.counters();
-        let regions = self.publication.current().regions.clone();
+        let regions = self.regions();
         let total = |index| workers.iter().map(|(_, counters)| counters.steered_to(index)).sum();
         regions.iter().zip(0_u16..).map(|(id, index)| (id.to_string(), total(index))).collect()
     }

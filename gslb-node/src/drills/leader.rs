@@ -10,7 +10,7 @@ use crate::incidents::Incidents;
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use futures::future::BoxFuture;
-use gslb_api::ErrorCode;
+use gslb_api::{Basis, ErrorCode, TrafficShares};
 use gslb_clock as clock;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::drill::{AbortDrill, Condition, Drill, Drills, NoteDrill, SkipSchedule, TakenStep};
@@ -150,8 +150,8 @@ async fn abort(context: &Context, drill: &Drill, reason: String) {
         .await;
 }
 
-/// Records the results of a drill's first unrecorded step: when each node began to serve it, and the resulting traffic
-/// shares.
+/// Records the results of a drill's first unrecorded step: when each node began to serve it, and the forecast of the
+/// traffic shares.
 async fn record_step(supervisor: &Supervisor<'_>, drill: &Drill) {
     let Some((position, step)) = unrecorded_step(drill, supervisor.context.cluster.time_ms())
     else {
@@ -194,21 +194,22 @@ async fn served_ms(context: &Context, step: &TakenStep) -> BTreeMap<u64, u32> {
     futures::future::join_all(polls).await.into_iter().flatten().collect()
 }
 
-/// Returns the traffic share of each region once this node serves a step. The result is empty after a timeout.
+/// Returns the forecast of each region's share once this node serves a step. The result is empty after a timeout, and
+/// if the shares would only be assumed.
 async fn shares_after(supervisor: &Supervisor<'_>, step: &TakenStep) -> BTreeMap<RegionId, u16> {
     if !serves(supervisor.context, step.revision).await {
         return BTreeMap::new();
     }
     let (_, shares) = current_shares(supervisor).await;
-    let parse = |(id, share): (String, u16)| Some((id.parse().ok()?, share));
-    shares.into_iter().filter_map(parse).collect()
+    let (Basis::Forecast, shares) = shares.parts() else { return BTreeMap::new() };
+    shares.iter().filter_map(|(id, share)| Some((id.parse().ok()?, *share))).collect()
 }
 
 /// Returns the served revision and each region's traffic share.
-async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, BTreeMap<String, u16>) {
+async fn current_shares(supervisor: &Supervisor<'_>) -> (Revision, TrafficShares) {
     let (served, state) =
         (supervisor.context.served(), State::clone(&supervisor.context.cluster.state()));
-    (served, supervisor.capacity.project(state).await.unwrap_or_default().shares)
+    (served, supervisor.capacity.project(state).await.unwrap_or_default())
 }
 
 /// Waits briefly for this node to serve a revision, and returns whether it does.

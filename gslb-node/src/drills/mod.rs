@@ -2,11 +2,16 @@
 //!
 //! ```text
 //! schedules -> leader: starts due drills, aborts on a condition or harm, records each step -> Raft -> reports
+//! each node: counts, counter -> node reports -> measurements: sums each period -> Raft -> result -> reports
 //! ```
 
+mod counter;
+pub(crate) mod counts;
 mod harm;
 pub(crate) mod leader;
+pub(crate) mod measurements;
 pub(crate) mod reports;
+mod result;
 pub(crate) mod schedules;
 pub(crate) mod warnings;
 

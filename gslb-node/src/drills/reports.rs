@@ -1,13 +1,18 @@
 //! Builds drill reports.
 
+use super::result::{judge, per_mille};
 use crate::context::text::node_name;
 use crate::context::{Context, Params, Result, now_ms};
 use axum::Json;
-use gslb_api::{DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillsReply, SettingsParams};
+use gslb_api::{
+    Basis, CountedAnswers, DrillEnd, DrillRefusal, DrillReport, DrillStep, DrillTraffic,
+    DrillsReply, SettingsParams, TrafficShares,
+};
 use gslb_state::State;
 use gslb_state::anycast::SiteDrill;
 use gslb_state::drill::plan::FULL_SHARE;
-use gslb_state::drill::{Drill, Ended, Phase, Refusal, TakenStep};
+use gslb_state::drill::{Drill, Ended, Measurement, Note, Period, Phase, Refusal, TakenStep};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Handles the operation `ListDrills`.
@@ -39,14 +44,15 @@ fn ended(state: &State) -> Vec<DrillReport> {
 }
 
 fn report(state: &State, drill: &Drill) -> DrillReport {
-    let step = |step: &TakenStep| {
+    let measured = |period| drill.measurements.get(&period).map(measured_traffic);
+    let step = |(position, step): (u32, &TakenStep)| {
         let note = step.note.clone().unwrap_or_default();
         DrillStep {
             kept_per_mille: step.keep,
             at_ms: step.at_ms,
             revision: step.revision,
             served_ms: note.served_ms.iter().map(|(id, ms)| (node_name(state, *id), *ms)).collect(),
-            shares: note.shares.iter().map(|(region, s)| (region.to_string(), *s)).collect(),
+            traffic: measured(Period::Step(position)).unwrap_or_else(|| forecast_traffic(&note)),
         }
     };
     let refused = |Refusal { at_ms, actor, change, reason }| DrillRefusal {
@@ -73,13 +79,38 @@ fn report(state: &State, drill: &Drill) -> DrillReport {
         started: drill.started,
         next_ms: drill.next_ms(),
         ends_ms: drill.ends_ms(),
-        steps: drill.taken.iter().map(step).collect(),
+        result: Some(judge(drill)),
+        before: measured(Period::MinuteBefore),
+        steps: (0..).zip(&drill.taken).map(step).collect(),
         refused: drill.refused.iter().cloned().map(refused).collect(),
         refused_more: drill.refused_more,
         ended: drill.ended.as_ref().map(end),
         record: drill.record,
         seal: (drill.phase() == Phase::Ended).then(|| drill.report_hash()),
     }
+}
+
+fn measured_traffic(measurement: &Measurement) -> DrillTraffic {
+    let answers: BTreeMap<String, u64> =
+        measurement.answers.iter().map(|(region, count)| (region.to_string(), *count)).collect();
+
+    let total = measurement.total();
+    let mut shares = BTreeMap::new();
+    for (region, count) in answers.iter().filter(|_| total > 0) {
+        shares.insert(region.clone(), per_mille(*count as f64 / total as f64));
+    }
+
+    let counted = CountedAnswers {
+        answers,
+        samples: measurement.samples,
+        missing: measurement.missing.clone(),
+    };
+    DrillTraffic { shares: TrafficShares::new(Basis::Measured, shares), counted: Some(counted) }
+}
+
+fn forecast_traffic(note: &Note) -> DrillTraffic {
+    let shares = note.shares.iter().map(|(region, share)| (region.to_string(), *share));
+    DrillTraffic { shares: TrafficShares::new(Basis::Forecast, shares.collect()), counted: None }
 }
 
 /// Builds the report of a drill on an anycast site. Such a drill has no steps, and the site gets no traffic while it
@@ -103,6 +134,8 @@ fn site_report(drill: &SiteDrill) -> DrillReport {
         started: drill.started,
         next_ms: (!is_over).then(|| drill.ends_ms()),
         ends_ms: (!is_over).then(|| drill.ends_ms()),
+        result: None,
+        before: None,
         steps: Vec::new(),
         refused: Vec::new(),
         refused_more: 0,

@@ -24,8 +24,8 @@ use crate::context::Context;
 use crate::dns::sampler::Sampler;
 use crate::telemetry::Exposition;
 use files::GeoipReport;
-use geo::PlaceTable;
-use gslb_api::PlaceEdition;
+use geo::{PlaceTable, SourceFile};
+use gslb_api::{LoadedPlaceFile, PlaceEdition};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_state::State;
@@ -76,14 +76,24 @@ impl Geoip {
         Arc::clone(&self.served.borrow())
     }
 
+    /// Returns the GeoIP table for `state`, without the prefixes that the configuration declares.
+    pub(crate) fn database(&self, state: &State) -> Arc<PlaceTable> {
+        Arc::clone(self.tables.borrow().table_for(state))
+    }
+
     /// Describes the GeoIP table in use, for the node's report.
     pub(crate) fn edition(&self) -> PlaceEdition {
         let (table, report) = (self.table(), self.report.borrow().clone());
         let edition = table.edition();
+        let file = |file: &SourceFile| LoadedPlaceFile {
+            name: file.name.clone(),
+            built_s: file.build_epoch_s,
+        };
         PlaceEdition {
             label: edition.label.clone(),
             id: edition.id.to_string(),
             built_s: edition.build_epoch_s,
+            files: table.files().iter().map(file).collect(),
             coarse: report.files.is_empty(),
             refused: report.refused,
             next: report.next,
@@ -98,7 +108,7 @@ impl Geoip {
     }
 
     /// Returns whether this node steers by data other than the GeoIP files of the active rollout.
-    fn lacks_rollout(&self, state: &State) -> bool {
+    pub(crate) fn lacks_rollout(&self, state: &State) -> bool {
         let files = &state.places.active.files;
         let loaded = self.tables.borrow().rolled_out(files).map(|loaded| loaded.table.edition().id);
         !files.is_empty() && loaded != Some(self.served.borrow().base_edition())

@@ -37,6 +37,7 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = until_leading(context, false) => {}
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor, &features.incidents) => return,
+            () = drills::measurements::record(&reports) => return,
             () = webhooks::deliver::lead(context) => return,
             () = webhooks::expiries::lead(&features.expiries, &reports) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,

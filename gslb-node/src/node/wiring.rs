@@ -77,6 +77,7 @@ impl Wiring<'_> {
             certificates: self.certificates,
             dns: Arc::new(new_dns(Arc::new(DnsRequests::new(zones.clone())))?),
             dnssec: Arc::new(Dnssec::new(context(), serving.keys.clone())),
+            drill_counts: Arc::default(),
             expiries: Arc::new(Expiries::new(context())),
             host_names: Arc::default(),
             incidents: Arc::new(Incidents::new(context(), self.data)),

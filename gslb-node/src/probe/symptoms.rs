@@ -73,6 +73,7 @@ impl Symptoms {
                 symptoms.probes = RecentProbes { slow: bad, degradation, reason, ..symptoms.probes }
             }
             Degradation::SlowerThanUsual { usual, .. } if is_measured_by(cause, monitor) => {
+                // A node without a history adopts the cluster's usual time, or it would learn the slow time as usual.
                 let known = symptoms.probes.usual.take();
                 let usual = known.or_else(|| Some(Box::new(UsualTime::starting_at(usual.ms()))));
                 symptoms.probes = RecentProbes {

@@ -108,12 +108,27 @@ impl Trials {
 
     /// Builds a change, and refuses it if it cannot be served or exceeds the budget. Blocks until the trial ends.
     pub(crate) fn check(&self, change: &LargeChange) -> Result<(), Reply> {
+        self.check_and_load(change).map(drop)
+    }
+
+    /// Like [`Self::check`], but returns the GeoIP data of the next state. An exempt change may be too large to load.
+    fn check_and_load(&self, change: &LargeChange) -> Result<Option<Arc<PlaceTable>>, Reply> {
         let mut trial = Trial { trials: self, change, budget: self.budget(), table: None };
-        let result = trial.evaluate();
-        if result.is_ok() && change.purpose != Purpose::Preview {
+        trial.evaluate()?;
+
+        let table = trial.table.clone();
+        if change.purpose != Purpose::Preview {
             trial.keep_geoip();
         }
-        result
+        Ok(table)
+    }
+
+    /// Frees the GeoIP table of a rollout that passed its trial, but was refused.
+    pub(crate) fn forget_geoip(&self) {
+        self.tables.send_if_modified(|tables| {
+            tables.tried = None;
+            false
+        });
     }
 }
 

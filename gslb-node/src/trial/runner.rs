@@ -11,6 +11,7 @@ use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::{ApiError, Context, Result};
 use crate::geoip::Geoip;
+use geo::PlaceTable;
 use gslb_api::{ErrorCode, NodeStatus, WarningCode};
 use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
@@ -262,34 +263,40 @@ impl TrialRunner {
         self.refusals.reported()
     }
 
-    /// Runs a trial build of a GeoIP rollout or a key change. Other commands pass without a trial.
-    pub(crate) async fn try_command(&self, proposal: &Proposal, purpose: Purpose) -> Result<()> {
+    /// Runs a trial build of a GeoIP rollout or a key change. Other commands pass without a trial. Returns the
+    /// GeoIP data that the trial has used.
+    pub(crate) async fn try_command(
+        &self,
+        proposal: &Proposal,
+        purpose: Purpose,
+    ) -> Result<Option<Arc<PlaceTable>>> {
         let (before, command) = (self.context.cluster.state(), &proposal.command);
         // Skip the trial build if the state machine would refuse the command. The command gets its usual refusal when
         // it is proposed.
         let tried = || before.dry_run(proposal).ok();
         let (subject, next) = match (command, signed_zone(command)) {
             (Command::RollOutPlaces(roll_out), _) => {
-                let (places, files) = (&before.places, &roll_out.files);
-                let is_rollback =
-                    places.active.files == *files || places.before.as_ref() == Some(files);
-                let Some(mut next) = tried().filter(|_| !is_rollback) else { return Ok(()) };
+                let files = &roll_out.files;
+                let Some(mut next) = tried().filter(|_| !roll_out.is_rollback(&before)) else {
+                    return Ok(None);
+                };
                 Arc::make_mut(&mut next.places).active.files.clone_from(files);
                 (Subject::GeoIp(self.geoip.geoip_paths(files).await?), next)
             }
             (_, Some(zone)) => {
-                let Some(next) = tried() else { return Ok(()) };
+                let Some(next) = tried() else { return Ok(None) };
                 (Subject::Keys(zone.clone()), next)
             }
-            _ => return Ok(()),
+            _ => return Ok(None),
         };
         let (before, is_exempt) = (State::clone(&before), proposal.accepts(Risk::Budget));
-        self.try_change(LargeChange { subject: subject.clone(), before, next, purpose, is_exempt })
+        let table = self
+            .try_change(LargeChange { subject: subject.clone(), before, next, purpose, is_exempt })
             .await?;
         if purpose == Purpose::Commit {
             self.refusals.lock().remove(&subject);
         }
-        Ok(())
+        Ok(table)
     }
 
     /// Runs a trial build of a scheduled key change, and returns whether the change may be proposed.
@@ -298,7 +305,7 @@ impl TrialRunner {
         !self.refusals.is_recent(&subject)
             && self
                 .refusals
-                .record(subject, self.try_command(&command.into(), Purpose::Commit).await)
+                .record(subject, self.try_command(&command.into(), Purpose::Commit).await.map(drop))
     }
 
     /// Runs a trial build of a new latency table, and returns whether the table may be proposed.
@@ -311,8 +318,10 @@ impl TrialRunner {
         let mut next = before.clone();
         Arc::make_mut(&mut next.latency).measured = Arc::clone(measured);
         let (subject, purpose) = (Subject::Latency, Purpose::Commit);
-        let mut result =
-            self.try_change(LargeChange { subject, before, next, purpose, is_exempt }).await;
+        let mut result = self
+            .try_change(LargeChange { subject, before, next, purpose, is_exempt })
+            .await
+            .map(drop);
         if let Err(error) = &mut result
             && error.body.code == ErrorCode::Limit
         {
@@ -321,7 +330,7 @@ impl TrialRunner {
         self.refusals.record(Subject::Latency, result)
     }
 
-    pub(crate) async fn try_change(&self, change: LargeChange) -> Result<()> {
+    pub(crate) async fn try_change(&self, change: LargeChange) -> Result<Option<Arc<PlaceTable>>> {
         // Run previews one at a time, because users of every role may request them. Real changes do not wait for
         // previews.
         let turn = match change.purpose {
@@ -333,7 +342,7 @@ impl TrialRunner {
         let trials = Arc::clone(&self.trials);
         let check = move || {
             let _turn = turn;
-            trials.check(&change)
+            trials.check_and_load(&change)
         };
         run_low_priority(FAILED, check).await?.map_err(ApiError::from)
     }

@@ -64,7 +64,7 @@ fn drill_check_uses_queries_that_arrived_after_the_last_check() {
         let drill = "drill start fra --for 10m --reason test --abort-if share(iad)>10%";
         cluster.operator.attempt(drill, &[]).err
     };
-    assert!(refusal().contains("too few queries to measure"));
+    assert!(refusal().contains("too few queries: assumes"));
     wait::until_true("the queries to be counted", || {
         shares(&cluster);
         demand(&cluster).1 > 400

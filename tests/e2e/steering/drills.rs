@@ -62,12 +62,7 @@ fn drill_empties_region_and_survives_leader_change() {
     let mut cluster = traffic::cluster(3);
     assert!(gives(&cluster, 0, 0));
     let id = start(&cluster, "fra --for 30s --ramp 4s");
-    // Wait until the drill holds its region out of service and the traffic shares of that step are recorded. The test
-    // kills the leader later, and the next leader does not record shares for earlier steps.
-    let held = wait_for_drill(&cluster, id, "holding", |d| {
-        let last = d["steps"].as_array().and_then(|steps| steps.last());
-        d["phase"] == "holding" && last.is_some_and(|step| step["shares"]["fra"] == 0)
-    });
+    let held = wait_for_drill(&cluster, id, "holding", |d| d["phase"] == "holding");
     let last = held["steps"].as_array().unwrap().last().unwrap()["revision"].clone();
     // Once a node serves the revision of the drill's last step, it must no longer answer with the drilled region.
     let served = |node: &Value| {
@@ -131,7 +126,11 @@ fn drill_report_is_complete(cluster: &Cluster, id: u64) {
     // Wait, because the restarted node reports outdated state until it has caught up.
     let report = wait_for_drill(cluster, id, "over and recorded", |d| {
         let is_recorded = |steps: &Vec<Value>| {
-            steps.iter().filter(|step| step["shares"]["fra"] == 0).count() == 1
+            steps.iter().any(|step| {
+                step["kept_per_mille"] == 0
+                    && step["basis"] == "measured"
+                    && step["shares"]["fra"] == 0
+            })
         };
         d["steps"].as_array().is_some_and(is_recorded)
             && d["record"].as_u64().is_some_and(|record| record > 0)
@@ -143,7 +142,7 @@ fn drill_report_is_complete(cluster: &Cluster, id: u64) {
     let by_all = |step: &Value| step["served_ms"].as_object().is_some_and(|nodes| nodes.len() == 3);
     assert!(steps.iter().any(by_all), "{report}");
     // Wait for the report again, because the command may reach a node that lags behind.
-    let shown = cluster.operator.wait_for(&format!("drill report {id}"), "completed");
+    let shown = cluster.operator.wait_for(&format!("drill report {id}"), "did not report");
     for word in ["who      ", "SERVED", "refused during the drill", "completed", "|####"] {
         assert!(shown.contains(word), "{word} in {shown}");
     }

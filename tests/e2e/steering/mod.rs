@@ -10,6 +10,7 @@ pub(crate) mod geoip;
 pub(crate) mod geoip_updates;
 mod latency;
 mod latency_reporter;
+mod measured;
 mod next_choice;
 mod pools;
 mod region_loss;

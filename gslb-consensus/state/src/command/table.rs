@@ -188,6 +188,7 @@ commands! {
     84 = StopDrill(drill::StopDrill): OPERATING own final reason;
     85 = AbortDrill(drill::AbortDrill): REPORT cluster final silent;
     86 = NoteDrill(drill::NoteDrill): REPORT cluster final silent;
+    300 = MeasureDrill(drill::MeasureDrill): REPORT cluster final silent;
     87 = SetSchedule(drill::SetSchedule): OPERATING own undo reason;
     88 = SkipSchedule(drill::SkipSchedule): ADMINISTRATION cluster final silent;
     89 | 112 | 141 | 203 | 297 = SetRule(safety::SetRule) custom: ADMINISTRATION cluster undo reason;

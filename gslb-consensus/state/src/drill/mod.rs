@@ -19,6 +19,7 @@ pub mod schedule;
 
 mod abort_drill;
 mod drills;
+mod measure_drill;
 mod note_drill;
 mod run;
 mod set_schedule;
@@ -34,6 +35,7 @@ mod tests;
 pub use abort_drill::AbortDrill;
 pub use condition::{Condition, Test};
 pub use drills::Drills;
+pub use measure_drill::{MeasureDrill, Measurement, Period};
 pub use note_drill::NoteDrill;
 pub use plan::PlannedStep;
 pub use record::{Drill, End, Ended, Note, Phase, Refusal, TakenStep};

@@ -1,6 +1,7 @@
 //! The plan, progress and outcome of one drill. After the drill ends, the same value serves as its report.
 
 use super::condition::Condition;
+use super::measure_drill::{Measurement, Period};
 use super::plan::{FULL_SHARE, PlannedStep, ramp_back};
 use crate::formats::released::codec::write;
 use crate::formats::{oldest, optional};
@@ -56,6 +57,11 @@ pub struct Drill {
     /// See [`crate::settings::Origin`].
     #[serde(with = "optional")]
     pub is_protected: bool,
+    /// Whether the report gets the answers that the nodes count. Drills that started before generation 20 do not.
+    #[serde(with = "optional")]
+    pub is_measured: bool,
+    #[serde(with = "optional")]
+    pub measurements: BTreeMap<Period, Measurement>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,7 +81,7 @@ pub struct TakenStep {
 pub struct Note {
     /// For each node ID, the delay in ms until that node's DNS answers reflected the step.
     pub served_ms: BTreeMap<u64, u32>,
-    /// Each region's share of the answers, per mille.
+    /// The forecast of each region's share of all answers, per mille.
     pub shares: BTreeMap<RegionId, u16>,
 }
 
@@ -176,6 +182,8 @@ impl Drill {
             overrules: false,
             app: None,
             is_protected: false,
+            is_measured: false,
+            measurements: BTreeMap::new(),
         }
     }
 

@@ -146,8 +146,22 @@ impl State {
         push_newest(ended, Arc::new(drill), DRILL_REPORTS_MAX);
     }
 
+    /// Adds a late result to the report of a drill. If the drill has ended, the report gets a new seal.
+    pub(super) fn amend_report(&mut self, id: u64, amend: impl FnOnce(&mut Drill)) {
+        let drills = Arc::make_mut(&mut self.drills);
+        let ended = drills.ended.iter_mut().find(|drill| drill.id == id).map(Arc::make_mut);
+        let Some(drill) = drills.running.get_mut(&id).or(ended) else { return };
+
+        amend(drill);
+        if drill.ended.is_some() {
+            drill.record = self.audit.count + 1;
+            let report = drill.clone();
+            self.audit_report(&report, false);
+        }
+    }
+
     /// Adds the hash of a report to the chain of the audit trail.
-    pub(super) fn audit_report(&mut self, drill: &Drill, is_first: bool) {
+    fn audit_report(&mut self, drill: &Drill, is_first: bool) {
         let ended =
             drill.ended.as_ref().map_or_else(String::new, |e| format!("{}, {}", e.how, e.reason));
         let change = if is_first || !self.has(Feature::DrillRecoveryAudit) {

@@ -1,7 +1,7 @@
 //! Tests for every transition of the drill state machine, and for drills in `apply`.
 
 use super::record::{Drill, End, Phase};
-use super::{AbortDrill, NoteDrill, StartDrill, StopDrill};
+use super::{AbortDrill, MeasureDrill, Measurement, NoteDrill, Period, StartDrill, StopDrill};
 use crate::bench::{
     Bench, drain, drill, endpoint, golden, in_pool, overriding, region, set_override, weigh,
 };
@@ -416,6 +416,41 @@ fn audit_hash_detects_modified_report() {
         change(Arc::make_mut(drills.ended.back_mut().unwrap()));
         assert!(!hash_matches(&forged));
     }
+}
+
+#[test]
+fn each_ended_period_is_measured_once_and_sealed() {
+    let mut bench = cluster();
+    bench.done(Command::StartDrill(StartDrill { ramp_ms: 0, ..drill("fra") }));
+    let measure = |period| {
+        let answers = BTreeMap::from([("iad".parse().unwrap(), 120)]);
+        let measurement = Measurement { answers, ..Measurement::default() };
+        Command::MeasureDrill(MeasureDrill { id: 1, period, measurement })
+    };
+    bench.done(measure(Period::MinuteBefore));
+    for period in [Period::MinuteBefore, Period::Step(0)] {
+        assert_eq!(bench.refused(measure(period)).0, RefusalCode::Conflict, "{period:?}");
+    }
+
+    bench.advance_to(20_000);
+    let first_seal = bench.drill_report().report_hash();
+    bench.done(measure(Period::Step(0)));
+    let report = bench.drill_report();
+    let record = bench.state.audit.entries.iter().find(|entry| entry.number == report.record);
+    assert_eq!(record.unwrap().after, report.report_hash());
+    assert_ne!(report.report_hash(), first_seal);
+    assert_eq!(report.unmeasured_periods().count(), 0);
+    assert_eq!(crate::State::decode(&bench.state.encode()).unwrap(), bench.state);
+}
+
+#[test]
+fn drill_that_started_before_the_upgrade_is_never_measured() {
+    let mut bench = cluster();
+    bench.state.generation = Generation::NINETEENTH;
+    bench.done(start());
+    bench.advance_to(60_000);
+    bench.state.generation = Generation::NEWEST;
+    assert_eq!(bench.drill_report().unmeasured_periods().count(), 0);
 }
 
 #[test]

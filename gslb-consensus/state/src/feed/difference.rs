@@ -149,6 +149,7 @@ fn diff_emergencies(old: &State, new: &State, emit: &mut Emit<'_>) {
         emit(Object::settled_emergencies(old), Object::settled_emergencies(new));
     }
     // Send the targets' histories only after the first emergency change. Otherwise every drain would need feed version 6.
+    // Until then, an observer that holds an emergency change does not notice that the majority has cleared its target.
     let histories = |state: &State| match state.emergencies.settled.is_empty() {
         true => Arc::default(),
         false => Arc::clone(&state.emergencies.targets),

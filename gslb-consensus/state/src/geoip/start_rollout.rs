@@ -43,17 +43,24 @@ impl Change for RollOutPlaces {
 }
 
 impl RollOutPlaces {
-    /// Returns the audit summary if this command only cancels the pending rollout of `before`. Returns `None` before
-    /// format generation 15, because older members record such a command as a rollout.
-    pub(crate) fn cancellation(&self, before: &State) -> Option<String> {
-        let pending = before.places.next.as_ref()?;
-        (before.has(Feature::GeoIpWording) && before.places.active.files == self.files).then(|| {
-            format!(
-                "cancel the rollout of {} and keep {}",
-                names(&pending.files),
-                names(&self.files)
-            )
-        })
+    /// Returns whether this command cancels the pending rollout, or restores the previous files.
+    pub fn is_rollback(&self, before: &State) -> bool {
+        let GeoIpRollouts { active, before: previous, .. } = &*before.places;
+        active.files == self.files || previous.as_ref() == Some(&self.files)
+    }
+
+    /// Returns the summary of a cancellation or a rollback. Returns `None` for a rollout, and in the format generations
+    /// that record these commands as rollouts.
+    pub fn rollback_summary(&self, before: &State) -> Option<String> {
+        let files = names(&self.files);
+        if before.places.active.files == self.files {
+            let pending = names(&before.places.next.as_ref()?.files);
+            let summary = format!("cancel the rollout of {pending} and keep {files}");
+            return before.has(Feature::GeoIpWording).then_some(summary);
+        }
+
+        let is_named = self.is_rollback(before) && before.has(Feature::GeoIpRollbacks);
+        is_named.then(|| format!("roll back GeoIP data to {files}"))
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
@@ -83,6 +90,24 @@ mod tests {
         ] {
             let mut bench = Bench::empty(generation);
             bench.done(roll_out(vec![file.clone()]));
+            bench.done(roll_out(Vec::new()));
+            assert_eq!(bench.state.audit.at(bench.state.revision()).unwrap().change, expected);
+        }
+    }
+
+    #[test]
+    fn rollback_is_audited_as_rollback_from_generation_20() {
+        let file = GeoIpFileInfo { sha256: [1; 32], bytes: 1, name: "city.mmdb".to_owned() };
+        let roll_out =
+            |files| Command::RollOutPlaces(RollOutPlaces { files, reason: String::new() });
+        for (generation, expected) in [
+            (Generation::NINETEENTH, "roll out GeoIP data: the files of each node"),
+            (Generation::TWENTIETH, "roll back GeoIP data to the files of each node"),
+        ] {
+            let mut bench = Bench::empty(generation);
+            bench.done(roll_out(vec![file.clone()]));
+            let index = bench.state.index;
+            bench.done(Command::UsePlaces(UsePlaces { index }));
             bench.done(roll_out(Vec::new()));
             assert_eq!(bench.state.audit.at(bench.state.revision()).unwrap().change, expected);
         }

@@ -70,7 +70,6 @@ mod tests {
     use crate::RefusalCode;
     use crate::bench::{Bench, rule};
     use crate::command::SetGeneration;
-    use crate::history::{Revert, RevertTarget};
     use gslb_model::limits::RULES_MAX;
 
     fn defaults(bench: &Bench) -> Command {
@@ -79,16 +78,6 @@ mod tests {
 
     fn names(state: &State) -> Vec<&str> {
         state.rules.keys().map(String::as_str).collect()
-    }
-
-    fn undo_last(bench: &mut Bench) {
-        let to = RevertTarget::Undo(bench.state.revision());
-        bench.done(Command::Revert(Revert {
-            to,
-            expect: None,
-            reason: String::new(),
-            overrules: false,
-        }));
     }
 
     #[test]
@@ -105,7 +94,7 @@ mod tests {
             ["probe-first", "probe-first-2", "protect-answers", "wipes"]
         );
         assert_eq!(defaults(&bench).summary(), "rule add-defaults: no changes");
-        undo_last(&mut bench);
+        bench.undo_last();
         assert_eq!(names(&bench.state), ["probe-first", "wipes"]);
     }
 

@@ -96,6 +96,9 @@ pub struct NodeReport {
     pub uptime_ms: u64,
     /// The number of steered answers, by region.
     pub answers: BTreeMap<String, Answers>,
+    /// The answers in the periods of drills that ended in the last minutes. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub drill_counts: Vec<crate::DrillCount>,
     /// The networks whose responses were rate-limited in the last minute, most affected first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cut_networks: Vec<CutNetworkLine>,
@@ -262,6 +265,9 @@ pub struct PlaceEdition {
     pub id: String,
     /// The build time of the oldest GeoIP database, in seconds since 1970; 0 if unknown.
     pub built_s: u64,
+    /// The loaded files, highest priority first. Absent for the built-in table.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<crate::LoadedPlaceFile>,
     /// True if the node has loaded no GeoIP files and uses the coarse built-in table.
     pub coarse: bool,
     /// The reason why the current GeoIP files were rejected. While this field is present, the node uses older data or

@@ -62,6 +62,10 @@ pub struct PlanReply {
     pub findings: Vec<SafetyFinding>,
     /// The number of observers that reported their queries within the last hour, but not within the last ten minutes.
     pub missing_observers: usize,
+    /// The part of a file's effect that the forecast could not judge, if any. The notes of the preview have this text
+    /// too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unjudged: Option<String>,
     /// The answers that would change although no client moves to another region, for example after the drain of one
     /// endpoint. The preview of a configuration has its own field `answers` instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -1,6 +1,6 @@
 //! The status and reports of drills.
 
-use crate::{ReadLabel, RevisionText, StayingNames};
+use crate::{ReadLabel, RevisionText, StayingNames, TrafficShares};
 use gslb_model::AppId;
 use gslb_state::Revision;
 use gslb_state::drill::End;
@@ -23,7 +23,9 @@ pub struct DrillStarted {
     /// projection was not ready in time.
     pub projected: BTreeMap<String, u16>,
     /// True if the projection is based on recent queries. If false, all locations have the same weight.
-    pub measured: bool,
+    #[serde(rename = "measured", with = "crate::traffic::basis::as_measured")]
+    #[cfg_attr(feature = "schema", schemars(with = "bool"))]
+    pub basis: crate::Basis,
     /// The names whose clients stay on a region that is taken out of service, because no other region can serve them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stays: Vec<StayingNames>,
@@ -95,6 +97,12 @@ pub struct DrillReport {
     pub next_ms: Option<u64>,
     /// The planned end time of the drill, in ms since 1970; null if the drill has ended.
     pub ends_ms: Option<u64>,
+    /// How much traffic the drill has moved. Absent for a drill of an anycast site.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub result: Option<DrillResult>,
+    /// The answers in the minute before the drill. Absent unless they were counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub before: Option<DrillTraffic>,
     /// The steps that the drill has taken.
     pub steps: Vec<DrillStep>,
     /// The first changes that were refused during the drill, because of the drill or a safety rule.
@@ -122,8 +130,83 @@ pub struct DrillStep {
     pub revision: Revision,
     /// The delay until each node served the step, in ms, by node name. Nodes that were unreachable are omitted.
     pub served_ms: BTreeMap<String, u32>,
-    /// Each region's share of all answers after this step, per mille.
-    pub shares: BTreeMap<String, u16>,
+    /// The answers until the next step.
+    #[serde(flatten)]
+    pub traffic: DrillTraffic,
+}
+
+/// The answers in one period of a drill. Until they are counted, the shares are a forecast for all names.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct DrillTraffic {
+    #[serde(flatten)]
+    pub shares: TrafficShares,
+    /// The counts from which the shares were computed. Absent unless the shares are measured.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counted: Option<CountedAnswers>,
+}
+
+/// The answers that members and observers counted in one period of a drill.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct CountedAnswers {
+    /// The number of answers that pointed to each region.
+    pub answers: BTreeMap<String, u64>,
+    /// For a drill of a pool or app, the number of sampled answers for its names, from which `answers` is scaled up.
+    /// Absent if every answer for every name was counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub samples: Option<u64>,
+    /// The names of the nodes that did not report the whole period.
+    pub missing: Vec<String>,
+}
+
+/// How much traffic a drill has moved, according to the counted answers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct DrillResult {
+    /// The kind of result.
+    pub verdict: DrillVerdict,
+    /// The share of its traffic that the region lost, per mille; null if it is unknown.
+    pub left_per_mille: Option<u16>,
+    /// The result in one sentence.
+    pub summary: String,
+    /// The reasons why traffic stayed, and any gaps in the counts.
+    pub notes: Vec<String>,
+}
+
+/// The kind of result of a drill. Only `moved` is a success.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+#[serde(rename_all = "snake_case")]
+pub enum DrillVerdict {
+    /// All traffic left the region.
+    Moved,
+    /// Some or all of the traffic stayed.
+    Stayed,
+    /// The region had no traffic that could leave.
+    NoTraffic,
+    /// There were too few queries to tell.
+    TooFewQueries,
+    /// The answers are still being counted.
+    Pending,
+    /// The drill started before the cluster counted answers.
+    NotMeasured,
+}
+
+/// The answers that one node counted in one period of a drill.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct DrillCount {
+    /// The ID of the drill.
+    pub drill: u64,
+    /// The log index at which the node first saw the step; null for the minute before the drill.
+    pub step_index: Option<u64>,
+    /// How long the node counted, in ms.
+    pub counted_ms: u64,
+    /// The number of answers that pointed to each region.
+    pub answers: BTreeMap<String, u64>,
+    /// The number of sampled answers from which `answers` is scaled up; null if every answer was counted.
+    pub samples: Option<u64>,
 }
 
 /// A change that was refused while a drill ran.

@@ -40,7 +40,9 @@ pub struct ClientsNow {
     pub away: f64,
     /// True if the percentages are based on the queries of the last few minutes. If false, all names and countries have
     /// the same weight.
-    pub measured: bool,
+    #[serde(rename = "measured", with = "crate::traffic::basis::as_measured")]
+    #[cfg_attr(feature = "schema", schemars(with = "bool"))]
+    pub basis: crate::Basis,
     /// The number of names whose clients are harmed, by their answers or by failing requests.
     #[serde(default)]
     pub harmed_names: usize,

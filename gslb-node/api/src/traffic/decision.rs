@@ -191,8 +191,8 @@ pub struct ExplainedRegion {
 }
 
 impl ExplainedRegion {
-    /// Describes what a region keeps. `set` is the share that its settings leave it, and `kept` the share that it has
-    /// for the explained client, both in per mille.
+    /// Describes the share of its traffic that a region keeps. `set` results from the region's settings, and `kept`
+    /// applies to the explained client. Both are in per mille.
     pub fn describe_kept(set: u16, kept: Option<u16>) -> String {
         const WHOLE: u16 = 1_000;
         let offered = format_per_mille(WHOLE.saturating_sub(set));

@@ -20,6 +20,16 @@ pub struct PlaceFileLine {
     pub bytes: u64,
 }
 
+/// A GeoIP file that a node has loaded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct LoadedPlaceFile {
+    /// The name of the file.
+    pub name: String,
+    /// The build time of the file, in seconds since 1970.
+    pub built_s: u64,
+}
+
 /// The response to `GET /v1/place-data`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
@@ -117,6 +127,9 @@ pub struct PlaceDiff {
     pub addresses: u64,
     /// The IPv4 addresses whose country would change, grouped by pair of countries, largest group first.
     pub countries: Vec<CountryMove>,
+    /// The kinds of data that the active GeoIP data has and the new files lack, such as `all IPv6 data`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<String>,
 }
 
 /// The queries that would move from one region to another.

@@ -4,6 +4,7 @@
 //! client. `clients`, `countries`, `load`, `last_hour`, `names`, `outcome` and `queries` report the resulting traffic.
 //! `region_loss` forecasts the traffic after a failure.
 
+pub(crate) mod basis;
 mod clients;
 mod countries;
 mod decision;
@@ -21,6 +22,7 @@ mod settings;
 mod stuck_names;
 mod weights;
 
+pub use basis::{Basis, TrafficShares};
 pub use clients::*;
 pub use countries::*;
 pub use decision::*;

@@ -99,7 +99,9 @@ pub struct NameLine {
     /// if some clients get fallback addresses or no address.
     pub shares: BTreeMap<RegionId, f64>,
     /// True if `shares` is based on the name's recent clients. If false, every country counts equally.
-    pub shares_measured: bool,
+    #[serde(rename = "shares_measured", with = "crate::traffic::basis::as_measured")]
+    #[cfg_attr(feature = "schema", schemars(with = "bool"))]
+    pub shares_basis: crate::Basis,
     /// The regions of the pool that no client gets, for example because they are down.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unused_regions: Vec<String>,

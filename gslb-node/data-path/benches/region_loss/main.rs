@@ -103,6 +103,7 @@ fn tally(state: &State) -> Tally {
                     name: Steered::key_of(name.wire()),
                     client,
                     qtype: 1,
+                    region: 0,
                     source: ClientPrefix::from_address([192, 0, 2, 53].into()),
                 }],
             );

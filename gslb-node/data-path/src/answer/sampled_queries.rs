@@ -1,7 +1,7 @@
 //! Passes sampled queries from a worker to the thread that measures demand.
 
 use crate::demand::{ClientPrefix, SampledQuery};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU16, AtomicU32, AtomicU64, Ordering};
 
 /// Capacity of the sample ring. Further samples are dropped while the ring is full.
 const CAPACITY: u32 = 1_024;
@@ -22,7 +22,8 @@ struct SampleSlot {
     name: AtomicU64,
     client: AtomicU64,
     source: AtomicU64,
-    qtype: AtomicU32,
+    qtype: AtomicU16,
+    region: AtomicU16,
 }
 
 impl Default for SampleRing {
@@ -52,8 +53,8 @@ impl SampleRing {
                     name: slot.name.load(Ordering::Relaxed),
                     client: ClientPrefix(slot.client.load(Ordering::Relaxed)),
                     source: ClientPrefix(slot.source.load(Ordering::Relaxed)),
-                    // The cast is lossless, because the value was stored from a `u16`.
-                    qtype: slot.qtype.load(Ordering::Relaxed) as u16,
+                    qtype: slot.qtype.load(Ordering::Relaxed),
+                    region: slot.region.load(Ordering::Relaxed),
                 });
             }
             next = next.wrapping_add(1);
@@ -71,7 +72,8 @@ impl SampleRing {
             slot.name.store(sampled.name, Ordering::Relaxed);
             slot.client.store(sampled.client.0, Ordering::Relaxed);
             slot.source.store(sampled.source.0, Ordering::Relaxed);
-            slot.qtype.store(sampled.qtype.into(), Ordering::Relaxed);
+            slot.qtype.store(sampled.qtype, Ordering::Relaxed);
+            slot.region.store(sampled.region, Ordering::Relaxed);
             self.written.store(at.wrapping_add(1), Ordering::Release);
         }
         true
@@ -95,7 +97,7 @@ mod tests {
     use crate::tests::sampled_a_query;
 
     fn sampled(name: u64) -> SampledQuery {
-        SampledQuery { qtype: 28, ..sampled_a_query(name, "192.0.2.1") }
+        SampledQuery { qtype: 28, region: 3, ..sampled_a_query(name, "192.0.2.1") }
     }
 
     fn taken(ring: &SampleRing) -> Vec<u64> {

@@ -54,6 +54,7 @@ pub(super) fn steer<'a>(
         subnet.map_or(meta.source, |(address, _)| address),
         &meta.source,
         qtype,
+        region,
     );
     let mut reply = match answer {
         Some(id) => Reply::body(steered.bodies.get(id), scope),

@@ -95,7 +95,14 @@ impl Worker {
 
     /// Counts a steered query, and samples it if the next sample is due.
     #[inline]
-    pub(super) fn maybe_sample(&mut self, name: u64, client: IpAddr, source: &IpAddr, qtype: u16) {
+    pub(super) fn maybe_sample(
+        &mut self,
+        name: u64,
+        client: IpAddr,
+        source: &IpAddr,
+        qtype: u16,
+        region: u16,
+    ) {
         self.until_sample = self.until_sample.saturating_sub(1);
         if self.until_sample == 0 {
             self.push_sample(&SampledQuery {
@@ -103,6 +110,7 @@ impl Worker {
                 client: ClientPrefix::from_address(client),
                 source: ClientPrefix::from_address(*source),
                 qtype,
+                region,
             });
         }
     }

@@ -82,7 +82,11 @@ pub(super) fn moved_shares(
     tally: &Tally,
 ) -> Vec<(DnsName, Moved)> {
     let (failing, mut known, mut lines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-    tally.lines().for_each(|line| lines.entry(line.0).or_insert_with(Vec::new).push(line));
+    let planned = tally.as_planned();
+    for ((key, client, rate), (_, relocated, _)) in tally.lines().zip(planned.lines()) {
+        lines.entry(key).or_insert_with(Vec::new).push((client, relocated, rate));
+    }
+
     let [mut before, mut after] = states.map(|state| Resolver::new(state, &failing));
     let of_name = |name: &DnsName| {
         let HostName::Steered(steered) = host_name(old, name) else { return None };
@@ -92,8 +96,8 @@ pub(super) fn moved_shares(
             let outlooks = [before.outlooks(old), after.outlooks(new)];
             let of_family = |(record_type, family)| {
                 let (mut all, mut moved) = (0.0, 0.0);
-                for (_, client, rate) in lines {
-                    let later = after.shares(new, &outlooks[1], *client, family);
+                for (client, relocated, rate) in lines {
+                    let later = after.shares(new, &outlooks[1], *relocated, family);
                     for (end, share) in before.shares(old, &outlooks[0], *client, family) {
                         all += rate * share;
                         moved += rate * (share - later.get(&end).unwrap_or(&0.0)).max(0.0);

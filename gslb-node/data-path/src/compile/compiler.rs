@@ -321,7 +321,7 @@ fn signing_key<'s>(
     Some((zone.wire(), keys.get(zone)?.as_ref()?))
 }
 
-fn overlay(patches: &[gslb_model::LocationOverride]) -> Vec<(geo::Prefix, PlacePatch)> {
+pub(crate) fn overlay(patches: &[gslb_model::LocationOverride]) -> Vec<(geo::Prefix, PlacePatch)> {
     let patch = |p: &gslb_model::LocationOverride| {
         let patch = PlacePatch {
             continent: p.continent,

@@ -48,6 +48,7 @@ pub use zone::built_names;
 
 pub use bodies::BodyId;
 pub use candidates::{Cause, Causes, Contender, Lineup, Reason};
+pub(crate) use compiler::overlay;
 pub use compiler::{CompileError, Compiler};
 pub use decision::all_down_answer::AllDownAnswer;
 pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};

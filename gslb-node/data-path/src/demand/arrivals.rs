@@ -3,7 +3,7 @@
 
 use super::tally::Tally;
 use geo::Country;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Queries per second, by source country and receiving node.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -14,6 +14,11 @@ impl Arrivals {
         for (_, client, queries) in tally.lines() {
             *self.0.entry((client.place.country, node)).or_default() += queries;
         }
+    }
+
+    /// Returns the IDs of the nodes that receive queries.
+    pub fn nodes(&self) -> BTreeSet<u64> {
+        self.0.keys().map(|(_, node)| *node).collect()
     }
 
     /// Returns the queries per second that each node receives from a country.

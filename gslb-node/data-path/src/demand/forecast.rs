@@ -14,8 +14,11 @@ const NAMES_WITH_POOLS_MAX: usize = 20;
 pub fn forecast(tally: &Tally, now: &ServedState, after: &ServedState) -> Forecast {
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
-    for (name, client, rate) in tally.direct_lines() {
-        let elsewhere = match (before.shares(name, client), later.shares(name, client)) {
+    let planned = tally.as_planned();
+    for ((name, client, rate), (_, relocated, _)) in
+        tally.direct_lines().zip(planned.direct_lines())
+    {
+        let elsewhere = match (before.shares(name, client), later.shares(name, relocated)) {
             (None, None) => continue,
             (old, new) => shift.count(rate, &old.unwrap_or_default(), &new.unwrap_or_default()),
         };
@@ -30,14 +33,18 @@ pub fn forecast(tally: &Tally, now: &ServedState, after: &ServedState) -> Foreca
         queries: shift.queries,
         regions: shift.regions,
         moved,
-        pools: pools(tally, before, later),
+        pools: pools([tally, &planned], before, later),
     }
 }
 
 /// Returns the shares of the pools of the busiest names whose clients move between pools.
-fn pools(tally: &Tally, mut before: Projector<'_>, mut later: Projector<'_>) -> Vec<PoolForecast> {
+fn pools(
+    [tally, planned]: [&Tally; 2],
+    mut before: Projector<'_>,
+    mut later: Projector<'_>,
+) -> Vec<PoolForecast> {
     let mut names = BTreeMap::<_, (f64, BTreeMap<_, RegionLoad>)>::new();
-    for (key, client, rate) in tally.lines() {
+    for ((key, client, rate), (_, relocated, _)) in tally.lines().zip(planned.lines()) {
         let (Some(name), Some(old), Some(new)) =
             (before.name(key), before.pools(key), later.pools(key))
         else {
@@ -51,7 +58,7 @@ fn pools(tally: &Tally, mut before: Projector<'_>, mut later: Projector<'_>) -> 
                 .into_iter()
                 .for_each(|(pool, share)| loads.entry(pool).or_default().now += share * rate);
             later
-                .pool_shares(key, client)
+                .pool_shares(key, relocated)
                 .into_iter()
                 .for_each(|(pool, share)| loads.entry(pool).or_default().after += share * rate);
         }

@@ -1,5 +1,6 @@
 //! Predicts which clients a different GeoIP database would move to other regions.
 
+use super::geoip_losses::lost_geoip_data;
 use super::projector::Projector;
 use super::sample::Sample;
 use super::shift::{Shift, country_code};
@@ -51,7 +52,8 @@ pub fn geoip_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
     let moves = moves.into_iter().map(|((from, to), queries)| RegionMove { from, to, queries });
     let (addresses, countries) = countries(now, new);
     let data = now.edition().label.clone();
-    PlaceDiff { data, forecast, moves: moves.collect(), addresses, countries }
+    let lost = lost_geoip_data(&state.config, now, new);
+    PlaceDiff { data, forecast, moves: moves.collect(), addresses, countries, lost }
 }
 
 /// Returns the number of IPv4 addresses that have a country in either database, and the address counts for each change

@@ -8,7 +8,7 @@
 //!     planned state --[the same filters and region choice]---------------------> shares ----'
 //! ```
 //!
-//! A **SampledQuery** is one query as it arrived, before steering. A **Sample** holds the sampled queries of the last
+//! A **SampledQuery** is one query as it arrived, with the region that it got. A **Sample** holds the sampled queries of the last
 //! minutes, each with the number of queries that it represents. A **Tally** aggregates a sample by name, location and
 //! `subnet` rule, without client addresses, and is the only form that leaves a node. A **Forecast** gives the queries
 //! per second of each region before and after a change, and the countries whose queries would move.
@@ -29,6 +29,7 @@ mod flows;
 mod followed;
 mod forecast;
 mod geoip_diff;
+mod geoip_losses;
 #[cfg(test)]
 mod host_name_tests;
 mod lost_family;
@@ -41,6 +42,7 @@ mod projector;
 mod query_rates;
 mod question_counts;
 pub mod region_loss;
+mod regrouping;
 mod sample;
 mod sampled_query;
 mod shift;
@@ -54,11 +56,13 @@ pub use endpoint_shares::{EndpointShares, endpoint_shares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;
+pub use geoip_losses::lost_geoip_data;
 pub use name_shares::{RegionShares, final_name_shares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};
 pub use projector::Projector;
 pub use query_rates::QueryRates;
 pub use question_counts::{QuestionCounts, SERVFAIL_WINDOW_S};
+pub use regrouping::{Regrouping, UnseenChanges};
 pub use sample::{SAMPLE_MAX, Sample, WINDOW_S};
 pub use sampled_query::{ClientPrefix, SampledQuery, SampledQuestion};
 pub(crate) use sampled_query::{SourceRange, source_range};

@@ -7,9 +7,9 @@ use crate::outlook::nested_groups;
 use geo::Prefix;
 use gslb_model::{Filter, Policy, PolicyId};
 use gslb_state::{Feature, State};
+use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Arc;
 
 /// Maximum number of source networks in the tally of one node.
 const SOURCE_RATES_MAX: usize = 2_048;
@@ -53,45 +53,79 @@ pub(super) fn source_rates(sample: &Sample, state: &State) -> Vec<SourceRate> {
     all
 }
 
-/// The prefixes of the `subnet` rules of each steered name.
-#[derive(Default)]
-pub(super) struct RuleNetworks<'s> {
-    /// The policy of each name that has `subnet` rules, by the statistics key of the name.
-    policies: HashMap<u64, &'s Policy>,
-    /// The prefixes of the policies that have been needed so far.
-    prefixes: HashMap<&'s PolicyId, BTreeSet<Prefix>>,
+/// The prefixes of the `subnet` rules that steer the clients of each name.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct RuleNetworks {
+    /// The index into `sets` for each name that has `subnet` rules, by the statistics key of the name.
+    names: HashMap<u64, usize>,
+    sets: Vec<BTreeSet<Prefix>>,
 }
 
-impl<'s> RuleNetworks<'s> {
-    pub(super) fn new(state: &'s State) -> Self {
+impl RuleNetworks {
+    pub(super) fn new(state: &State) -> Self {
         let mut networks = Self::default();
         // Load shedding uses the tally, so older generations keep counting by location alone.
-        if !state.steers_with(Feature::FullRanking) {
+        let has_rules = |policy: &Policy| policy.filters.iter().any(Filter::is_subnet);
+        let policies = &state.config.policies;
+        if !state.steers_with(Feature::FullRanking) || !policies.values().any(|it| has_rules(it)) {
             return networks;
         }
-        let has_rules = |policy: &&Arc<Policy>| policy.filters.iter().any(Filter::is_subnet);
-        if !state.config.policies.values().any(|it| has_rules(&it)) {
-            return networks;
-        }
-        let policy_of =
-            |group: Group<'_>| state.config.policies.get(group.policy?).filter(has_rules);
-        let mut known = HashMap::new();
+
+        // The rules of a nested name steer the clients next, so they count too.
+        let with_rules = |group: Group<'_>| -> BTreeSet<&PolicyId> {
+            let nested = nested_groups(state, group).into_values().map(|(_, inner)| inner);
+            let used = nested.chain([group]).filter_map(|group| policies.get(group.policy?));
+            used.filter(|policy| has_rules(policy)).map(|policy| &policy.id).collect()
+        };
+
+        let mut by_group = HashMap::new();
+        let mut indexes: HashMap<BTreeSet<&PolicyId>, usize> = HashMap::new();
         for (name, at, group) in names_with_groups(&state.config) {
-            // A name without rules uses those of a nested name, which steers its clients next.
-            let nested =
-                || nested_groups(state, group).into_values().find_map(|it| policy_of(it.1));
-            let policy = *known.entry(group).or_insert_with(|| policy_of(group).or_else(nested));
-            let key = Steered::key_of_group(Steered::key_of(name.name.wire()), at);
-            networks.policies.extend(policy.map(|policy| (key, &**policy)));
+            let ids = by_group.entry(group).or_insert_with(|| with_rules(group));
+            if ids.is_empty() {
+                continue;
+            }
+            let index = indexes.entry(ids.clone()).or_insert_with(|| {
+                let filters =
+                    ids.iter().filter_map(|id| policies.get(*id)).flat_map(|it| &it.filters);
+                networks.add_set(filters.flat_map(Filter::networks).collect())
+            });
+            networks
+                .names
+                .insert(Steered::key_of_group(Steered::key_of(name.name.wire()), at), *index);
         }
         networks
     }
 
+    fn add_set(&mut self, prefixes: BTreeSet<Prefix>) -> usize {
+        self.sets.push(prefixes);
+        self.sets.len() - 1
+    }
+
+    /// Adds the prefixes that `other` has for the names with these keys. Returns whether any of them was new.
+    pub(super) fn add_from(&mut self, other: &Self, keys: impl Iterator<Item = u64>) -> bool {
+        let sets_before = self.sets.len();
+        let mut unions: HashMap<(Option<usize>, usize), usize> = HashMap::new();
+        for key in keys {
+            let Some(&theirs) = other.names.get(&key) else { continue };
+            let own = self.names.get(&key).copied();
+            let index = *unions.entry((own, theirs)).or_insert_with(|| {
+                let mut union = own.and_then(|own| self.sets.get(own)).cloned().unwrap_or_default();
+                let count_before = union.len();
+                union.extend(other.sets.get(theirs).into_iter().flatten());
+                match own {
+                    Some(own) if union.len() == count_before => own,
+                    _ => self.add_set(union),
+                }
+            });
+            self.names.insert(key, index);
+        }
+        self.sets.len() > sets_before
+    }
+
     /// Returns the longest prefix in the rules of the queried name that contains the whole network of the client.
-    pub(super) fn matching(&mut self, sampled: &SampledQuery) -> Option<Prefix> {
-        let policy = *self.policies.get(&sampled.name)?;
-        let listed = || policy.filters.iter().flat_map(Filter::networks).collect();
-        let prefixes = self.prefixes.entry(&policy.id).or_insert_with(listed);
+    pub(super) fn matching(&self, sampled: &SampledQuery) -> Option<Prefix> {
+        let prefixes = self.sets.get(*self.names.get(&sampled.name)?)?;
         let (address, lengths) = (sampled.client.address(), 0..=sampled.client.length());
         let mut enclosing = lengths.rev().filter_map(|length| Prefix::containing(address, length));
         enclosing.find(|prefix| prefixes.contains(prefix))

@@ -203,6 +203,7 @@ mod tests {
                             name: 1,
                             client,
                             qtype: 1,
+                            region: 0,
                             source: crate::demand::ClientPrefix::from_address(
                                 [192, 0, 2, 53].into()
                             )

@@ -65,6 +65,8 @@ pub struct SampledQuery {
     /// The prefix of the source address.
     pub source: ClientPrefix,
     pub qtype: u16,
+    /// The index of the region to which the answer pointed, as in the counters.
+    pub region: u16,
 }
 
 /// One query for any name, and the response code that it got.

@@ -6,12 +6,16 @@ use super::networks::RuleNetworks;
 use super::networks::{SourceRate, source_rates};
 use super::query_rates::{QueryRates, QuestionRate, UNKNOWN_TYPE};
 use super::question_counts::QuestionCounts;
+use super::regrouping::Regrouping;
 use super::sample::Sample;
+use crate::compile::overlay;
 use geo::{Place, PlaceTable, Prefix};
 use gslb_model::Client;
 use gslb_state::State;
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, HashMap, HashSet};
+use std::net::IpAddr;
 
 /// The demand of one or more nodes, independent of the configuration and of steering decisions.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -36,7 +40,7 @@ pub struct Tally {
 }
 
 /// The wire layout of a tally: its serialized fields, an unused list that 0.8 expects, `questions`, the `network` of
-/// each line, and `sources`.
+/// each line, and `sources`. The `planned_place` of each line follows, except from 0.8.
 type Encoded = (Tally, Vec<(u64, f64)>, Vec<QuestionRate>, Vec<Option<Prefix>>, Vec<SourceRate>);
 
 /// The queries for one name from one location.
@@ -48,6 +52,9 @@ struct Line {
     /// The prefix of the `subnet` rule that matches the clients. It is encoded separately; see `Encoded`.
     #[serde(skip)]
     network: Option<Prefix>,
+    /// The location of the clients under a planned file, if it differs. It is also encoded separately.
+    #[serde(skip)]
+    planned_place: Option<Place>,
     /// Queries per second.
     queries: f64,
 }
@@ -60,18 +67,49 @@ impl Tally {
 
     /// Sums a sample by name, location and matching `subnet` rule of `state`.
     pub fn by_subnet_rule(sample: &Sample, geoip: &PlaceTable, state: &State) -> Self {
-        type Key<'p> = (u64, &'p Place, Option<Prefix>);
+        Self::grouped(sample, geoip, state, &RuleNetworks::new(state), |_| None)
+    }
+
+    /// Like [`Self::by_subnet_rule`], but also separates the clients that a planned file treats differently. `database`
+    /// is `geoip` without the present `[[places]]`.
+    pub fn regrouped(
+        sample: &Sample,
+        [geoip, database]: [&PlaceTable; 2],
+        state: &State,
+        regrouping: &Regrouping,
+    ) -> Self {
+        let patches =
+            regrouping.places.as_deref().map(|places| BTreeMap::from_iter(overlay(places)));
+        let planned_place = |address| Some(database.place_with_overlay(patches.as_ref()?, address));
+        Self::grouped(sample, geoip, state, &regrouping.networks, planned_place)
+    }
+
+    fn grouped(
+        sample: &Sample,
+        geoip: &PlaceTable,
+        state: &State,
+        networks: &RuleNetworks,
+        planned_place: impl Fn(IpAddr) -> Option<Place>,
+    ) -> Self {
+        type Key<'p> = (u64, &'p Place, Option<Prefix>, Option<Place>);
         let sources = source_rates(sample, state);
-        let (sample, mut networks) = (sample.load(), RuleNetworks::new(state));
+        let sample = sample.load();
+
         let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
         for (sampled, rate) in sample.rates() {
-            let (place, _) = geoip.place_of(sampled.client.address());
-            *sums.entry((sampled.name, place, networks.matching(&sampled))).or_default() += rate;
+            let address = sampled.client.address();
+            let (place, _) = geoip.place_of(address);
+            let planned = planned_place(address).filter(|planned| planned != place);
+            *sums
+                .entry((sampled.name, place, networks.matching(&sampled), planned))
+                .or_default() += rate;
         }
-        let line = |((name, place, network), queries): (Key<'_>, f64)| Line {
+
+        let line = |((name, place, network, planned_place), queries): (Key<'_>, f64)| Line {
             name,
             place: place.clone(),
             network,
+            planned_place,
             queries,
         };
         Self {
@@ -113,16 +151,23 @@ impl Tally {
     pub fn encode(&self) -> Vec<u8> {
         let networks: Vec<Option<Prefix>> = self.lines.iter().map(|line| line.network).collect();
         let unused: Vec<(u64, f64)> = Vec::new();
-        postcard::to_stdvec(&(self, unused, &self.questions, networks, &self.sources))
+        let planned: Vec<&Option<Place>> =
+            self.lines.iter().map(|line| &line.planned_place).collect();
+        postcard::to_stdvec(&(self, unused, &self.questions, networks, &self.sources, planned))
             .unwrap_or_default()
     }
 
     /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (mut tally, _, questions, networks, sources): Encoded =
-            postcard::from_bytes(bytes).ok()?;
+        let (encoded, rest): (Encoded, _) = postcard::take_from_bytes(bytes).ok()?;
+        let (mut tally, _, questions, networks, sources) = encoded;
         for (line, network) in tally.lines.iter_mut().zip(networks) {
             line.network = network;
+        }
+
+        let planned: Vec<Option<Place>> = postcard::from_bytes(rest).unwrap_or_default();
+        for (line, place) in tally.lines.iter_mut().zip(planned) {
+            line.planned_place = place;
         }
         Some(Self { questions, sources, ..tally })
     }
@@ -135,7 +180,8 @@ impl Tally {
         }
         // Sort by name, network and location, so that neighbouring entries tend to share a name and a country.
         self.lines.sort_unstable_by(|a, b| {
-            (a.name, a.network, &a.place).cmp(&(b.name, b.network, &b.place))
+            let order = (a.name, a.network, &a.place).cmp(&(b.name, b.network, &b.place));
+            order.then_with(|| a.planned_place.cmp(&b.planned_place))
         });
         let step = self.lines.iter().map(|line| line.queries).sum::<f64>() / lines_max as f64;
         let (mut passed, mut steps) = (0.0, 0.0);
@@ -178,6 +224,21 @@ impl Tally {
         Self { direct: direct_rates(&self, state), ..self }
     }
 
+    /// Returns the same lines in the same order, with the locations that the clients have under the planned file.
+    pub fn as_planned(&self) -> Cow<'_, Self> {
+        if self.lines.iter().all(|line| line.planned_place.is_none()) {
+            return Cow::Borrowed(self);
+        }
+
+        let mut planned = self.clone();
+        for line in &mut planned.lines {
+            if let Some(place) = line.planned_place.take() {
+                line.place = place;
+            }
+        }
+        Cow::Owned(planned)
+    }
+
     /// Like `lines`, but omits the queries that follow the CNAME of a steered name, so that each client counts once.
     pub(super) fn direct_lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
         let lines = self.lines().enumerate();
@@ -214,7 +275,7 @@ mod tests {
 
     fn line(name: u64, country: &str, queries: f64) -> Line {
         let place = Place { country: Some(country.parse().unwrap()), ..Place::default() };
-        Line { name, place, network: None, queries }
+        Line { name, place, network: None, planned_place: None, queries }
     }
 
     fn rate(tally: &Tally, fits: impl Fn(u64, &str) -> bool) -> f64 {

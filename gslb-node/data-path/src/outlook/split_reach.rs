@@ -97,8 +97,8 @@ fn differ(classes: &BTreeSet<ClientClass>, one: &State, other: &State, group: Gr
     classes.iter().any(|class| !one.endpoint_shares(class).eq(other.endpoint_shares(class)))
 }
 
-/// Returns whether some clients have tied regions that share them by weight. The weight 0 stands in for the failure of a
-/// region, because later regions may be tied.
+/// Returns whether the weights divide any clients between tied regions. Regions of a later rank may be tied too, so the
+/// check simulates failures with the weight 0.
 fn depends_on_weights(
     classes: &BTreeSet<ClientClass>,
     state: &State,

@@ -17,6 +17,7 @@ mod families;
 mod filters;
 mod live_zone;
 mod pools;
+mod previews;
 mod ranked;
 mod ranked_world;
 mod region_records;

@@ -30,7 +30,14 @@ pub(crate) fn print(reply: &PlanReply, answers: Option<&AnswerChanges>, o: Outpu
             o.table_below(&pools(forecast));
         }
         o.line("");
-        o.paragraph(Tone::Plain, &movement(forecast, answers.or(reply.answers.as_ref())));
+        if reply.unjudged.is_some() && forecast.moved.is_empty() {
+            o.paragraph(
+                Tone::Warn,
+                "! clients may move: the forecast could not judge the whole change",
+            );
+        } else {
+            o.paragraph(Tone::Plain, &movement(forecast, answers.or(reply.answers.as_ref())));
+        }
         let over = |(region, load): (&RegionId, &RegionLoad)| {
             reply.capacities.get(region).is_some_and(|capacity| load.after > *capacity)
         };
@@ -166,7 +173,7 @@ fn describe_basis(reply: &PlanReply) -> String {
         nodes += &format!(" and {} observers", reply.observers);
     }
     format!(
-        "based on {} queries to {nodes} in the last {} ({} sampled), and revision {}; counts answers, not \
+        "forecast based on {} queries to {nodes} in the last {} ({} sampled), and revision {}; counts answers, not \
          clients: resolvers cache an answer for its TTL",
         forecast.seen,
         span(forecast.covers_s * 1_000),

@@ -82,7 +82,7 @@ impl Client {
         json(response).await.ok()
     }
 
-    /// Replaces an error that says that no node is reachable, if a node that timed out responds to a liveness check.
+    /// Reports a node as busy instead of unreachable, if it timed out but responds to a liveness check.
     pub(super) async fn explain_timeouts(&self, error: CtlError, waited: Duration) -> CtlError {
         let CtlError::Unreachable(tried) = &error else { return error };
         let slow = tried.iter().filter(|(_, reason)| matches!(reason, ConnectError::TimedOut));

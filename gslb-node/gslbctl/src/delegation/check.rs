@@ -120,7 +120,7 @@ async fn examine_with(
         let mut findings = Findings(evaluate(&zone, &evidence));
         findings.0.retain(|finding| finding.what != "ds");
         if evidence.servers.values().all(|view| view.ns.is_empty()) {
-            // No server returned the NS records, so they cannot be said to match those of the parent.
+            // Without NS records from any server, there is nothing to compare with the parent.
             findings.0.retain(|finding| finding.what != "ns" || finding.level != Level::Ok);
         }
         compare_ds_with_keys(apex, &zone, &evidence, &mut findings).await;

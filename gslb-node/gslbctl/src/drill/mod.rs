@@ -5,6 +5,7 @@ mod schedule;
 mod start;
 mod status;
 mod stop;
+pub(crate) mod traffic;
 
 pub(crate) use schedule::ScheduleCommand;
 

@@ -1,21 +1,22 @@
 //! The `gslbctl drill report` command.
 
+use super::traffic::{Grade, outcome, periods};
 use crate::print::{Cell, Output, Table, Tone, ago, span, utc};
 use crate::read::{ReadSettings, print_staleness};
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::operations::ListDrills;
-use gslb_api::{DrillReport, DrillStep, DrillsReply};
+use gslb_api::{DrillReport, DrillsReply};
 use gslb_model::percent::format_per_mille;
 use gslb_state::drill::End;
-use std::collections::BTreeMap;
 
 const CHART_WIDTH: usize = 50;
 
-/// Show the report of a drill: owner, reason, steps, traffic shares and result.
+/// Show the report of a drill: how much traffic left the region, the steps, and the counted answers.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The SERVED column shows how long it took until all reachable nodes served a step. The cluster keeps the last 20 \
+The TRAFFIC column shows the share of its traffic that a step allowed the region. The SERVED column shows how long \
+it took until all reachable nodes served the step. The cluster keeps the last 20 \
 reports. The audit trail contains the hash of each report, so `gslbctl audit verify` detects a modified report.
 
 Examples:
@@ -52,26 +53,49 @@ fn print_list(reply: &DrillsReply, o: Output) {
         Table::new(&headings).optional(&["WHO", "LASTED"]).if_empty("no drill has ended yet");
     for drill in &reply.ended {
         let Some(end) = &drill.ended else { continue };
-        let tone = if end.how == End::Completed { Tone::Good } else { Tone::Warn };
+        let (grade, outcome) = outcome(drill, end.how);
         let (at, started) = (drill.started_ms, ago(drill.started_ms, reply.now_ms));
         let (lasted, target) = (span(end.at_ms.saturating_sub(at)), describe_target(drill));
-        let ended = Cell::new(tone, format!("{}: {}", end.how, end.why));
+        let ended = match end.how {
+            End::Completed => Cell::new(tone(grade), outcome),
+            End::Stopped | End::Aborted => {
+                Cell::new(tone(grade), format!("{}: {}", end.how, end.why))
+            }
+        };
         table.row(&[&drill.id, &target, &started, &lasted, &ended, &drill.owner, &drill.reason]);
     }
     o.table(&table);
     print_staleness(o, reply.revision, &reply.read);
 }
 
+fn tone(grade: Grade) -> Tone {
+    match grade {
+        Grade::Success => Tone::Good,
+        Grade::Unknown => Tone::Plain,
+        Grade::Problem => Tone::Warn,
+    }
+}
+
 fn print_report(drill: &DrillReport, o: Output) {
-    o.styled_line(Tone::Strong, &format!("drill {} on {}", drill.id, describe_target(drill)));
+    let title = format!("drill {} on {}", drill.id, describe_target(drill));
+    match &drill.result {
+        Some(result) => {
+            let grade =
+                drill.ended.as_ref().map_or(Grade::Unknown, |end| outcome(drill, end.how).0);
+            o.paragraph(tone(grade), &format!("{title}: {}", result.summary));
+            result.notes.iter().for_each(|note| o.indented(Tone::Plain, "  ", note));
+            o.line("");
+        }
+        None => o.styled_line(Tone::Strong, &title),
+    }
     facts(drill).iter().for_each(|line| o.line(line));
     if !drill.steps.is_empty() {
         o.table_below(&steps(drill));
     }
-    let drawn = chart(drill);
-    if !drawn.is_empty() {
-        o.heading("expected share of all answers, over all names");
-        drawn.iter().for_each(|line| o.line(line));
+    for period in periods(drill) {
+        o.line("");
+        o.paragraph(Tone::Strong, &format!("{}, {}", period.title, period.basis));
+        bars(&period.shares).iter().for_each(|line| o.line(line));
     }
     if !drill.refused.is_empty() {
         o.heading("refused during the drill");
@@ -138,32 +162,14 @@ fn steps(drill: &DrillReport) -> Table {
     table
 }
 
-/// Draws an ASCII bar chart with one bar for each region and step.
-fn chart(drill: &DrillReport) -> Vec<String> {
-    let noted: Vec<(usize, &DrillStep)> =
-        drill.steps.iter().enumerate().filter(|(_, step)| !step.shares.is_empty()).collect();
-    let regions = || noted.iter().flat_map(|(_, step)| step.shares.keys());
-    let width = regions().map(String::len).max().unwrap_or(0);
-    let mut lines = Vec::new();
-    for (number, step) in noted {
-        for (position, (region, share)) in step.shares.iter().enumerate() {
-            let head = if position == 0 { format!("{:>3}", number + 1) } else { "   ".to_owned() };
-            let bar = "#".repeat((usize::from(*share) * CHART_WIDTH).div_ceil(1_000));
-            lines.push(format!(
-                "{head} {region:width$} |{bar:CHART_WIDTH$}| {}",
-                format_per_mille(*share)
-            ));
-        }
-    }
-    lines
-}
-
-/// Formats the regions' shares on one line, largest first.
-pub(super) fn shares(shares: &BTreeMap<String, u16>) -> String {
-    let mut sorted: Vec<_> = shares.iter().collect();
-    sorted.sort_by_key(|(_, share)| std::cmp::Reverse(**share));
-    let one = |(region, share): (&String, &u16)| format!("{region} {}", format_per_mille(*share));
-    sorted.into_iter().map(one).collect::<Vec<_>>().join(", ")
+/// Draws one ASCII bar for each region.
+fn bars(shares: &[(String, u16)]) -> Vec<String> {
+    let width = shares.iter().map(|(region, _)| region.len()).max().unwrap_or(0);
+    let line = |(region, share): &(String, u16)| {
+        let bar = "#".repeat((usize::from(*share) * CHART_WIDTH).div_ceil(1_000));
+        format!("  {region:width$} |{bar:CHART_WIDTH$}| {}", format_per_mille(*share))
+    };
+    shares.iter().map(line).collect()
 }
 
 pub(super) fn describe_target(drill: &DrillReport) -> String {
@@ -178,14 +184,19 @@ pub(super) fn describe_target(drill: &DrillReport) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use gslb_api::{Basis, DrillStep, DrillTraffic, TrafficShares};
 
     fn step(kept_per_mille: u16, shares: &[(&str, u16)]) -> DrillStep {
+        let shares = shares.iter().map(|(id, share)| ((*id).to_owned(), *share)).collect();
         DrillStep {
             kept_per_mille,
             at_ms: 30_000,
             revision: "1.40".parse().unwrap(),
             served_ms: [("n1".to_owned(), 3), ("n2".to_owned(), 12)].into(),
-            shares: shares.iter().map(|(id, share)| ((*id).to_owned(), *share)).collect(),
+            traffic: DrillTraffic {
+                shares: TrafficShares::new(Basis::Forecast, shares),
+                counted: None,
+            },
         }
     }
 
@@ -207,6 +218,8 @@ mod tests {
             started: "1.39".parse().unwrap(),
             next_ms: None,
             ends_ms: None,
+            result: None,
+            before: None,
             steps: vec![step(500, &[("fra", 250), ("us-iad", 750)]), step(0, &[])],
             refused: Vec::new(),
             refused_more: 0,
@@ -226,16 +239,11 @@ STEP  AFTER  TRAFFIC  REVISION  SERVED  BY
 ";
         assert_eq!(steps(&drill()).render(false), expected);
         let bar = |count: usize| format!("{:50}", "#".repeat(count));
-        let expected = [
-            format!("  1 fra    |{}| 25.0 %", bar(13)),
-            format!("    us-iad |{}| 75.0 %", bar(38)),
-        ];
-        assert_eq!(chart(&drill()), expected);
-    }
-
-    #[test]
-    fn shares_are_listed_largest_first() {
-        let by_region = [("fra".to_owned(), 0), ("iad".to_owned(), 667)].into();
-        assert_eq!(shares(&by_region), "iad 66.7 %, fra 0.0 %");
+        let expected =
+            [format!("  fra    |{}| 25.0 %", bar(13)), format!("  us-iad |{}| 75.0 %", bar(38))];
+        let periods = periods(&drill());
+        let [period] = periods.as_slice() else { panic!("only one step has shares") };
+        assert_eq!(bars(&period.shares), expected);
+        assert!(period.basis.starts_with("forecast"), "{}", period.basis);
     }
 }

@@ -1,13 +1,12 @@
 //! The `gslbctl drill start` command.
 
-use super::report::shares;
 use crate::change::print_notes;
 use crate::change::{PlanOrWait, check_served, print_wait};
 use crate::values::{canonical, duration};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::operations::StartDrill;
-use gslb_api::{ChangeRequest, DrillRequest, DrillStarted};
+use gslb_api::{ChangeRequest, DrillRequest, DrillStarted, TrafficShares};
 use gslb_model::AppId;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::drill::Condition;
@@ -85,17 +84,10 @@ impl Start {
             let notes = crate::change::print_harm(started.harm.as_ref(), &started.notes, output);
             let (id, at) = (started.id, started.revision);
             output.line(&format!("{}: drill {id}, committed at revision {at}", started.change));
-            let caveat = if started.measured {
-                ""
-            } else {
-                " (too few queries to measure: assumes equal traffic from everywhere)"
-            };
-            if !started.projected.is_empty() {
+            let projected = TrafficShares::new(started.basis, started.projected.clone());
+            if !projected.is_empty() {
                 let whose = if request.app.is_some() { " of all apps" } else { "" };
-                output.line(&format!(
-                    "traffic{whose} while it is out: {}{caveat}",
-                    shares(&started.projected)
-                ));
+                output.line(&format!("traffic{whose} while it is out: {projected}"));
             }
             print_notes(notes, &started.stays, output);
         }

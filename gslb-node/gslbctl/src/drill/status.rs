@@ -8,6 +8,7 @@ use clap::Args;
 use gslb_api::DrillsReply;
 use gslb_api::operations::ListDrills;
 use gslb_model::percent::format_per_mille;
+use gslb_state::drill::End;
 
 /// Show running drills and their progress.
 #[derive(Debug, Args)]
@@ -34,7 +35,11 @@ fn print_status(reply: &DrillsReply, o: Output) {
             reply.ended.last().and_then(|drill| Some((drill, drill.ended.as_ref()?)))
         {
             let (id, when) = (last.id, ago(end.at_ms, reply.now_ms));
-            let summary = format!("{} on {} {when}: {}", end.how, describe_target(last), end.why);
+            let reason = match (end.how, &last.result) {
+                (End::Completed, Some(result)) => &result.summary,
+                _ => &end.why,
+            };
+            let summary = format!("{} on {} {when}: {reason}", end.how, describe_target(last));
             o.line(&format!("last drill: {id}, {summary} (see gslbctl drill report {id})"));
         }
     }

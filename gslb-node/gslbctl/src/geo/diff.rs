@@ -180,8 +180,11 @@ impl Summary {
     }
 
     fn print(&self, o: Output) {
-        let PlaceDiff { data, forecast, moves, countries, .. } = &self.diff;
+        let PlaceDiff { data, forecast, moves, countries, lost, .. } = &self.diff;
         o.paragraph(Tone::Strong, &format!("compared with {data}; nothing was changed"));
+        for loss in lost {
+            o.paragraph(Tone::Bad, &format!("! the new files lack {loss}"));
+        }
         if forecast.queries > 0.0 {
             o.table_below(&plan::regions(forecast, &BTreeMap::new()));
             o.line("");
@@ -217,8 +220,10 @@ impl Summary {
             );
         }
         let (seen, time) = (count(forecast.seen as usize), span(forecast.covers_s * 1_000));
-        let basis =
-            format!("based on {seen} queries to {} in the last {time}", self.nodes.join(", "));
+        let basis = format!(
+            "forecast based on {seen} queries to {} in the last {time}",
+            self.nodes.join(", ")
+        );
         o.paragraph(Tone::Faint, &basis);
     }
 }

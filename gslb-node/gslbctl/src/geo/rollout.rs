@@ -26,7 +26,9 @@ The command uploads the files to one node, and the other nodes copy them from th
 loaded the files, all nodes switch at the same revision. A node that was unreachable loads the files before it \
 answers queries again.
 
-The files replace those in `[place] databases` of node.toml.
+The files replace those of the last rollout, and those in `[place] databases` of node.toml. The safety rule \
+protect-answers refuses files that lack an address family of the last rollout, or a field that a policy uses. \
+--accept lost-answers allows that.
 
 Examples:
   gslbctl geo rollout GeoLite2-City.mmdb GeoLite2-ASN.mmdb --wait
@@ -160,6 +162,9 @@ impl WaitForNodes {
             let change = cancelled
                 .map_or_else(|| applied.change.clone(), |pending| cancellation(pending, &files));
             o.line(&format!("{change}: committed at revision {}", applied.revision));
+            for note in &applied.notes {
+                o.paragraph(Tone::Warn, &format!("warning: {note}"));
+            }
             match (cancelled, &status) {
                 (None, Some(status)) => print_coverage(status, o),
                 (None, None) => o.line(

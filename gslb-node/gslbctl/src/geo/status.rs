@@ -1,11 +1,12 @@
 //! The `gslbctl geo status` command.
 
-use crate::print::{Output, Table, Tone, ago, now_ms};
+use crate::print::{Output, Table, Tone, ago, date, now_ms};
 use crate::read::{Read, print_staleness};
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::operations::GetGeoIp;
 use gslb_api::{PlaceDataReply, RolloutLine};
+use std::collections::BTreeMap;
 
 /// Show which GeoIP databases the nodes use, and the progress of a rollout.
 #[derive(Debug, Args)]
@@ -61,6 +62,27 @@ pub(super) fn print_status(reply: &PlaceDataReply, o: Output) {
         table.row(&[&node.node, &node.places.label, &rollout]);
     }
     o.table(&table);
+    print_files(reply, o);
+}
+
+/// Prints the build date of each file that a node has loaded.
+fn print_files(reply: &PlaceDataReply, o: Output) {
+    let mut users: BTreeMap<(&str, u64), Vec<&str>> = BTreeMap::new();
+    for node in &reply.nodes {
+        for file in &node.places.files {
+            users.entry((&file.name, file.built_s)).or_default().push(&node.node);
+        }
+    }
+
+    let mut table = Table::new(&["FILE", "BUILT", "NODES"]);
+    for ((name, built_s), nodes) in &users {
+        let nodes =
+            if nodes.len() == reply.nodes.len() { "all".to_owned() } else { nodes.join(", ") };
+        table.row(&[name, &date(built_s.saturating_mul(1_000)), &nodes]);
+    }
+    if !users.is_empty() {
+        o.table_below(&table);
+    }
 }
 
 /// Returns a warning that names the observers whose GeoIP data differs from the rollout that the members use.

@@ -11,6 +11,11 @@ pub(crate) fn minute(ms: u64) -> String {
     utc(ms).get(11..16).unwrap_or("-").to_owned()
 }
 
+/// Formats a timestamp in ms as YYYY-MM-DD in UTC.
+pub(crate) fn date(ms: u64) -> String {
+    utc(ms).get(..10).unwrap_or("-").to_owned()
+}
+
 /// Formats a duration in ms with its two largest units, such as `3m 20s`.
 pub(crate) fn span(ms: u64) -> String {
     let seconds = ms / 1000;

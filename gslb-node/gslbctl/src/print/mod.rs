@@ -6,7 +6,7 @@ mod output;
 mod table;
 mod text;
 
-pub(crate) use age::{ago, format_timestamps, minute, now_ms, span, utc};
+pub(crate) use age::{ago, date, format_timestamps, minute, now_ms, span, utc};
 pub(crate) use gslb_model::text::count;
 pub use output::{Output, Page, Tone, paint};
 pub(crate) use table::{Cell, Screen, Table};

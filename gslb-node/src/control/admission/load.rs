@@ -2,7 +2,7 @@
 
 use super::Case;
 use crate::capacity::loads::{Demand, moves_clients, overload};
-use crate::capacity::projection::{Projection, exceeded_share};
+use crate::capacity::projection::exceeded_share;
 use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
 use gslb_data_path::demand::{Cells, capacities};
@@ -15,7 +15,7 @@ pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result
         (case.affects_all_names() || moves_clients(&case.command)) && !case.accepts(Risk::Overload);
     let states = case.settled().filter(|[_, after]| applies && !capacities(after).is_empty());
     let Some([before, after]) = states else { return Ok(()) };
-    let Demand { cells, tally, .. } = if case.params.plan {
+    let Demand { cells, tally, .. } = if case.params.plan || case.regrouped.is_some() {
         case.demand(changes).await
     } else {
         changes.features.capacity.demand_for_check().await
@@ -24,7 +24,7 @@ pub(super) async fn check_capacity(changes: &Changes, case: &mut Case) -> Result
         let later = if after.config_index == before.config_index {
             &*cells
         } else {
-            &Cells::new(&tally, &after)
+            &Cells::new(&tally.as_planned(), &after)
         };
         overload((&cells, &before), (later, &after))
     };
@@ -39,13 +39,9 @@ pub(super) async fn check_abort_condition(changes: &Changes, case: &mut Case) ->
     if let Command::StartDrill(StartDrill { abort_if: Some(condition), .. }) = &case.command
         && condition.tests().iter().any(|test| matches!(test, Test::Share(..)))
         && let Some([_, after]) = case.settled()
-        && let Projection { shares, is_measured } =
-            changes.features.capacity.project(State::clone(&after)).await?
-        && let Some(mut reason) = exceeded_share(condition.tests(), &shares)
+        && let shares = changes.features.capacity.project(State::clone(&after)).await?
+        && let Some(reason) = exceeded_share(condition.tests(), &shares)
     {
-        if !is_measured {
-            reason.push_str(" (too few queries to measure: assumes equal traffic from everywhere)");
-        }
         let message = format!("the drill would abort as soon as the region is out: {reason}");
         case.block(ApiError::refused(RefusalCode::Drill, message));
     }

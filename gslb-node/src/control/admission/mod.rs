@@ -12,8 +12,10 @@ pub(crate) mod alarm;
 mod answers;
 pub(crate) mod delegations;
 mod findings;
+mod geoip;
 mod load;
 mod probes;
+mod regrouping;
 mod removal;
 mod switches;
 
@@ -52,6 +54,8 @@ enum Check {
     Links,
     Switches,
     Split,
+    /// Collects the demand by the prefixes and places of a new file.
+    Regrouping,
     Answers,
     Delegations,
     RuntimeSettings,
@@ -62,7 +66,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 14] = [
+const CHECKS: [Check; 15] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -71,6 +75,7 @@ const CHECKS: [Check; 14] = [
     Check::Links,
     Check::Switches,
     Check::Split,
+    Check::Regrouping,
     Check::Answers,
     Check::Delegations,
     Check::RuntimeSettings,
@@ -103,6 +108,10 @@ pub(crate) struct Case {
     pub(crate) warning: Option<Finding>,
     /// Whether the request has `--emergency`, even if a quorum commits it.
     pub(crate) is_urgent: bool,
+    /// The demand, if the nodes had to group their samples again for a new file.
+    pub(crate) regrouped: Option<Demand>,
+    /// The note on the part of a file's effect that the demand cannot show.
+    pub(crate) unjudged: Option<String>,
     findings: Vec<Objection>,
     opened: Instant,
 }
@@ -138,6 +147,8 @@ impl Case {
             forbidden: None,
             warning: None,
             is_urgent: false,
+            regrouped: None,
+            unjudged: None,
             findings,
             opened: Instant::now(),
         }
@@ -166,12 +177,13 @@ impl Case {
                 }
                 Check::Switches => switches::check(self),
                 Check::Split => self.check_split().await?,
+                Check::Regrouping => regrouping::collect(changes, self).await?,
                 Check::Answers => answers::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
                 Check::Capacity => load::check_capacity(changes, self).await?,
                 Check::AbortCondition => load::check_abort_condition(changes, self).await?,
-                Check::Budget => self.check_budget(changes).await,
+                Check::Budget => self.check_budget(changes).await?,
             }
         }
         Ok(())
@@ -261,7 +273,10 @@ impl Case {
 
     /// Returns the demand of all nodes, including the queries that they had answered when the request arrived.
     pub(crate) async fn demand(&self, changes: &Changes) -> Demand {
-        changes.features.capacity.demand_since(self.opened).await
+        match &self.regrouped {
+            Some(demand) => demand.clone(),
+            None => changes.features.capacity.demand_since(self.opened).await,
+        }
     }
 
     /// Runs slow work on another thread. A preview gets a low priority.
@@ -421,7 +436,7 @@ impl Case {
     }
 
     /// Runs the trial build of a large change. It is skipped for a change that is refused anyway.
-    async fn check_budget(&mut self, changes: &Changes) {
+    async fn check_budget(&mut self, changes: &Changes) -> Result<()> {
         self.turn = None;
         let purpose = if self.is_preview() { Purpose::Preview } else { Purpose::Commit };
         let next = self.after.clone().filter(|_| self.is_preview());
@@ -433,7 +448,7 @@ impl Case {
                 purpose,
             )
         }) {
-            _ if self.refused().is_some() => Ok(()),
+            _ if self.refused().is_some() => Ok(None),
             Some(change) => changes.features.trial_runner.try_change(change).await,
             None => changes.features.trial_runner.try_command(&self.proposal, purpose).await,
         };
@@ -442,7 +457,9 @@ impl Case {
                 self.flag(Risk::Budget, error.body.message)
             }
             Err(error) => self.block(error),
-            Ok(()) => {}
+            Ok(Some(table)) => geoip::check(changes, self, table).await?,
+            Ok(None) => {}
         }
+        Ok(())
     }
 }

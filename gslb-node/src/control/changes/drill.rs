@@ -2,10 +2,11 @@
 
 use super::make::change;
 use super::{Changes, summaries};
-use crate::capacity::projection::{Projection, with_region_out};
+use crate::capacity::projection::with_region_out;
 use crate::context::{Body, Operator, Result};
 use axum::Json;
-use gslb_api::{Applied, ChangeRequest, DrillRequest, DrillStarted};
+use gslb_api::{Applied, Basis, ChangeRequest, DrillRequest, DrillStarted, TrafficShares};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::timeout;
 
@@ -24,14 +25,16 @@ pub(crate) async fn start(
         .await
         .ok()
         .and_then(Result::ok);
-    let Projection { shares: projected, is_measured: measured } = projection.unwrap_or_default();
+    let projection =
+        projection.unwrap_or_else(|| TrafficShares::new(Basis::Assumed, BTreeMap::new()));
+    let (basis, projected) = projection.parts();
 
     Ok(Json(DrillStarted {
         id: id.unwrap_or(0),
         revision,
         change,
-        projected,
-        measured,
+        projected: projected.clone(),
+        basis,
         stays,
         harm,
         notes,

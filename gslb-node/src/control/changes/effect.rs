@@ -16,7 +16,7 @@ use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use crate::control::status::clients::clients_now;
 use gslb_api::PoolForecast;
-use gslb_api::{ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
+use gslb_api::{Basis, ClientsNow, Effect, RegionLoad, RegionShare, StayingNames};
 use gslb_data_path::demand::{Cells, ClientAnswers, Shift};
 use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
@@ -113,8 +113,8 @@ impl Changes {
         let work = move || {
             let cells = measured.clone().unwrap_or_else(|| uniform.cells(&now));
             let (failing, failing_note) = failing_after([(&cells, &now), (&cells, &after)]);
-            let (assumed, movement) =
-                (measured.is_none(), Movement::new(measured, &uniform, &now, &after));
+            let basis = Basis::of_prediction(measured.is_some());
+            let movement = Movement::new(measured, &uniform, &now, &after);
             let unqueried = || uniform.cells(&now).missing_in(&cells, &now, &after);
             let has_choice = now.config.names.values().any(|name| name.pools.len() > 1);
             let gain = cells
@@ -140,7 +140,7 @@ impl Changes {
                 summary,
                 moved,
                 failing,
-                assumed,
+                basis,
                 shares: region.map(|_| shares).unwrap_or_default(),
             }
         };
@@ -221,8 +221,8 @@ pub(super) struct Movement {
     touched: Shift,
     /// Lists the touched names, unless they have all the traffic.
     names: Option<String>,
-    /// Whether the touched names had no queries.
-    is_assumed: bool,
+    /// The basis of `touched`.
+    basis: Basis,
 }
 
 impl Movement {
@@ -235,7 +235,7 @@ impl Movement {
         let seen = measured.as_ref().map(|cells| cells.shift(now, after));
         let all = seen.as_ref().map(|seen| seen.all.clone());
         let seen = seen.filter(|seen| !seen.names.is_empty());
-        let is_assumed = seen.is_none();
+        let basis = Basis::of_prediction(seen.is_some());
         let shifts = seen.unwrap_or_else(|| match &measured {
             Some(measured) => uniform.cells(now).missing_in(measured, now, after).shift(now, after),
             None => uniform.cells(now).shift(now, after),
@@ -243,7 +243,7 @@ impl Movement {
         let all = all.unwrap_or(shifts.all);
         let touched = if shifts.names.is_empty() { all.clone() } else { shifts.touched };
         let names = (touched != all).then(|| format_names(&Vec::from_iter(&shifts.names)));
-        Self { all, touched, names, is_assumed }
+        Self { all, touched, names, basis }
     }
 
     /// Describes the movement if it concerns only some names, which the totals of a plan would hide.
@@ -264,8 +264,7 @@ impl Movement {
 
     fn qualify(&self, text: &str) -> String {
         let names = self.names.as_ref().map(|names| format!("for {names}: ")).unwrap_or_default();
-        let caveat = " (no queries yet: assumes equal traffic from every country)";
-        format!("{names}{text}{}", if self.is_assumed { caveat } else { "" })
+        self.basis.label(&format!("{names}{text}"))
     }
 }
 
@@ -289,8 +288,9 @@ pub(super) fn has_failing_answers(cells: &Cells, state: &State) -> bool {
 /// Returns the share of clients that get no healthy endpoint after a change. If the change raises that share, also
 /// returns a description of their answers.
 pub(crate) fn failing_after([before, after]: [(&Cells, &State); 2]) -> (f64, Option<String>) {
-    let clients =
-        |(cells, state)| clients_now(&ClientAnswers::shares_by_quality(cells, state), true);
+    let clients = |(cells, state)| {
+        clients_now(&ClientAnswers::shares_by_quality(cells, state), Basis::Forecast)
+    };
     let failing = |it: &ClientsNow| (it.failing + it.fallback + it.unanswered) / 100.0;
     // Endpoints without a health check are no harm that the change causes.
     let harmed = ClientsNow { unchecked: 0.0, ..clients(after) };
@@ -567,7 +567,10 @@ mod tests {
             assert!(
                 movement.total().starts_with("for small.shop.example: 100 % of this traffic moves")
             );
-            assert_eq!((movement.is_assumed, movement.all.moved == 0.0), (is_assumed, is_assumed));
+            assert_eq!(
+                (movement.basis == Basis::Assumed, movement.all.moved == 0.0),
+                (is_assumed, is_assumed)
+            );
         }
     }
 

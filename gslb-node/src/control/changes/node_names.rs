@@ -9,7 +9,7 @@ use gslb_api::ErrorCode;
 use gslb_state::command::SetDesiredRole;
 use gslb_state::{Command, State};
 
-/// Describes a command that changes a node of `state`. Returns `None` for other commands.
+/// Describes a command whose wording depends on `state`, such as the change of a node. Returns `None` for other commands.
 pub(crate) fn summary(state: &State, command: &Command) -> Option<String> {
     match command {
         Command::RemoveNode(remove) => Some(format!("node remove {}", node_name(state, remove.id))),
@@ -17,6 +17,7 @@ pub(crate) fn summary(state: &State, command: &Command) -> Option<String> {
             Some(format!("node readmit {}", node_name(state, readmit.id)))
         }
         Command::SetDesiredRole(set) => Some(role_summary(state, set)),
+        Command::RollOutPlaces(roll_out) => roll_out.rollback_summary(state),
         _ => None,
     }
 }

@@ -139,6 +139,7 @@ fn verdict(case: &Case) -> Result<PlanReply> {
         refused: case.refused(),
         forbidden: case.forbidden.clone(),
         findings: case.findings(),
+        unjudged: case.unjudged.clone(),
         ..PlanReply::default()
     })
 }
@@ -161,7 +162,7 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case) -> Result<PlanReply
         let cells = if is_measured { measured } else { uniform.cells(&now) };
         let later = match (has_same_config, is_measured) {
             (true, _) => &*cells,
-            (false, true) => &Cells::new(&tally, &after),
+            (false, true) => &Cells::new(&tally.as_planned(), &after),
             (false, false) => &Cells::uniform(&after),
         };
         if has_failing_answers(&later.touched_by(&now, &after), &after) {

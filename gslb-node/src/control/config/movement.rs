@@ -5,9 +5,10 @@ use crate::capacity::projection::settled;
 use crate::control::admission::Case;
 use crate::control::changes::Changes;
 use crate::control::changes::effect::{LISTED_REGIONS_MAX, NEGLIGIBLE_SHARE, percent};
-use gslb_api::{Forecast, RegionLoad};
+use gslb_api::{Basis, Forecast, RegionLoad};
 use gslb_data_path::demand::forecast;
 use gslb_model::text::abbreviated_list;
+use std::sync::Arc;
 use tokio::time::timeout;
 
 /// Describes the traffic that a change moves. Returns `None` if nothing changed, if the steered names had no recent
@@ -20,16 +21,21 @@ pub(super) async fn describe_movement(changes: &Changes, case: &Case) -> Option<
     let before = case.before.clone();
     let after = case.after.clone()?;
     let command = case.command.clone();
+    let is_judged = case.unjudged.is_none();
 
     let estimate = async {
-        // The cache does not help here, because it is discarded whenever the configuration changes.
-        let tally = changes.features.capacity.collect_demand().await.tally;
+        let tally = match &case.regrouped {
+            Some(demand) => Arc::clone(&demand.tally),
+            // The cache does not help here, because it is discarded whenever the configuration changes.
+            None => Arc::new(changes.features.capacity.collect_demand().await.tally),
+        };
         if tally.samples == 0 {
             return None;
         }
         let work = move || {
             let [before, after] = settled(&before, &after, &command);
-            describe(&forecast(&tally, &before, &after))
+            let forecast = forecast(&tally, &before, &after);
+            describe(&forecast).filter(|_| is_judged || !forecast.moved.is_empty())
         };
         changes.summaries.compute(work).await.flatten()
     };
@@ -55,7 +61,7 @@ fn describe(forecast: &Forecast) -> Option<String> {
     if let Some(gaining) = regions_by(forecast, |load| load.after - load.now) {
         text.push_str(&format!(" to {gaining}"));
     }
-    Some(text)
+    Some(Basis::Forecast.label(&text))
 }
 
 /// Lists the regions with a noticeable, positive `difference`, largest first. Returns `None` if there are none.
@@ -89,7 +95,10 @@ mod tests {
 
     #[test]
     fn sentence_has_the_share_and_the_direction() {
-        assert_eq!(moving(200.0).unwrap(), "20 % of all traffic moves from fra to iad");
+        assert_eq!(
+            moving(200.0).unwrap(),
+            "20 % of all traffic moves from fra to iad (forecast from sampled queries)"
+        );
         assert_eq!(moving(0.1).unwrap(), "less than 0.1 % of all traffic moves");
         assert_eq!(moving(0.0).unwrap(), "no traffic moves between regions");
         assert_eq!(describe(&Forecast::default()), None);

@@ -238,9 +238,6 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         None => case.refuse_if(|finding| finding.fails_plan())?,
     }
     if case.params.plan {
-        if case.put().is_some_and(|put| before.config.places != put.config.places) {
-            reply.notes.push("the preview uses the current [[places]], not the new ones".into());
-        }
         reply.plan = Some(plan::forecast(changes, &case).await?);
     } else {
         if !reply.changes.is_empty() {

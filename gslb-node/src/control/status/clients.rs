@@ -24,6 +24,7 @@ use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{Conditions, with_only};
 use crate::outcomes::names::{Outcomes, Shares, to_percent};
 use crate::outcomes::requests::Requests;
+use gslb_api::Basis;
 use gslb_api::{ClientsNow, ClientsState, TrafficReply};
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::{
@@ -111,7 +112,11 @@ impl CurrentAnswers {
         let outcomes = self.outcomes.within(&state);
         let requests = Arc::new(self.requests.within(&state));
         let clients = measured.as_ref().or(answers.as_ref()).map(|answers| {
-            with_requests(clients_now(&answers.shares, measured.is_some()), &outcomes, &requests)
+            with_requests(
+                clients_now(&answers.shares, Basis::of_prediction(measured.is_some())),
+                &outcomes,
+                &requests,
+            )
         });
         let incidents = self.incidents.iter().filter_map(|incident| incident.of_app(app)).collect();
         let (failing, rates) = (answers.unwrap_or_default().failing, self.rates.clone());
@@ -191,7 +196,7 @@ impl Inputs {
         };
         let outcomes = Outcomes::new(evidence, &steady.conditions, shares);
         let clients = measured.as_ref().or(steady.assumed.as_ref()).map(|answers| {
-            let by_answers = clients_now(&answers.shares, measured.is_some());
+            let by_answers = clients_now(&answers.shares, Basis::of_prediction(measured.is_some()));
             with_requests(by_answers, &outcomes, &self.requests)
         });
 
@@ -309,7 +314,7 @@ impl Clients {
     }
 }
 
-pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
+pub(crate) fn clients_now(shares: &ClientShares, basis: Basis) -> ClientsNow {
     let ClientShares { healthy, failing, unchecked, fallback, unanswered, away } =
         shares.map(to_percent);
     let state = match () {
@@ -325,7 +330,7 @@ pub(crate) fn clients_now(shares: &ClientShares, measured: bool) -> ClientsNow {
         fallback,
         unanswered,
         away,
-        measured,
+        basis,
         harmed_names: 0,
         names_with_lost_family: 0,
         failed_requests: None,
@@ -356,6 +361,6 @@ pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
         harmed_names: clients.harmed_names,
         names_with_lost_family: clients.names_with_lost_family,
         failed_requests: clients.failed_requests,
-        ..clients_now(&shares, true)
+        ..clients_now(&shares, Basis::Forecast)
     }
 }

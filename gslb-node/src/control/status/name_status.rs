@@ -7,6 +7,7 @@ use crate::health::move_metrics::shed_shares;
 use crate::outcomes::conditions::answer_state;
 use crate::outcomes::effect::Effect;
 use crate::outcomes::names::Outcomes;
+use gslb_api::Basis;
 use gslb_api::{
     AnswerState, AnswerStatus, ClientOutcome, NameLine, NamePool, OutcomeCause, OutcomeState,
     PoolLine,
@@ -146,7 +147,7 @@ impl Inputs<'_> {
                 true => RegionShares::new(),
                 false => measured.unwrap_or(&group.uniform_shares).clone(),
             },
-            shares_measured: measured.is_some(),
+            shares_basis: Basis::of_prediction(measured.is_some()),
             unused_regions,
             status,
         }

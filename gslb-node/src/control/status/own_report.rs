@@ -65,6 +65,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         }),
         uptime_ms: u64::try_from(context.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         answers: features.dns.answer_rates(),
+        drill_counts: features.drill_counts.recent(),
         cut_networks: features.dns.cut_networks(),
         servfail: features.dns.servfail(),
         recent_queries: features.dns.recent_queries(),

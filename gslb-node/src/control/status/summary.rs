@@ -73,6 +73,8 @@ impl SummaryInputs<'_> {
         }
     }
 
+    /// Describes the most urgent condition. Problems of the whole cluster come first, because they make the rest
+    /// unreliable. Then follow the effects on clients, and last the warnings and incidents that move no client.
     fn condition(&self) -> String {
         if let Some(reason) = &self.stale_reason {
             return reason.clone();

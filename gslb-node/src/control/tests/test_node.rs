@@ -333,6 +333,7 @@ fn demand() -> Sample {
             name,
             client,
             qtype: 1,
+            region: 0,
             source: ClientPrefix::from_address([192, 0, 2, 53].into()),
         }
     };

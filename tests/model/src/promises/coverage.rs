@@ -48,7 +48,10 @@ const EXEMPT: [(&str, &str); 14] = [
     ),
     ("ReportHealth ReportFailures", "They are older forms of `ReportProbes`."),
     ("StageChunk PutStaged ConfirmConfig", "They have the effect of `PutConfig`, or none."),
-    ("SetSchedule AbortDrill NoteDrill", "They start, stop or describe ordinary drills."),
+    (
+        "SetSchedule AbortDrill NoteDrill MeasureDrill",
+        "They start, stop or describe ordinary drills.",
+    ),
     (
         "ReportAnnouncer SetSiteRoute StartSiteDrill",
         "Anycast chooses the node, and changes no answer.",

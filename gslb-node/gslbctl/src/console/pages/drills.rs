@@ -2,6 +2,7 @@
 
 use crate::console::frame::{Failure, Frame, Page, ReasonForm, Visit, render};
 use crate::console::widgets::mark::Mark;
+use crate::drill::traffic::{Grade, PeriodShares, outcome, periods};
 use crate::print::{self, span, utc};
 use askama::Template;
 use axum::Form;
@@ -27,6 +28,7 @@ struct DrillPage<'s> {
     frame: Frame<'s>,
     drill: &'s DrillReport,
     facts: Vec<(&'static str, String)>,
+    periods: Vec<PeriodShares>,
     /// The region's remaining share of traffic over time, as an SVG path in a 1000 by 100 box.
     curve: String,
 }
@@ -77,6 +79,7 @@ pub(in crate::console) async fn drill(visit: Visit, Path(id): Path<u64>) -> Page
         frame: visit.frame("drills", &status),
         drill,
         facts: facts(drill),
+        periods: periods(drill),
         curve: curve(drill, drills.now_ms),
     })
 }
@@ -108,7 +111,11 @@ fn state(drill: &DrillReport) -> (Mark, String) {
         None => {
             (Mark::Hand, format!("{}, {} % of its traffic", drill.phase, drill.kept_per_mille / 10))
         }
-        Some(end) if end.how == End::Completed => (Mark::Up, end.how.to_string()),
+        Some(end) if end.how == End::Completed => match outcome(drill, end.how) {
+            (Grade::Success, text) => (Mark::Up, text),
+            (Grade::Unknown, text) => (Mark::Plain, text),
+            (Grade::Problem, text) => (Mark::Warn, text),
+        },
         Some(end) => (Mark::Warn, format!("{}: {}", end.how, end.why)),
     }
 }

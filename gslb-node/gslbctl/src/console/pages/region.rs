@@ -11,6 +11,7 @@ use crate::print;
 use crate::traffic;
 use askama::Template;
 use axum::extract::Path;
+use gslb_api::Basis;
 use gslb_api::operations::{GetHealth, ListTransitions};
 use gslb_api::{
     EndpointHealth, HealthParams, HealthReply, HealthState, OverrideLine, ProbeLine, RegionPool,
@@ -125,7 +126,7 @@ fn facts(region: &RegionStatus) -> String {
     };
     let mut facts = vec![format!("Endpoints in use: {endpoints}")];
     if let Some(share) = region.share_percent {
-        facts.push(format!("{share:.0} % of all answers"));
+        facts.push(Basis::Measured.label(&format!("{share:.0} % of all answers")));
     }
     if let Some(used) = region.used_percent {
         facts.push(format!("{used:.0} % of its capacity"));

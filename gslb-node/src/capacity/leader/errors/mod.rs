@@ -9,7 +9,8 @@
 //! ```
 //!
 //! A *site* is a region in one pool for `"auto"`, and a whole region for `limits.errors`. A *move* lasts from the first
-//! step away from a site until all of its traffic is back. `docs/degradation-rules.md` has the rules.
+//! step away from a site until all of its traffic is back. `docs/degradation-rules.md` describes the behaviour,
+//! and `shedding` has the sizes of the steps.
 //!
 //! Apart from `pools::watch`, all of this is pure. Its memory lasts as long as the leader, and the next leader continues
 //! from the committed shares.

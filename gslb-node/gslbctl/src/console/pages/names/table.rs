@@ -4,6 +4,7 @@ use crate::console::filter::Filter;
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
 use crate::show::names::{state_tone, state_word};
+use gslb_api::Basis;
 use gslb_api::{AnswerState, NameLine, percent};
 
 /// Maximum number of regions in a table cell.
@@ -68,5 +69,6 @@ pub(in crate::console) fn short_shares(line: &NameLine) -> String {
     if all.len() > CELL_REGIONS_MAX {
         parts.push(format!("{} more", all.len() - CELL_REGIONS_MAX));
     }
-    parts.join(", ") + if line.shares_measured || all.is_empty() { "" } else { " (estimate)" }
+    let is_assumed = line.shares_basis == Basis::Assumed && !all.is_empty();
+    parts.join(", ") + if is_assumed { " (assumed)" } else { "" }
 }

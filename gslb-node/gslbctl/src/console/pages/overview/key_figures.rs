@@ -83,12 +83,11 @@ fn region_loss(loss: &LossSummary) -> Figure {
 }
 
 fn away(clients: Option<&ClientsNow>) -> Figure {
-    let is_estimate = clients.is_some_and(|clients| !clients.measured);
     Figure {
         name: "Clients away from their usual region",
         value: clients.map_or_else(|| NO_VALUE.to_owned(), |clients| percent(clients.away)),
         tone: if clients.is_some_and(|all| all.away > 0.0) { Mark::Warn } else { Mark::Plain },
-        detail: if is_estimate { "estimated: no recent queries" } else { "" }.to_owned(),
+        detail: clients.map(|clients| clients.basis.to_string()).unwrap_or_default(),
     }
 }
 

@@ -1,0 +1,48 @@
+//! Keeps a rollout from losing a kind of GeoIP data, for the safety rule `protect-answers`.
+
+use super::Case;
+use crate::context::Result;
+use crate::context::finding::Finding;
+use crate::control::changes::Changes;
+use geo::PlaceTable;
+use gslb_data_path::demand::lost_geoip_data;
+use gslb_state::Command;
+use gslb_state::geoip::names;
+use gslb_state::safety::{Risk, Rule};
+use std::sync::Arc;
+
+/// Compares the table of a rollout's trial with the table in use. Rollbacks and cancellations have no trial.
+pub(super) async fn check(changes: &Changes, case: &mut Case, new: Arc<PlaceTable>) -> Result<()> {
+    let Command::RollOutPlaces(rollout) = &case.command else {
+        return Ok(());
+    };
+    let returns_to_node_files = rollout.files.is_empty();
+
+    let geoip = &changes.features.geoip;
+    let now = geoip.database(&case.before);
+    let label = now.edition().label.clone();
+    let config = Arc::clone(&case.before.config);
+    let lost = case.compute(move || lost_geoip_data(&config, &now, &new)).await?;
+    if lost.is_empty() {
+        return Ok(());
+    }
+
+    let lost = lost.join("; and ");
+    let active = &case.before.places.active.files;
+    // The leader cannot see the own files of other nodes.
+    let uses_node_files = active.is_empty() || geoip.lacks_rollout(&case.before);
+    if uses_node_files || returns_to_node_files || case.is_revert() {
+        case.add_note(Finding::reply(format!("unlike {label}, the new GeoIP data lacks {lost}")));
+        return Ok(());
+    }
+
+    let problem = format!(
+        "the new GeoIP data lacks {lost}. A rollout replaces all files, and the last one had {}",
+        names(active)
+    );
+    case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, problem, "");
+    if case.refused().is_some() {
+        changes.features.trial_runner.trials.forget_geoip();
+    }
+    Ok(())
+}

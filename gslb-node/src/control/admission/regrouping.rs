@@ -1,0 +1,59 @@
+//! Lets the later checks see the clients that new `subnet` rules and `[[places]]` would move.
+
+use super::Case;
+use crate::context::Result;
+use crate::context::finding::Finding;
+use crate::context::text::first_and_more;
+use crate::control::changes::Changes;
+use crate::control::status::affected_names::format_names;
+use gslb_data_path::demand::{Regrouping, UnseenChanges};
+
+/// Collects the demand as a new file would group it, and notes what cannot be judged.
+pub(super) async fn collect(changes: &Changes, case: &mut Case) -> Result<()> {
+    let Some(after) = case.after.clone().filter(|_| case.put().is_some()) else { return Ok(()) };
+    let before = case.before.clone();
+    if before.config.names.is_empty() {
+        return Ok(());
+    }
+
+    let compare = move || {
+        (
+            Regrouping::between(&before, &after),
+            UnseenChanges::between(&before.config, &after.config),
+        )
+    };
+    let (regrouping, unseen) = case.compute(compare).await?;
+
+    let mut lacking_nodes = Vec::new();
+    if let Some(regrouping) = regrouping {
+        case.turn = None;
+        let regrouped = changes.features.capacity.regrouped_demand(regrouping).await;
+        case.regrouped = Some(regrouped.demand);
+        lacking_nodes = regrouped.lacking_nodes;
+    }
+
+    let note = unjudged_note(&lacking_nodes, &unseen);
+    case.unjudged = note.as_ref().map(Finding::text);
+    case.add_notes(note);
+    Ok(())
+}
+
+/// Lists the effects that the forecast lacks. Returns `None` if there are none.
+fn unjudged_note(lacking_nodes: &[String], unseen: &UnseenChanges) -> Option<Finding> {
+    let mut parts = Vec::new();
+    if !lacking_nodes.is_empty() {
+        let nodes = first_and_more(lacking_nodes);
+        parts.push(format!("the new prefixes and places for the queries to {nodes}"));
+    }
+    if !unseen.small_prefixes.is_empty() {
+        let prefixes = first_and_more(&unseen.small_prefixes);
+        parts.push(format!("{prefixes}, because samples have only a client's /24 or /56"));
+    }
+    if !unseen.sources_of.is_empty() {
+        let names = format_names(&Vec::from_iter(&unseen.sources_of));
+        parts.push(format!("the new sources of {names}"));
+    }
+
+    let problem = format!("the forecast has not judged {}", parts.join("; nor "));
+    (!parts.is_empty()).then(|| Finding::reply(problem))
+}
