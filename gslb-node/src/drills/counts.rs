@@ -37,7 +37,9 @@ impl DrillCounts {
         sampler: Sampler,
     ) {
         let (mut states, mut served) = (context.cluster.watch(), context.served.clone());
-        let mut reader = Reader { dns, sampler, totals: BTreeMap::new(), read_at: Instant::now() };
+        let started = Instant::now();
+        let mut reader =
+            Reader { dns, sampler, totals: BTreeMap::new(), started, read_at: started };
         let mut counter = Counter::default();
         loop {
             if counter.is_idle() {
@@ -70,6 +72,7 @@ struct Reader {
     sampler: Sampler,
     /// The counters at the previous reading.
     totals: BTreeMap<String, u64>,
+    started: Instant,
     read_at: Instant,
 }
 
@@ -93,9 +96,10 @@ impl Reader {
 
     fn last_minute(&self) -> Interval {
         let start = self.read_at.checked_sub(MINUTE).unwrap_or(self.read_at);
+        let duration = self.read_at.duration_since(self.started).min(MINUTE);
         let rates = self.dns.answer_rates().into_iter();
         Interval {
-            duration_ms: MINUTE.as_secs() * 1_000,
+            duration_ms: duration.as_secs() * 1_000,
             answers: rates.map(|(region, answers)| (region, answers.last_minute)).collect(),
             sampled: self.sampler.answers_since(&self.dns, start).1,
             regions: self.dns.regions(),

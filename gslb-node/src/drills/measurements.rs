@@ -18,6 +18,7 @@ const WAIT_MS_MAX: u64 = 6_000;
 /// The time of a step that a node may miss without being listed, in ms. A step needs some time to reach the nodes.
 const UNCOUNTED_MS_MAX: u64 = 3_000;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const MINUTE_MS: u64 = 60_000;
 const REASONS_MAX: usize = 5;
 
 pub(crate) async fn record(reports: &Reports) {
@@ -35,6 +36,9 @@ pub(crate) async fn record(reports: &Reports) {
             else {
                 continue;
             };
+            if period == Period::MinuteBefore {
+                measurement.reasons.extend(earlier_drill(&state, drill));
+            }
             if has_stayed(drill, period, &measurement) {
                 let (state, drill) = (state.clone(), drill.clone());
                 let reasons = spawn_blocking(move || reasons_to_stay(&state, &drill)).await;
@@ -47,9 +51,13 @@ pub(crate) async fn record(reports: &Reports) {
     }
 }
 
+fn all_drills(state: &State) -> impl Iterator<Item = &Drill> {
+    state.drills.ended.iter().map(AsRef::as_ref).chain(state.drills.running.values())
+}
+
 fn unmeasured(state: &State) -> impl Iterator<Item = (&Drill, Period)> {
-    let drills = state.drills.ended.iter().map(AsRef::as_ref).chain(state.drills.running.values());
-    drills.flat_map(|drill| drill.unmeasured_periods().map(move |period| (drill, period)))
+    all_drills(state)
+        .flat_map(|drill| drill.unmeasured_periods().map(move |period| (drill, period)))
 }
 
 /// The position of a period in the log and in time.
@@ -64,7 +72,11 @@ struct Bounds {
 impl Bounds {
     fn of(drill: &Drill, period: Period) -> Option<Self> {
         let Period::Step(position) = period else {
-            return Some(Self { indexes: None, ended_ms: drill.started_ms, counted_ms_min: 1 });
+            return Some(Self {
+                indexes: None,
+                ended_ms: drill.started_ms,
+                counted_ms_min: MINUTE_MS - UNCOUNTED_MS_MAX,
+            });
         };
         let [step, next] = drill.taken.get(position as usize..)?.first_chunk()?;
         Some(Self {
@@ -123,6 +135,16 @@ fn add(measurement: &mut Measurement, count: &DrillCount) {
     if let (Some(sum), Some(samples)) = (&mut measurement.samples, count.samples) {
         *sum = sum.saturating_add(samples);
     }
+}
+
+/// Names another drill that ran in the minute before this one, which then does not show the usual shares.
+fn earlier_drill(state: &State, drill: &Drill) -> Option<String> {
+    let overlaps = |other: &&Drill| {
+        other.id < drill.id
+            && other.ended.as_ref().is_none_or(|end| end.at_ms + MINUTE_MS > drill.started_ms)
+    };
+    let other = all_drills(state).find(overlaps)?;
+    Some(format!("drill {} ran in the minute before, so that minute may not be typical", other.id))
 }
 
 /// Returns whether the region got answers while the drill had taken it out.

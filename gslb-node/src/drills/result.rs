@@ -39,7 +39,10 @@ pub(super) fn judge(drill: &Drill) -> DrillResult {
         );
     };
 
+    // A drill that is stopped during its ramp can have a very short last step.
+    let during = deepest_usable_step(drill).filter(|_| keep > 0).unwrap_or(during);
     let mut judged = compare(&drill.region, before, during);
+    judged.notes.extend(before.reasons.iter().cloned());
     if keep > 0 {
         let kept = format_per_mille(keep);
         judged
@@ -56,6 +59,15 @@ pub(super) fn judge(drill: &Drill) -> DrillResult {
         judged.notes.push(format!("the counts of node {} are incomplete", first_and_more(missing)));
     }
     judged
+}
+
+/// Returns the deepest step that has enough answers.
+fn deepest_usable_step(drill: &Drill) -> Option<&Measurement> {
+    let steps = (0..).zip(&drill.taken).filter_map(|(position, step)| {
+        Some((step.keep, drill.measurements.get(&Period::Step(position))?))
+    });
+    let usable = steps.filter(|(_, measurement)| observed(measurement) >= OBSERVED_MIN);
+    usable.min_by_key(|(keep, _)| *keep).map(|(_, measurement)| measurement)
 }
 
 fn compare(region: &RegionId, before: &Measurement, during: &Measurement) -> DrillResult {
@@ -186,6 +198,15 @@ mod tests {
             "75.0 % of the traffic left fra, and 25.0 % stayed: its share of the answers went from 60.0 % to 15.0 % \
              (measured)"
         );
+    }
+
+    #[test]
+    fn drill_that_stops_during_its_ramp_is_judged_by_a_step_with_enough_answers() {
+        let mut stopped = drill([500, 500], [200, 800]);
+        stopped.taken[1].keep = 400;
+        stopped.taken[2].keep = 300;
+        stopped.measurements.insert(Period::Step(2), Measurement::default());
+        assert_eq!(judge(&stopped).left_per_mille, Some(600));
     }
 
     #[test]

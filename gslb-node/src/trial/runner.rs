@@ -277,9 +277,7 @@ impl TrialRunner {
         let (subject, next) = match (command, signed_zone(command)) {
             (Command::RollOutPlaces(roll_out), _) => {
                 let files = &roll_out.files;
-                let Some(mut next) = tried().filter(|_| !roll_out.is_rollback(&before)) else {
-                    return Ok(None);
-                };
+                let Some(mut next) = tried() else { return Ok(None) };
                 Arc::make_mut(&mut next.places).active.files.clone_from(files);
                 (Subject::GeoIp(self.geoip.geoip_paths(files).await?), next)
             }

@@ -100,6 +100,7 @@ fn drill_report_has_the_answers_of_members_and_observers() {
     let (report, _) = drill(&cluster, &nodes, "fra --pool other", &names);
     let counted = &report["steps"][0]["counted"];
     assert!(counted["answers"]["fra"] == 0 && counted["samples"].as_u64() > Some(0), "{report:#}");
+    assert!(report["result"]["notes"].to_string().contains("drill 1 ran"), "{report:#}");
     cluster.operator.retry("audit verify", &[]);
 }
 
@@ -142,6 +143,10 @@ fn preview_sees_new_prefixes_and_places_on_every_member() {
     assert_eq!(percent_after(&plans[0], "fra"), 100.0, "{:#}", plans[0]);
     assert!(plans.iter().all(|plan| plan["unjudged"].is_null()), "{plans:#?}");
 
+    cluster.apply(&rerouted);
+    let movement = cluster.apply(&file)["movement"].to_string();
+    assert!(!movement.contains("no traffic moves"), "{movement}");
+
     let mut office = TrafficFile::extending(&file);
     office.place("10.11.1.128/25").string("country", "DE");
     let path = cluster.write("office.toml", office.finish());
@@ -181,6 +186,8 @@ fn rollout_that_loses_a_used_field_is_refused_but_its_rollback_is_not() {
     assert!(refused.code == 1 && refused.err.contains("--accept lost-answers"), "{refused:?}");
     assert!(operator.json("geo status")["next"].is_null());
 
+    // The previous files are refused as a rollout, but not as a rollback.
+    assert_eq!(operator.attempt("geo rollout", &[&country]).code, 1);
     operator.run("geo rollback --reason test --wait", &[]);
     assert!(operator.run("audit", &[]).out.contains("roll back GeoIP data"));
     operator.run("geo rollout --wait", &[&country, &asn]);

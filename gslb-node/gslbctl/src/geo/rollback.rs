@@ -33,7 +33,8 @@ impl Rollback {
                 return Err(CtlError::Usage(message.to_owned()));
             }
         };
-        let request = PlaceDataRequest { files, reason: self.reason, override_safety: false };
+        let request =
+            PlaceDataRequest { files, reason: self.reason, override_safety: false, is_new: false };
         let cancelled = current.next.as_ref().map(|next| next.files.as_slice());
         self.wait.roll_out(session, &client, request, cancelled).await
     }

@@ -61,16 +61,16 @@ impl Rollout {
         for path in &self.files {
             files.push(send(&client, path).await?);
         }
-        if self.if_changed {
-            let now: PlaceDataReply = client.get(GetGeoIp).await?;
-            if is_served(&now, &files) {
-                return session
-                    .output
-                    .show(&now, |o| o.line("the nodes already use this GeoIP data"));
-            }
+        let now: PlaceDataReply = client.get(GetGeoIp).await?;
+        if self.if_changed && is_served(&now, &files) {
+            return session.output.show(&now, |o| o.line("the nodes already use this GeoIP data"));
         }
+
+        // An outdated script can send the previous files, and thereby drop one that was added since.
+        let is_new =
+            now.before.as_ref() == Some(&files) && now.active.files != files && !files.is_empty();
         let Self { reason, override_safety, wait, .. } = self;
-        let request = PlaceDataRequest { files, reason, override_safety };
+        let request = PlaceDataRequest { files, reason, override_safety, is_new };
         wait.roll_out(session, &client, request, None).await
     }
 }

@@ -127,7 +127,7 @@ pub(super) fn regions(regions: &[RegionStatus], now_ms: u64, is_wide: bool) -> T
     let headings = [
         "REGION",
         "STATE",
-        "SHARE",
+        "MEASURED SHARE",
         "ERRORS",
         "RESPONSE",
         "ANSWERS/S",
@@ -372,8 +372,8 @@ n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
             response_ms: None,
         };
         let expected = "\
-REGION  STATE  SHARE   USED   WEIGHT                   OVERRIDE                         IN USE
-fra     up     33.3 %  100 %  20 (file 100), 5 in web  drained by ann (1m left): CHG-1  web 0 of 2 at 19 % (2 healthy)
+REGION  STATE  MEASURED SHARE  USED   WEIGHT                   OVERRIDE                         IN USE
+fra     up     33.3 %          100 %  20 (file 100), 5 in web  drained by ann (1m left): CHG-1  web 0 of 2 at 19 % (2 healthy)
 ";
         let mut temporary = region.clone();
         temporary.runtime.as_mut().unwrap().expires_ms = Some(60_000);

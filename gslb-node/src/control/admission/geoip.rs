@@ -11,7 +11,13 @@ use gslb_state::geoip::names;
 use gslb_state::safety::{Risk, Rule};
 use std::sync::Arc;
 
-/// Compares the table of a rollout's trial with the table in use. Rollbacks and cancellations have no trial.
+/// Returns whether the change cancels a rollout or rolls it back. That needs no trial, and is never refused.
+pub(super) fn is_rollback(case: &Case) -> bool {
+    let Command::RollOutPlaces(rollout) = &case.proposal.command else { return false };
+    rollout.is_rollback(&case.before) && !case.is_new_rollout
+}
+
+/// Compares the table of a rollout's trial with the table in use.
 pub(super) async fn check(changes: &Changes, case: &mut Case, new: Arc<PlaceTable>) -> Result<()> {
     let Command::RollOutPlaces(rollout) = &case.command else {
         return Ok(());

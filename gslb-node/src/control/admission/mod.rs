@@ -108,7 +108,9 @@ pub(crate) struct Case {
     pub(crate) warning: Option<Finding>,
     /// Whether the request has `--emergency`, even if a quorum commits it.
     pub(crate) is_urgent: bool,
-    /// The demand, if the nodes had to group their samples again for a new file.
+    /// Whether the request states that its GeoIP files are no rollback, even if they are the previous ones.
+    pub(crate) is_new_rollout: bool,
+    /// The demand in groups that fit both files, if their prefixes or places differ.
     pub(crate) regrouped: Option<Demand>,
     /// The note on the part of a file's effect that the demand cannot show.
     pub(crate) unjudged: Option<String>,
@@ -147,6 +149,7 @@ impl Case {
             forbidden: None,
             warning: None,
             is_urgent: false,
+            is_new_rollout: false,
             regrouped: None,
             unjudged: None,
             findings,
@@ -448,7 +451,7 @@ impl Case {
                 purpose,
             )
         }) {
-            _ if self.refused().is_some() => Ok(None),
+            _ if self.refused().is_some() || geoip::is_rollback(self) => Ok(None),
             Some(change) => changes.features.trial_runner.try_change(change).await,
             None => changes.features.trial_runner.try_command(&self.proposal, purpose).await,
         };

@@ -19,10 +19,11 @@ pub(super) async fn collect(changes: &Changes, case: &mut Case) -> Result<()> {
     let compare = move || {
         (
             Regrouping::between(&before, &after),
+            Regrouping::between(&after, &before).is_some(),
             UnseenChanges::between(&before.config, &after.config),
         )
     };
-    let (regrouping, unseen) = case.compute(compare).await?;
+    let (regrouping, merges_groups, unseen) = case.compute(compare).await?;
 
     let mut lacking_nodes = Vec::new();
     if let Some(regrouping) = regrouping {
@@ -30,6 +31,9 @@ pub(super) async fn collect(changes: &Changes, case: &mut Case) -> Result<()> {
         let regrouped = changes.features.capacity.regrouped_demand(regrouping).await;
         case.regrouped = Some(regrouped.demand);
         lacking_nodes = regrouped.lacking_nodes;
+    } else if merges_groups {
+        // After the commit, the nodes no longer distinguish the clients of a removed prefix.
+        case.regrouped = Some(case.demand(changes).await);
     }
 
     let note = unjudged_note(&lacking_nodes, &unseen);

@@ -23,6 +23,10 @@ pub struct PlaceDataRequest {
     /// Admins only: accept the change even if it exceeds the memory and CPU budget for large changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
+    /// Check the files even if they are those of the previous rollout. Otherwise such a request is a rollback, which is
+    /// never refused.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_new: bool,
 }
 
 impl PlaceDataRequest {

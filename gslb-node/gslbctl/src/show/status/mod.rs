@@ -155,12 +155,6 @@ fn print_regions(reply: &StatusReply, o: Output) {
     if !reply.regions.is_empty() {
         o.table_below(&regions(&reply.regions, reply.now_ms, o.wide()));
     }
-    if reply.regions.iter().any(|region| region.share_percent.is_some()) {
-        o.styled_line(
-            Tone::Faint,
-            "SHARE is measured over 5 s, and follows a change with that delay.",
-        );
-    }
     if o.wide()
         && let Some(table) = balancers(&reply.regions)
     {

@@ -137,10 +137,10 @@ fn calm_cluster_takes_at_most_8_lines() {
     assert_fits(&calm(), 8);
 
     let table = "\
-REGION  STATE  SHARE   RESPONSE
-fra     up     40.0 %  46 ms
-iad     up     40.0 %  46 ms
-sin     up     20.0 %  46 ms
+REGION  STATE  MEASURED SHARE  RESPONSE
+fra     up     40.0 %          46 ms
+iad     up     40.0 %          46 ms
+sin     up     20.0 %          46 ms
 ";
     let text = in_pipe(&calm());
     assert!(text.ends_with(table), "{text}");
