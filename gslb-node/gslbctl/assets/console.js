@@ -15,7 +15,8 @@ function withParameter(address, name, value) {
 
 // Updates the DOM node `part` to match `other`. Reuses existing nodes where possible, to preserve focus and selection.
 function become(part, other) {
-  if (part.isEqualNode(other)) return;
+  // A form keeps its ID, so that an update between two clicks does not make them two changes.
+  if (part.isEqualNode(other) || (part.name === "form_id" && other.name === "form_id")) return;
   if (part.nodeName !== other.nodeName || part.id !== other.id) {
     part.replaceWith(document.adoptNode(other));
     return;
@@ -58,26 +59,46 @@ function adopt(next) {
   document.dispatchEvent(new Event("page-updated"));
 }
 
-// Time of the last contact with the cluster, in ms since the Unix epoch. A hidden tab sends no requests, so it does not
-// update this time.
-let heard = Date.now();
+// All times are in ms. A page is current for at most CURRENT_FOR after the request that confirmed it. Together with the
+// age of the status that the console shares between pages, and the CHECK_INTERVAL, that stays below 5 s.
+const UPDATE_INTERVAL = 1000, CURRENT_FOR = 4200, CHECK_INTERVAL = 200, TIMEOUT = 20000, TYPING_PAUSE = 150;
 
-function known(time) {
-  heard = Date.now();
-  if (time) document.querySelector("#live time").textContent = time + " UTC";
-  if (lost.hidden) return false;
-  lost.hidden = true;
-  document.body.classList.remove("stale");
-  return true;
+// The start of the last request that confirmed the content of this page, and the arrival of its response.
+let confirmed = performance.timeOrigin, answered = Date.now();
+// The reason why the last request failed, if it did.
+let failure;
+// Whether the headline and the figures have been replaced.
+let isBlanked = false;
+
+// Shows whether the page is current. A stale page is grey, and has a notice with the reason.
+function showFreshness() {
+  const isStale = Boolean(failure) || Date.now() - confirmed > CURRENT_FOR;
+  lost.hidden = !isStale;
+  document.body.classList.toggle("stale", isStale);
+  if (!isStale) return;
+
+  const why = failure?.why ?? "the node is slow, or this page has no connection";
+  const heading = failure?.isGone ? `This no longer exists: ${why}` : `No data from the cluster: ${why}`;
+  setText(document.getElementById("lost-why"), heading);
+  setText(document.getElementById("lost-since"), clock(confirmed));
+  const signIn = document.getElementById("sign-in");
+  signIn.hidden = !failure?.isSignedOut;
+  signIn.querySelector("a").href = "/sign-in?next=" + encodeURIComponent(location.pathname + location.search);
+
+  // Late responses are still worth reading.
+  if (failure || Date.now() - answered > CURRENT_FOR) blank(failure?.isGone ? "Removed" : "Unknown", why);
 }
 
-// Marks the page as stale. The headline shows the reason and the time of the last contact, and the figures and colours
-// are removed.
-function unknown(why, link) {
-  if (!lost.hidden) return;
-  lost.hidden = false;
-  document.body.classList.add("stale");
-  const text = `Unknown since ${clock(heard)}`;
+// A screen reader repeats a status whenever its text is set.
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
+}
+
+// Replaces the headline and the figures, which would otherwise be taken for the present state.
+function blank(state, why) {
+  if (isBlanked) return;
+  isBlanked = true;
+  const text = `${state} since ${clock(confirmed)}`;
   const headline = document.querySelector("#state[data-live] h1");
   if (headline) {
     const mark = headline.querySelector("svg.mark");
@@ -87,36 +108,38 @@ function unknown(why, link) {
   }
   for (const figure of document.querySelectorAll("#figures dd:nth-of-type(1), .load")) figure.textContent = "?";
   document.title = `? ${text}`;
-  document.getElementById("lost-why").textContent = why;
-  document.getElementById("lost-since").textContent = clock(heard);
-  const signIn = document.getElementById("sign-in");
-  signIn.hidden = !link;
-  signIn.querySelector("a").href = "/sign-in?next=" + encodeURIComponent(location.pathname + location.search);
 }
 
 // The HTML that the console sent last, split as in delta.rs. The console sends only the differences from it.
 let received = { version: "none", pieces: [] };
 
+// Requests this page. Returns the reason of a failure, or nothing if the page is confirmed or has another address now.
 async function fetchChanges() {
-  const address = location.href;
-  try {
-    const answer = await fetch(address, { headers: { "Page-Version": received.version }, signal: AbortSignal.timeout(TIMEOUT) });
-    if (new URL(answer.url).pathname === "/sign-in") return unknown("you are signed out", true);
-    if (!answer.ok) {
-      const page = parser.parseFromString(await answer.text(), "text/html");
-      return unknown(page.querySelector("h1")?.textContent || "no node answers");
-    }
+  const address = location.href, requested = Date.now();
+  const options = { headers: { "Page-Version": received.version }, redirect: "error", signal: AbortSignal.timeout(TIMEOUT) };
+  const answer = await fetch(address, options);
+  if (!answer.ok) {
+    const page = parser.parseFromString(await answer.text(), "text/html");
+    const why = page.querySelector("h1")?.textContent || "no node answers";
+    return { why, isGone: answer.status === 404, isSignedOut: answer.status === 401 };
+  }
+
+  const hasChanged = answer.status !== 204;
+  if (hasChanged) {
     const { version, edits } = await answer.json();
     const html = edits.flatMap((edit) => Array.isArray(edit) ? received.pieces.slice(edit[0], edit[0] + edit[1]) : edit).join("");
-    received = { version, pieces: html.split(/(?<=>)/) };
-    // The user has changed the filter or the form meanwhile.
-    isOutdated ||= address !== location.href;
-    if (address !== location.href) return;
-    known();
-    adopt(parser.parseFromString(html, "text/html"));
-  } catch {
-    if (Date.now() - heard > LATE) unknown("this page has no connection");
+    received = { version, pieces: html.split(/(?<=>)/), isShown: false };
   }
+  // The user has changed the filter or the form meanwhile.
+  isOutdated ||= address !== location.href;
+  if (address !== location.href) return;
+
+  if (!received.isShown || isBlanked) {
+    const next = parser.parseFromString(received.pieces.join(""), "text/html");
+    adoptDefaults(next);
+    adopt(next);
+  }
+  [received.isShown, isBlanked, confirmed, answered] = [true, false, requested, Date.now()];
 }
 
 // Updates the page. Requests run one at a time, because each response refers to the previous one.
@@ -127,45 +150,59 @@ async function update() {
   isUpdating = true;
   while (isOutdated) {
     isOutdated = false;
-    await fetchChanges();
+    failure = await fetchChanges().catch(() => ({ why: "this page has no connection" }));
+    showFreshness();
   }
   isUpdating = false;
 }
 
-// The event stream sends an event every second while the cluster is reachable. If the events stop, the page polls
-// instead, because a proxy may be buffering the stream.
-const SILENT = 2000, LATE = 4500, TIMEOUT = 20000, TYPING_PAUSE = 150;
 const form = document.querySelector("form[data-preview]");
-const refresh = () => {
-  if (form) history.replaceState(null, "", "/change?" + new URLSearchParams(new FormData(form)));
+const slider = document.getElementById("weight");
+// Whether the weight is the user's choice. Otherwise the slider follows the present weight of the selected target.
+let isWeightChosen = slider?.hasAttribute("data-chosen");
+
+function refresh() {
+  if (form) {
+    const fields = new URLSearchParams(new FormData(form));
+    fields.delete("form_id");
+    if (slider && !isWeightChosen) fields.delete("weight");
+    history.replaceState(null, "", "/change?" + fields);
+  }
   return update();
-};
-let events;
-function follow() {
-  events?.close();
-  events = undefined;
-  if (document.hidden) return;
-  heard = Date.now();
-  events = new EventSource("/live");
-  events.addEventListener("alive", (event) => { if (known(event.data)) refresh(); });
-  events.addEventListener("changed", (event) => { known(event.data); refresh(); });
-  for (const name of ["busy", "lost"]) events.addEventListener(name, (event) => unknown(event.data));
-  events.onopen = () => refresh();
 }
-document.addEventListener("visibilitychange", follow);
-follow();
-setInterval(async () => {
-  if (document.hidden || Date.now() - heard < SILENT) return;
-  if (Date.now() - heard > LATE) unknown("this page has no connection");
-  if (isUpdating) return;
-  await refresh();
-  if (events?.readyState === EventSource.CLOSED && lost.hidden) follow();
-}, 500);
+
+// Copies the values that the console has filled in from the preview into the form, which sends only what it shows.
+function adoptDefaults(next) {
+  if (!slider) return;
+  if (!isWeightChosen) {
+    const { max, value } = next.getElementById("weight");
+    Object.assign(slider, { max, value });
+    document.getElementById("weight-shown").value = value;
+  }
+  document.getElementById("weight_for").value ||= next.getElementById("weight_for").value;
+}
+
+// A page holds no connection between its requests, because a browser allows only six for all windows of a site. A hidden
+// page sends none.
+function poll() {
+  if (!document.hidden && !isUpdating) refresh();
+}
+setInterval(poll, UPDATE_INTERVAL);
+setInterval(showFreshness, CHECK_INTERVAL);
+document.addEventListener("visibilitychange", () => {
+  showFreshness();
+  poll();
+});
+setTimeout(poll);
 
 // Preview the change while the user edits the form or moves the slider.
 let waiting;
 form?.addEventListener("input", (event) => {
-  if (event.target.id === "weight") document.getElementById("weight-shown").value = event.target.value;
+  if (["region", "app", "pool"].includes(event.target.id)) isWeightChosen = false;
+  if (event.target === slider) {
+    isWeightChosen = true;
+    document.getElementById("weight-shown").value = slider.value;
+  }
   clearTimeout(waiting);
   waiting = setTimeout(refresh, TYPING_PAUSE);
 });
@@ -174,7 +211,9 @@ form?.addEventListener("input", (event) => {
 const filter = document.getElementById("filter");
 function applyFilter() {
   const text = filter.value.trim();
-  history.replaceState(null, "", withParameter(location.href, "q", text));
+  // Each list starts again on its first page.
+  const firstPages = ["page", "pools", "settings"].reduce((url, name) => withParameter(url, name, ""), location.href);
+  history.replaceState(null, "", withParameter(firstPages, "q", text));
   for (const [selector, name] of [["a[href^='/']", "href"], ["form[method=post]", "action"]]) {
     for (const element of document.querySelectorAll(selector)) {
       element.setAttribute(name, withParameter(element.getAttribute(name), "q", text));

@@ -6,10 +6,10 @@ use clap::Args;
 use serde_json::json;
 
 /// A page of the manual.
-struct Page {
+pub(crate) struct Page {
     /// The path in the source tree, by which nodes and alerts refer to the page.
     path: &'static str,
-    text: &'static str,
+    pub(crate) text: &'static str,
 }
 
 macro_rules! page {
@@ -38,15 +38,15 @@ const PAGES: &[Page] = &[
 
 impl Page {
     /// Finds a page by its name, or by a path or link that ends with its file name. Ignores an anchor.
-    fn find(reference: &str) -> Option<&'static Self> {
+    pub(crate) fn find(reference: &str) -> Option<&'static Self> {
         PAGES.iter().find(|page| page.name() == name_in(reference))
     }
 
-    fn name(&self) -> &'static str {
+    pub(crate) fn name(&self) -> &'static str {
         name_in(self.path)
     }
 
-    fn title(&self) -> &'static str {
+    pub(crate) fn title(&self) -> &'static str {
         self.text.lines().next().unwrap_or_default().trim_start_matches("# ")
     }
 }

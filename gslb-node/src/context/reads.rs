@@ -5,7 +5,8 @@
 
 use super::budget::run_low_priority;
 use super::{ApiError, Principal, Result};
-use axum::http::header::CONTENT_TYPE;
+use axum::http::StatusCode;
+use axum::http::header::{CONTENT_TYPE, ETAG};
 use axum::response::{IntoResponse, Response};
 use gslb_api::ErrorCode;
 use gslb_listener::Queues;
@@ -99,5 +100,22 @@ pub(crate) struct Encoded<R> {
 impl<R> IntoResponse for Encoded<R> {
     fn into_response(self) -> Response {
         ([(CONTENT_TYPE, "application/json")], self.json).into_response()
+    }
+}
+
+/// The reply to a conditional request (RFC 9110 13.1.2).
+pub(crate) struct Tagged<R> {
+    pub(crate) tag: String,
+    /// `None` if the caller has the reply with this tag already.
+    pub(crate) reply: Option<Encoded<R>>,
+}
+
+impl<R> IntoResponse for Tagged<R> {
+    fn into_response(self) -> Response {
+        let headers = [(ETAG, self.tag)];
+        match self.reply {
+            Some(reply) => (headers, reply).into_response(),
+            None => (StatusCode::NOT_MODIFIED, headers).into_response(),
+        }
     }
 }

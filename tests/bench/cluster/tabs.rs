@@ -9,10 +9,10 @@ use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::process::Process;
 use gslb_tests::{programs, traffic};
-use std::io::{BufRead, BufReader};
+use serde_json::Value;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::process::{ChildStdout, Command, Stdio};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -21,6 +21,8 @@ const NAMES: usize = 5_000;
 const TABS: usize = 10;
 const PAGES: [&str; 4] = ["/", "/names", "/regions/fra", "/names/n0.shop.example"];
 
+/// The interval at which the script of a page requests an update.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two queries. The queries keep the rates on the pages changing.
 const QUERY_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -43,21 +45,11 @@ pub(crate) fn run(options: &Options, figures: &mut Figures) {
         scope.spawn(|| send_queries(dns, &is_done));
         let [alone] = time_used::percent([node], options.seconds);
 
-        let mut streams = Vec::new();
-        let mut tabs = Vec::new();
-        for page in PAGES.into_iter().cycle().take(TABS) {
-            let mut stream = console.curl("/live").stdout(Stdio::piped()).spawn().unwrap();
-            let (events, console) = (stream.stdout.take().unwrap(), &console);
-            tabs.push(scope.spawn(move || console.follow(page, events)));
-            streams.push(stream);
-        }
+        let pages = PAGES.into_iter().cycle().take(TABS);
+        let tabs = Vec::from_iter(pages.map(|page| scope.spawn(|| console.follow(page, &is_done))));
         let [watched] = time_used::percent([node], options.seconds);
 
         is_done.store(true, Ordering::Relaxed);
-        for mut stream in streams {
-            stream.kill().unwrap();
-            stream.wait().unwrap();
-        }
         let failures: usize = tabs.into_iter().map(|tab| tab.join().unwrap()).sum();
         figures.add("node with 5,000 names, without tabs", "% of a core", alone);
         figures.add("node with 5,000 names, with ten tabs", "% of a core", watched);
@@ -85,20 +77,24 @@ impl Console {
 
     fn curl(&self, path: &str) -> Command {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--fail", "--no-buffer", "--cookie"]).arg(&self.cookies);
+        curl.args(["--silent", "--fail", "--cookie"]).arg(&self.cookies);
         curl.arg(format!("{}{path}", self.site));
         curl
     }
 
-    /// Fetches a page after each change, as the console's script does. Returns the number of failed updates.
-    fn follow(&self, page: &str, events: ChildStdout) -> usize {
-        let update = || self.curl(page).args(["--header", "Page-Version: none"]).output().unwrap();
-        let has_failed = |line: &String| match line.as_str() {
-            "event: changed" => !update().status.success(),
-            "event: lost" => true,
-            _ => false,
-        };
-        BufReader::new(events).lines().map_while(Result::ok).filter(has_failed).count()
+    /// Requests the updates of a page, as the console's script does. Returns the number of failed updates.
+    fn follow(&self, page: &str, is_done: &AtomicBool) -> usize {
+        let (mut version, mut failures) = ("none".to_owned(), 0);
+        while !is_done.load(Ordering::Relaxed) {
+            let header = format!("Page-Version: {version}");
+            let response = self.curl(page).args(["--header", &header]).output().unwrap();
+            failures += usize::from(!response.status.success());
+            if let Ok(update) = serde_json::from_slice::<Value>(&response.stdout) {
+                update["version"].as_str().unwrap().clone_into(&mut version);
+            }
+            thread::park_timeout(UPDATE_INTERVAL);
+        }
+        failures
     }
 }
 

@@ -187,11 +187,15 @@ pub(crate) fn certificate(dir: &Path) -> [PathBuf; 2] {
 
 /// Starts a team console, where each user signs in. Returns the process and its URL.
 pub(crate) fn team_console(cluster: &Cluster) -> (Process, String) {
-    let [certificate, key] = certificate(cluster.directory());
+    team_console_with(cluster.operator.context(), cluster.directory())
+}
+
+pub(crate) fn team_console_with(context: &Path, dir: &Path) -> (Process, String) {
+    let [certificate, key] = certificate(dir);
     let mut command = Command::new(programs::gslbctl());
-    command.arg("--context").arg(cluster.operator.context());
+    command.arg("--context").arg(context);
     command.args(["console", "--listen", "127.0.0.1:0", "--certificate"]).arg(&certificate);
-    let log = cluster.directory().join("team.log");
+    let log = dir.join("team.log");
     let mut console = Process::start("console", command.arg("--key").arg(&key), &log);
     console.wait_for("Each person signs in");
     let site = console.log().lines().find(|line| line.starts_with("https://")).unwrap().to_owned();
@@ -228,22 +232,10 @@ fn team_members_sign_in_with_their_own_roles(cluster: &Cluster) {
     assert!(metrics.contains("gslb_api_sign_ins_refused_total{code="), "{metrics}");
     assert!(ann.send("/sign-out", &["bye=1"]).1.contains("Sign in"));
     assert!(ann.open("/").contains("Sign in") && wall.open("/").contains("wall, viewer"));
-    revoking_token_ends_session_and_stream(cluster, &wall);
-}
 
-fn revoking_token_ends_session_and_stream(cluster: &Cluster, wall: &Visitor) {
-    let head = cluster.directory().join("head");
-    let mut follow = Command::new("curl");
-    follow
-        .args(["--silent", "--insecure", "--max-time", &scaled_count(60).to_string(), "--cookie"])
-        .arg(&wall.cookies);
-    follow.arg("--dump-header").arg(&head).arg(format!("{}/live", wall.site));
-    let stream = std::thread::spawn(move || follow.output().unwrap());
-    let is_open = || std::fs::read_to_string(&head).is_ok_and(|text| text.contains("event-stream"));
-    wait::until_true("the stream to be open", is_open);
     cluster.operator.run("token remove wall --reason lost", &[]);
-    let ended = stream.join().unwrap();
-    assert!(ended.status.success(), "the stream is still open: {ended:?}");
+    let update = || wall.request(&site, &["--header", "Page-Version: none"]).0;
+    wait::until_matches("the session to end", update, |status| *status == 401);
     assert!(wall.open("/").contains("Sign in"));
 }
 
@@ -307,7 +299,7 @@ fn region_is_drained_by_mouse(cluster: &Cluster, browser: &Browser) {
     assert_eq!(cluster.operator.json("overrides")[0]["target"], "fra");
     browser.wait_for("#done", "Undo");
     cluster.operator.run("clear fra", &[]);
-    browser.wait_for("#done", "is committed");
+    browser.wait_for("#done", "no longer in effect");
     assert!(browser.texts("#done a").is_empty());
     cluster.operator.run("drain fra --for 1h --reason INC-1", &[]);
 }

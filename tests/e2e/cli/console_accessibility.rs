@@ -1,41 +1,21 @@
 //! Checks every page of the console with axe-core, and checks that each page fits a desktop and a phone.
 
 use super::console::{team_console, token};
+use super::console_routes::PAGES;
 use super::console_scene::{Scene, Size};
 use gslb_tests::browser::Browser;
 use gslb_tests::operator::list;
-use gslb_tests::{programs, tree, wait};
+use gslb_tests::{programs, wait};
 use serde_json::Value;
 use std::fs::read_to_string;
 
 const DESKTOP_PX: u32 = 1_280;
 const PHONE_PX: u32 = 390;
 
-/// One page for each route, except for the undo page, whose path has a revision.
-const PAGES: [&str; 18] = [
-    "/",
-    "/apps",
-    "/apps/shop",
-    "/regions",
-    "/regions/iad",
-    "/names",
-    "/names/www.shop.example",
-    "/pools/web",
-    "/policies/nearest",
-    "/zones",
-    "/zones/shop.example",
-    "/explain?name=www.shop.example&client=10.60.0.1",
-    "/change?region=sin&action=drain",
-    "/drills",
-    "/drills/1",
-    "/nodes",
-    "/paths",
-    "/audit",
-];
-
-/// Pages with other forms, error messages or empty lists.
-const VARIANTS: [&str; 5] = [
+/// A runbook, and pages with other forms, error messages or empty lists.
+const VARIANTS: [&str; 6] = [
     "/?q=nothing",
+    "/runbooks/region-down",
     "/explain",
     "/explain?name=www.shop.example&client=nowhere",
     "/change?region=sin&action=weight&weight=5",
@@ -87,21 +67,6 @@ impl<'b> Checker<'b> {
     pub(super) fn finish(self) {
         assert!(self.violations.is_empty(), "{}", self.violations.join("\n"));
     }
-}
-
-#[test]
-fn every_route_is_checked() {
-    let source =
-        read_to_string(tree::root().join("gslb-node/gslbctl/src/console/serve.rs")).unwrap();
-    let routes = source.split(".route(\"").filter_map(|rest| Some(rest.split_once("\", get(")?.0));
-    let is_checked = |route: &&str| {
-        let mut paths = PAGES.iter().filter_map(|page| page.split('?').next());
-        paths.any(|path| {
-            route.split_once('{').map_or(path == *route, |(start, _)| path.starts_with(start))
-        })
-    };
-    let others: Vec<&str> = routes.filter(|route| !is_checked(route)).collect();
-    assert_eq!(others, ["/enter", "/undo/{revision}", "/live"], "add the new page to PAGES");
 }
 
 #[test]

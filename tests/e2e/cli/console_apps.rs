@@ -65,9 +65,8 @@ fn a_team_does_its_job_within_its_app() {
         200
     );
     assert_eq!(count("overrides --all --app shop --json"), 2);
-    assert!(
-        visitor.open("/change?action=drain&region=iad").contains("you cannot make this change")
-    );
+    let page = visitor.open("/change?action=drain&region=iad");
+    assert!(page.contains("you cannot make this change"), "{page}");
     token(&cluster, "eve", "viewer");
     let directory = cluster.directory().join("eve");
     let viewer = Visitor::start(&directory.join("ctl.toml"), &directory);

@@ -113,7 +113,7 @@ fn names_are_paged_with_problems_first(viewer: &Viewer, cluster: &Cluster) {
     let (order, idle) =
         (browser.texts("#names tbody th"), browser.text("[id='name-shares.shop.example']"));
     assert!(
-        idle.contains("198.51.100.1") && idle.contains("fra 60 %, iad 30 %, sin 10 % (estimate)"),
+        idle.contains("198.51.100.1") && idle.contains("fra 60 %, iad 30 %, sin 10 % (assumed)"),
         "{idle}"
     );
     let row = || {

@@ -154,6 +154,7 @@ fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
     browser.click("#views [data-view=World]");
     assert!(y("fra") - y("arn") < fitted_px / 2.0);
     browser.click("#views a");
+    browser.hover("h1");
 
     let before = y("arn");
     scene.servers.fra.answer_with(503);

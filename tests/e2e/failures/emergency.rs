@@ -227,7 +227,9 @@ fn majority_wins_and_dropped_change_warns_until_acknowledged() {
     assert!(check.contains(&format!("gslbctl emergency acknowledge {drain}")), "{check}");
     let form = format!("/emergency/{drain}/acknowledge");
     assert!(visitor.open("/nodes").contains(&form));
-    assert_eq!(visitor.send(&form, &["reason="]).0, 200);
+    for click in ["first", "second"] {
+        assert_eq!(visitor.send(&form, &["form_id=1"]).0, 200, "the {click} click");
+    }
     assert_refused(&survivor, &format!("emergency acknowledge {drain}"), 1, "no dropped");
     assert_refused(&survivor, "emergency acknowledge fra", 1, "expected the ID");
     survivor.run(&format!("emergency acknowledge {weight} --reason seen"), &[]);

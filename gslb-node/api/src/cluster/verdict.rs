@@ -100,7 +100,8 @@ fn own_report(reply: &StatusReply) -> Option<&NodeReport> {
 
 fn has_recent_quorum(reply: &StatusReply) -> bool {
     let is_observer = own_report(reply).is_some_and(|report| report.feed.is_some());
-    let is_recent = reply.read.age_ms.is_none_or(|age_ms| age_ms <= QUORUM_AGE_MS_MAX);
+    // A restarted node names its stored leader, even if it has not reached any other node since.
+    let is_recent = reply.read.age_ms.is_some_and(|age_ms| age_ms <= QUORUM_AGE_MS_MAX);
     (is_observer || reply.leader.is_some()) && is_recent
 }
 

@@ -110,15 +110,31 @@ impl ChangeForm {
         self.name.parse().map_err(|error| format!("name {:?}: {error}", self.name))
     }
 
-    /// Returns the endpoint or else the region. The browser also submits the hidden fields of other actions.
-    fn target(&self) -> String {
+    /// Returns the endpoint, if the action can have one. The browser also submits the hidden fields of other actions.
+    pub(crate) fn endpoint(&self) -> Option<String> {
         let is_override = matches!(self.action.as_str(), "drain" | "down" | "up" | "clear");
-        non_blank(&self.endpoint).filter(|_| is_override).unwrap_or_else(|| self.region.clone())
+        non_blank(&self.endpoint).filter(|_| is_override)
+    }
+
+    fn target(&self) -> String {
+        self.endpoint().unwrap_or_else(|| self.region.clone())
+    }
+
+    /// Refuses a form in which one field would make another one ineffective.
+    fn check_limits(&self) -> Result<(), String> {
+        let pool = non_blank(&self.pool);
+        if self.action == "unpause" && pool.is_some() {
+            return Err("probes are resumed for a region or an app, and not for a pool".to_owned());
+        }
+        if [non_blank(&self.app), pool, self.endpoint()].iter().flatten().count() > 1 {
+            return Err("fill in only one of the app, the pool and the endpoint".to_owned());
+        }
+        Ok(())
     }
 
     /// Returns the pool or else the app that limits the change, with the name of its option.
     fn limit(&self) -> Option<(&'static str, String)> {
-        let pool = non_blank(&self.pool).filter(|_| self.action != "unpause");
+        let pool = non_blank(&self.pool);
         let limit = pool.map(|id| ("pool", id)).or_else(|| Some(("app", non_blank(&self.app)?)));
         limit.filter(|_| !self.is_shift() && !self.is_split() && !self.is_switchover())
     }
@@ -145,11 +161,6 @@ impl ChangeForm {
         }))
     }
 
-    /// Returns the duration of a weight. An emergency change always has one.
-    fn weight_duration(&self) -> Option<String> {
-        non_blank(&self.weight_for).or(non_blank(&self.lasts).filter(|_| self.is_emergency()))
-    }
-
     fn weight_request(&self, region: RegionId) -> Result<ChangeRequest, String> {
         let weight = (self.action == "weight").then(|| self.parse_weight()).transpose()?;
         Ok(ChangeRequest::Weight(WeightRequest {
@@ -158,7 +169,7 @@ impl ChangeForm {
             app: self.limited_to("app")?,
             weight,
             percent: None,
-            lasts: self.weight_duration().filter(|_| weight.is_some()),
+            lasts: non_blank(&self.weight_for).filter(|_| weight.is_some()),
             reason: self.reason.trim().to_owned(),
             expect: None,
             override_safety: self.override_safety.is_some(),
@@ -202,6 +213,7 @@ impl ChangeForm {
         if self.is_split() {
             return self.split_request();
         }
+        self.check_limits()?;
         let region: RegionId =
             self.region.parse().map_err(|error| format!("region {:?}: {error}", self.region))?;
         let (reason, override_safety) =
@@ -290,7 +302,7 @@ impl ChangeForm {
         match self.action.as_str() {
             "weight" => {
                 let duration =
-                    self.weight_duration().map(|it| format!(" for {it}")).unwrap_or_default();
+                    non_blank(&self.weight_for).map(|it| format!(" for {it}")).unwrap_or_default();
                 format!("Set the weight of {region} to {}{duration}", self.weight)
             }
             SHIFT => match non_blank(&self.weight) {
@@ -337,12 +349,15 @@ impl ChangeForm {
         let limit =
             limit.map(|(kind, id)| format!(" --{kind} {}", quoted(&id))).unwrap_or_default();
         let reason = match self.reason.trim() {
-            "" => "\"...\"".to_owned(),
-            reason => quoted(reason),
+            "" => "--reason \"...\"".to_owned(),
+            // A separate word that starts with a dash would be read as a flag.
+            reason if reason.starts_with('-') => format!("--reason={}", quoted(reason)),
+            reason => format!("--reason {}", quoted(reason)),
         };
         let arguments = match self.action.as_str() {
             "weight" => {
-                let duration = self.weight_duration().map(|it| format!(" --for {}", quoted(&it)));
+                let duration =
+                    non_blank(&self.weight_for).map(|it| format!(" --for {}", quoted(&it)));
                 format!(
                     "set-weight {region} {}{}",
                     quoted(&self.weight),
@@ -389,7 +404,7 @@ impl ChangeForm {
         };
         let safety = if self.override_safety.is_some() { " --override-safety" } else { "" };
         let emergency = if self.is_emergency() { " --emergency" } else { "" };
-        format!("gslbctl {arguments}{limit} --reason {reason}{safety}{emergency} --wait")
+        format!("gslbctl {arguments}{limit} {reason}{safety}{emergency} --wait")
     }
 }
 
@@ -463,17 +478,18 @@ mod tests {
     }
 
     #[test]
-    fn emergency_applies_to_overrides_and_gives_a_weight_an_expiry() {
+    fn emergency_applies_to_overrides_and_a_weight_has_only_its_own_duration() {
         let checked = |action| ChangeForm { emergency: Some("yes".into()), ..form(action) };
         for (action, _) in ACTIONS {
-            let form = ChangeForm { pool: "web".into(), ..checked(action) };
+            let pool = if action == "unpause" { "" } else { "web" };
+            let form = ChangeForm { pool: pool.into(), ..checked(action) };
             let expected = !["resume", "relearn", "drill", "unpause", "unfreeze"].contains(&action);
             assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
             assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
         }
         let timed = ChangeForm { weight_for: "2h".into(), lasts: "1h".into(), ..form("weight") };
         for (form, lasts) in
-            [(checked("weight"), Some("2h")), (timed, Some("2h")), (form("weight"), None)]
+            [(checked("weight"), None), (timed, Some("2h")), (form("weight"), None)]
         {
             let ChangeRequest::Weight(weight) = form.request().unwrap() else { panic!() };
             assert_eq!(weight.lasts.as_deref(), lasts);
@@ -486,6 +502,10 @@ mod tests {
         let error = |form: ChangeForm| form.request().unwrap_err();
         assert!(error(ChangeForm { weight: "many".into(), ..form("weight") }).contains("many"));
         assert!(error(ChangeForm { region: "a b".into(), ..form("drain") }).contains("a b"));
+        let both = ChangeForm { app: "shop".into(), pool: "web".into(), ..form("drain") };
+        assert!(error(both).contains("only one of"));
+        let dashed = ChangeForm { reason: "-x".into(), ..form("drain") };
+        assert!(dashed.command().contains(" --reason=-x "));
         assert!(error(form("explode")).contains("explode"));
         let without_reason = ChangeForm { reason: " ".into(), ..form("weight") };
         let ChangeRequest::Weight(weight) = without_reason.preview().unwrap() else { panic!() };

@@ -8,6 +8,7 @@ mod status;
 
 pub(crate) use own_clock::invalid_signatures;
 pub(crate) use requests::LARGE_CHANGE_TIMEOUT;
+pub(crate) use status::TaggedStatus;
 
 use crate::busy::{RetryBudget, retry_after};
 use crate::context::Context;
@@ -18,7 +19,8 @@ use gslb_api::{ACCEPT_HEADER, Accepted, ErrorBody, ErrorCode, PERSON_HEADER, REM
 use gslb_identity::classify_tls_error;
 use gslb_identity::crypto::random;
 use parking_lot::Mutex;
-use reqwest::{RequestBuilder, Response, Url};
+use reqwest::header::{HeaderValue, IF_NONE_MATCH};
+use reqwest::{RequestBuilder, Response, StatusCode, Url};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
@@ -38,14 +40,15 @@ pub(super) const STATUS_TIMEOUT: Duration = Duration::from_millis(2_500);
 const STATUS_UNKNOWN_OUTCOME: u16 = 504;
 
 /// An authenticated API client that fails over between nodes and gives each change a unique ID.
+#[derive(Clone)]
 pub struct Client {
     http: reqwest::Client,
     servers: Vec<String>,
     /// Index in `servers` of the node that responded last. That node is tried first, which avoids waiting for a dead
     /// node twice.
-    preferred: AtomicUsize,
+    preferred: Arc<AtomicUsize>,
     /// Whether `preferred` has been set to a server that responded.
-    has_selected: AtomicBool,
+    has_selected: Arc<AtomicBool>,
     /// Bearer token, sent instead of a client certificate.
     token: Option<String>,
     /// In a team console, the IP address of the browser that requested the current change.
@@ -53,6 +56,10 @@ pub struct Client {
     /// The output on which waits for a busy node are reported.
     output: Option<Output>,
     pub(crate) accepted: Option<Accepted>,
+    /// The ID of the changes. `None` gives each change a new one.
+    change_id: Option<u128>,
+    /// The entity tag of a reply that the node need not send again.
+    known_tag: Option<HeaderValue>,
 }
 
 /// The content type and bytes of a request body, if there is a body.
@@ -89,6 +96,8 @@ impl Client {
             user_address,
             output: None,
             accepted: None,
+            change_id: None,
+            known_tag: None,
         })
     }
 
@@ -101,6 +110,11 @@ impl Client {
         Self { output: Some(output), ..self }
     }
 
+    /// Returns a client whose changes have this ID. The cluster commits equal changes with one ID only once.
+    pub(crate) fn with_change_id(&self, id: u128) -> Self {
+        Self { change_id: Some(id), ..self.clone() }
+    }
+
     pub(crate) fn servers(&self) -> &[String] {
         &self.servers
     }
@@ -108,14 +122,10 @@ impl Client {
     /// Returns a client that sends its requests only to `server`.
     pub(crate) fn for_server(&self, server: &str) -> Self {
         Self {
-            http: self.http.clone(),
             servers: vec![server.to_owned()],
-            preferred: AtomicUsize::new(0),
-            has_selected: AtomicBool::new(true),
-            token: self.token.clone(),
-            user_address: self.user_address(),
-            output: self.output,
-            accepted: self.accepted.clone(),
+            preferred: Arc::default(),
+            has_selected: Arc::new(AtomicBool::new(true)),
+            ..self.clone()
         }
     }
 
@@ -154,7 +164,7 @@ impl Client {
         timeout: Duration,
     ) -> Result<Response> {
         let is_change = method != Method::Get;
-        let id = is_change.then(change_id).transpose()?;
+        let id = is_change.then(|| self.change_id.map_or_else(change_id, Ok)).transpose()?;
         self.select_server(timeout.min(REQUEST_TIMEOUT)).await?;
         let (mut failed, budget) = (Failures::default(), RetryBudget::new());
         // A node that was removed from the cluster has stale state. Its response is used only if no other node
@@ -171,7 +181,9 @@ impl Client {
                         removed = removed.or(Some(server));
                         continue;
                     }
-                    Ok(response) if response.status().is_success() => {
+                    Ok(response)
+                        if response.status().is_success() || is_not_modified(&response) =>
+                    {
                         let index = self.servers.iter().position(|candidate| candidate == server);
                         self.preferred.store(index.unwrap_or_default(), Ordering::Relaxed);
                         return Ok(response);
@@ -221,6 +233,9 @@ impl Client {
     ) -> RequestBuilder {
         if let Some(id) = id {
             request = request.header("gslb-client", format!("{id:032x}")).header("gslb-seq", 1);
+        }
+        if let Some(tag) = &self.known_tag {
+            request = request.header(IF_NONE_MATCH, tag);
         }
         if let Some(person) = &*self.user_address.lock() {
             request = request.header(PERSON_HEADER, person);
@@ -298,6 +313,10 @@ fn http_method(method: Method) -> reqwest::Method {
 fn url_of<O: Operation<PathValue = ()>>(server: &str, operation: O) -> Result<Url> {
     let target = Target::from(operation);
     url(server, &Vec::from_iter(target.segments()), &[])
+}
+
+fn is_not_modified(response: &Response) -> bool {
+    response.status() == StatusCode::NOT_MODIFIED
 }
 
 fn is_from_removed_node(response: &Response) -> bool {

@@ -1,18 +1,34 @@
 //! Fetches the cluster status. Every command uses these methods, so every reply has a verdict.
 
 use super::own_clock::check_signatures;
-use super::{Client, REQUEST_TIMEOUT, STATUS_TIMEOUT};
+use super::{Client, REQUEST_TIMEOUT, STATUS_TIMEOUT, is_not_modified, json};
 use crate::Result;
 use gslb_api::operations::GetStatus;
 use gslb_api::{StatusParams, StatusReply};
+use reqwest::header::{ETAG, HeaderValue};
+use std::sync::Arc;
 use std::time::Duration;
+
+/// A status, and the entity tag by which its node recognizes it.
+#[derive(Clone)]
+pub(crate) struct TaggedStatus {
+    pub(crate) status: Arc<StatusReply>,
+    tag: Option<HeaderValue>,
+}
 
 impl Client {
     /// Fetches the cluster status, skipping nodes that respond slowly unless no other one responds.
     pub(crate) async fn status(&self) -> Result<StatusReply> {
+        Ok(Arc::unwrap_or_clone(self.status_since(None).await?.status))
+    }
+
+    /// Like [`Self::status`], but returns the `known` status if the node confirms that it is still current.
+    pub(crate) async fn status_since(&self, known: Option<&TaggedStatus>) -> Result<TaggedStatus> {
         let params = StatusParams::default();
-        match self.status_within(&params, STATUS_TIMEOUT).await {
-            Err(error) if error.is_busy() => self.status_with(&params).await,
+        match self.tagged_status(&params, STATUS_TIMEOUT, known).await {
+            Err(error) if error.is_busy() => {
+                self.tagged_status(&params, REQUEST_TIMEOUT, known).await
+            }
             reply => reply,
         }
     }
@@ -28,12 +44,28 @@ impl Client {
         params: &StatusParams,
         timeout: Duration,
     ) -> Result<StatusReply> {
-        let mut status: StatusReply = self.call_within(GetStatus, params, timeout).await?;
+        Ok(Arc::unwrap_or_clone(self.tagged_status(params, timeout, None).await?.status))
+    }
+
+    async fn tagged_status(
+        &self,
+        params: &StatusParams,
+        timeout: Duration,
+        known: Option<&TaggedStatus>,
+    ) -> Result<TaggedStatus> {
+        let client = Self { known_tag: known.and_then(|known| known.tag.clone()), ..self.clone() };
+        let response = client.send(GetStatus.into(), params, &None, timeout).await?;
+        if let Some(known) = known.filter(|_| is_not_modified(&response)) {
+            return Ok(known.clone());
+        }
+
+        let tag = response.headers().get(ETAG).cloned();
+        let mut status: StatusReply = json(response).await?;
         // This serves the upgrade from 0.8, whose nodes send neither a verdict nor the levels of regions.
         if status.verdict.is_none() {
             status.judge();
         }
         check_signatures(&mut status);
-        Ok(status)
+        Ok(TaggedStatus { status: Arc::new(status), tag })
     }
 }

@@ -2,24 +2,31 @@
 //!
 //! The script names its version in a request header. Both sides split the HTML after each `>`. The response lists the
 //! ranges of old pieces to reuse and the new text between them, so the page handlers need no code for updates.
+//!
+//! Each response confirms the content of that one page, and nothing else does. While the node confirms the status from
+//! which a page was rendered, the page is not rendered again, and the response is 204.
 
-use super::frame::{Failure, Page};
+use super::failure::Failure;
+use super::frame::Page;
+use super::polled::SHARED_AGE_MAX;
+use super::serve::Console;
 use axum::Json;
 use axum::body::to_bytes;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
+use axum::http::{StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::IntoResponse;
+use gslb_api::StatusReply;
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::collections::{HashMap, VecDeque};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 pub(super) const VERSION_HEADER: &str = "page-version";
 /// Number of pages that a session keeps. Each visible tab needs one; further tabs get whole pages.
-const PAGES_MAX: usize = 16;
+const PAGES_MAX: usize = 32;
 /// Number of occurrences of a piece that are compared on each side of the expected position.
 const CANDIDATES_PER_SIDE: usize = 4;
 
@@ -30,6 +37,14 @@ pub(super) struct SentPages(Mutex<VecDeque<SentPage>>);
 struct SentPage {
     version: String,
     html: String,
+    source: Source,
+}
+
+/// The inputs from which a page was rendered.
+#[derive(Default)]
+struct Source {
+    uri: Uri,
+    status: Weak<StatusReply>,
 }
 
 #[derive(Serialize)]
@@ -47,8 +62,16 @@ enum Edit {
 }
 
 impl SentPages {
+    fn is_current(&self, version: &[u8], source: &Source) -> bool {
+        self.0.lock().iter().any(|page| {
+            page.version.as_bytes() == version
+                && page.source.uri == source.uri
+                && page.source.status.ptr_eq(&source.status)
+        })
+    }
+
     /// Stores `html` in place of the version `base`, and returns the edits. An unknown version counts as an empty page.
-    fn update(&self, base: &[u8], html: String) -> Update {
+    fn update(&self, base: &[u8], html: String, source: Source) -> Update {
         let mut hasher = DefaultHasher::new();
         html.hash(&mut hasher);
         let version = format!("{:x}", hasher.finish());
@@ -59,28 +82,40 @@ impl SentPages {
         if pages.len() == PAGES_MAX {
             pages.pop_front();
         }
-        pages.push_back(SentPage { version: version.clone(), html });
+        pages.push_back(SentPage { version: version.clone(), html, source });
         Update { version, edits }
     }
 }
 
 /// Replaces a rendered page with an [`Update`] if the request names a version.
 pub(super) async fn send_differences(
-    State(sent): State<Arc<SentPages>>,
-    request: Request,
+    State(console): State<Arc<Console>>,
+    mut request: Request,
     next: Next,
 ) -> Page {
-    let base = request.headers().get(VERSION_HEADER).cloned();
+    let Some(base) = request.headers().get(VERSION_HEADER).cloned() else {
+        return Ok(next.run(request).await);
+    };
+    let status = console.polled.get(&console.client, SHARED_AGE_MAX).await?;
+    let source = Source { uri: request.uri().clone(), status: Arc::downgrade(&status) };
+    if console.sent.is_current(base.as_bytes(), &source) {
+        return Ok(StatusCode::NO_CONTENT.into_response());
+    }
+
+    request.extensions_mut().insert(status);
     let response = next.run(request).await;
     let kind = response.headers().get(CONTENT_TYPE);
     let is_page = response.status() == StatusCode::OK
         && kind.is_some_and(|kind| kind.as_bytes().starts_with(b"text/html"));
-    let Some(base) = base.filter(|_| is_page) else { return Ok(response) };
+    if !is_page {
+        return Ok(response);
+    }
+
     let html = to_bytes(response.into_body(), usize::MAX).await.map_err(|error| {
         Failure::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot read the page: {error}"))
     })?;
     let html = String::from_utf8_lossy(&html).into_owned();
-    Ok(Json(sent.update(base.as_bytes(), html)).into_response())
+    Ok(Json(console.sent.update(base.as_bytes(), html, source)).into_response())
 }
 
 /// Computes edits that turn `old` into `new`. The search is greedy, so that its time stays nearly linear when every row
@@ -139,13 +174,30 @@ mod tests {
     }
 
     #[test]
+    fn page_is_current_only_for_its_address_and_its_status() {
+        let [status, next] =
+            [(); 2].map(|()| Arc::new(crate::test_replies::status(&serde_json::json!({}))));
+        let source =
+            |uri, status| Source { uri: Uri::from_static(uri), status: Arc::downgrade(status) };
+        let sent = SentPages::default();
+        let version = sent.update(b"", "<p>".into(), source("/", &status)).version;
+
+        assert!(sent.is_current(version.as_bytes(), &source("/", &status)));
+        assert!(!sent.is_current(version.as_bytes(), &source("/?q=a", &status)));
+        assert!(!sent.is_current(version.as_bytes(), &source("/", &next)));
+        assert!(!sent.is_current(b"none", &source("/", &status)));
+    }
+
+    #[test]
     fn tab_beyond_the_limit_gets_the_whole_page() {
         let whole = Edit::Insert("<p>".into());
         for (tabs, expected) in [(PAGES_MAX, Edit::Reuse([0, 1])), (PAGES_MAX + 1, whole)] {
             let sent = SentPages::default();
-            let first = sent.update(b"", "<p>".into()).version;
-            (1..tabs).for_each(|tab| drop(sent.update(b"", tab.to_string())));
-            assert_eq!(sent.update(first.as_bytes(), "<p>".into()).edits, [expected]);
+            let update =
+                |base: &str, html: String| sent.update(base.as_bytes(), html, Source::default());
+            let first = update("", "<p>".into()).version;
+            (1..tabs).for_each(|tab| drop(update("", tab.to_string())));
+            assert_eq!(update(&first, "<p>".into()).edits, [expected]);
         }
     }
 }

@@ -3,6 +3,8 @@
 use reqwest::Url;
 
 const PARAMETER: &str = "q";
+/// The parameters with the page number of a list.
+const PAGE_PARAMETERS: [&str; 3] = ["page", "pools", "settings"];
 
 #[derive(Debug, Default)]
 pub(super) struct Filter {
@@ -31,6 +33,12 @@ impl Filter {
         &self.text
     }
 
+    /// Returns the value of another parameter of the page's URL.
+    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
+        let (_, value) = self.other_parameters.iter().find(|(other, _)| other == name)?;
+        Some(value)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
         self.words.is_empty()
     }
@@ -39,6 +47,16 @@ impl Filter {
     pub(super) fn matches(&self, fields: impl IntoIterator<Item = impl AsRef<str>>) -> bool {
         let has_word = |field: String| self.words.iter().any(|word| field.contains(word));
         self.is_empty() || fields.into_iter().any(|field| has_word(field.as_ref().to_lowercase()))
+    }
+
+    /// Returns whether a word of the filter is a whole word of `state`, so that `signed` does not match `unsigned`.
+    pub(super) fn names_state(&self, state: &str) -> bool {
+        state.split(' ').any(|word| self.words.contains(&word.to_lowercase()))
+    }
+
+    /// Returns the parameters that a new filter keeps. Each list starts again on its first page.
+    pub(super) fn kept_parameters(&self) -> impl Iterator<Item = &(String, String)> {
+        self.other_parameters.iter().filter(|(name, _)| !PAGE_PARAMETERS.contains(&name.as_str()))
     }
 
     /// Returns the suffix that adds the filter to a URL without parameters.
@@ -53,7 +71,7 @@ impl Filter {
 
     /// Returns the relative URL of the current page without the filter.
     pub(super) fn cleared(&self) -> String {
-        let others = self.other_parameters.iter();
+        let others = self.kept_parameters();
         format!("?{}", encode_query(others.map(|(name, value)| (name.as_str(), value.as_str()))))
     }
 

@@ -1,27 +1,26 @@
 //! The parts that all pages share: the request context, the layout and the HTTP response.
 
-use super::delta::VERSION_HEADER;
+use super::failure::Failure;
 use super::filter::Filter;
+use super::forms::FormId;
 use super::serve::Console;
 use super::serve::home;
-use crate::CtlError;
 use crate::client::Client;
 use crate::config::rollback::time_left;
 use crate::print::utc;
 use askama::Template;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{FromRequestParts, Query};
-use axum::http::header::REFRESH;
+use axum::http::StatusCode;
 use axum::http::request::Parts;
-use axum::http::{Method, StatusCode};
 use axum::response::{Html, IntoResponse, Redirect, Response};
-use gslb_api::{StatusReply, WarningCode};
+use gslb_api::{NameLine, StatusReply, WarningCode};
+use gslb_model::PoolId;
 use gslb_state::Revision;
-use serde::Deserialize;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::Duration;
 
-const RETRY_AFTER_S: u16 = 3;
+const BRAKE_WARNINGS_MAX: usize = 5;
 
 /// The data for the layout around every page: the current page, the signed-in user and the cluster status.
 pub(super) struct Frame<'s> {
@@ -35,6 +34,21 @@ pub(super) struct Frame<'s> {
 impl Frame<'_> {
     pub(super) fn has_quorum(&self) -> bool {
         self.status.has_quorum()
+    }
+
+    /// Returns the ID for a form that is being rendered.
+    pub(super) fn form_id(&self) -> FormId {
+        FormId::new()
+    }
+
+    /// Returns the warnings about the pools whose failed endpoints the mass-failure brake keeps in the answers.
+    pub(super) fn brake_warnings(&self, names: &[NameLine]) -> Vec<&str> {
+        let is_shown =
+            |pool: &PoolId| names.iter().flat_map(NameLine::pool_ids).any(|id| id == pool.as_str());
+        let frozen =
+            self.status.findings.iter().filter(|it| it.code == WarningCode::VerdictsFrozen);
+        let shown = frozen.filter(|finding| finding.pool.as_ref().is_none_or(is_shown));
+        shown.take(BRAKE_WARNINGS_MAX).map(|finding| finding.text.as_str()).collect()
     }
 
     /// Returns the warnings about the other sides of a split cluster.
@@ -67,8 +81,8 @@ impl Frame<'_> {
 pub(super) struct Visit {
     pub(super) console: Arc<Console>,
     pub(super) filter: Filter,
-    /// Whether the script requests the page to update it.
-    is_update: bool,
+    /// The status that was just polled, if the script requests the page to update it.
+    polled: Option<Arc<StatusReply>>,
 }
 
 impl FromRequestParts<Arc<Console>> for Visit {
@@ -82,7 +96,7 @@ impl FromRequestParts<Arc<Console>> for Visit {
         Ok(Self {
             console: Arc::clone(console),
             filter: Filter::from_parameters(parameters),
-            is_update: parts.headers.contains_key(VERSION_HEADER),
+            polled: parts.extensions.get().cloned(),
         })
     }
 }
@@ -92,19 +106,16 @@ impl Visit {
         &self.console.client
     }
 
-    /// Returns the cluster status, which every page needs. The updates of open pages share the status of the last poll.
-    pub(super) async fn status(&self) -> Result<Arc<StatusReply>, Failure> {
-        let polled = &self.console.polled;
-        if self.is_update
-            && let Some(status) = polled.recent()
-        {
-            return Ok(status);
-        }
+    pub(super) fn is_update(&self) -> bool {
+        self.polled.is_some()
+    }
 
-        let requested = Instant::now();
-        let status = Arc::new(self.client().status().await?);
-        polled.keep(requested, &status);
-        Ok(status)
+    /// Returns the cluster status, which every page needs.
+    pub(super) async fn status(&self) -> Result<Arc<StatusReply>, Failure> {
+        match &self.polled {
+            Some(status) => Ok(Arc::clone(status)),
+            None => self.console.polled.get(self.client(), Duration::ZERO).await,
+        }
     }
 
     pub(super) fn frame<'s>(&'s self, page: &'static str, status: &'s StatusReply) -> Frame<'s> {
@@ -123,21 +134,6 @@ impl Visit {
     }
 }
 
-/// Makes the browser reload a page that failed because no node responded. Never repeats a change.
-pub(super) async fn retry_unreachable(method: Method, mut response: Response) -> Response {
-    if method == Method::GET && response.status() == StatusCode::BAD_GATEWAY {
-        response.headers_mut().insert(REFRESH, RETRY_AFTER_S.into());
-    }
-    response
-}
-
-/// A form whose only field is a reason.
-#[derive(Deserialize)]
-pub(super) struct ReasonForm {
-    #[serde(default)]
-    pub(super) reason: String,
-}
-
 pub(super) type Page = Result<Response, Failure>;
 
 pub(super) fn render(template: &impl Template) -> Page {
@@ -146,56 +142,6 @@ pub(super) fn render(template: &impl Template) -> Page {
         Failure::new(StatusCode::INTERNAL_SERVER_ERROR, message)
     })?;
     Ok(Html(text).into_response())
-}
-
-#[derive(Debug)]
-pub(super) struct Failure {
-    status: StatusCode,
-    message: String,
-    /// The individual errors that the API reported, one per line.
-    details: Vec<String>,
-}
-
-#[derive(Template)]
-#[template(path = "failure.html")]
-struct FailurePage<'f> {
-    what: &'f str,
-    details: &'f [String],
-}
-
-impl Failure {
-    pub(super) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), details: Vec::new() }
-    }
-
-    pub(super) fn not_found(message: impl Into<String>) -> Self {
-        Self::new(StatusCode::NOT_FOUND, message)
-    }
-}
-
-impl From<CtlError> for Failure {
-    fn from(error: CtlError) -> Self {
-        let status = match &error {
-            CtlError::Refused { status, .. } => StatusCode::from_u16(*status).ok(),
-            _ => None,
-        };
-        let body = error.body();
-        Self {
-            status: status.unwrap_or(StatusCode::BAD_GATEWAY),
-            message: body.message,
-            details: body.faults.iter().map(ToString::to_string).collect(),
-        }
-    }
-}
-
-impl IntoResponse for Failure {
-    fn into_response(self) -> Response {
-        let page = FailurePage { what: &self.message, details: &self.details };
-        match page.render() {
-            Ok(text) => (self.status, Html(text)).into_response(),
-            Err(_) => (self.status, self.message).into_response(),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Access control for the local console. It admits only the browser that opened the one-time URL, and rejects
 //! cross-site requests.
 
-use super::frame::Failure;
+use super::failure::Failure;
 use crate::{CtlError, Result};
 use axum::extract::{Query, Request, State};
 use axum::http::header::{

@@ -2,22 +2,24 @@
 //!
 //! ```text
 //! browser --> guard (host, origin, key) --> a page: calls the API, renders template ---> HTML
-//!    ^                                                                                    |
-//!    '---- live: reports each change; the script then fetches the differences (delta) <---'
+//!    ^                                                                              delta |
+//!    '---- the script requests its own page each second, and gets only the differences <--'
 //! ```
 //!
 //! With `--listen`, `team` replaces `guard`: each user signs in and has a separate session. Each page has one file in
 //! `pages/` and one in `templates/`, and uses only the public API. Templates escape every value; only the icons of
-//! [`widgets::mark`] are marked `safe`. All pages, links and forms work without JavaScript.
+//! [`widgets::mark`] and the embedded runbooks are marked `safe`. All pages, links and forms work without JavaScript.
 
 mod cache;
 mod delta;
+mod failure;
 mod filter;
+mod forms;
 mod frame;
 mod guard;
-mod live;
 mod open;
 mod pages;
+mod polled;
 mod serve;
 mod sessions;
 mod sign_in;

@@ -2,18 +2,19 @@
 
 use super::cache::Cache;
 use super::delta::{SentPages, send_differences};
-use super::frame::{Failure, retry_unreachable};
+use super::failure::{Failure, add_navigation};
 use super::guard::{Guard, enter, guard as check};
-use super::live;
 use super::pages::apps;
 use super::pages::{
-    audit, change, drills, emergency, explain, names, nodes, overview, paths, region, undo, zones,
+    audit, change, drills, emergency, explain, names, nodes, overview, paths, region, runbook,
+    undo, zones,
 };
+use super::polled::PolledStatus;
 use crate::client::Client;
 use crate::{CtlError, Result};
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
-use axum::middleware::{from_fn_with_state, map_response};
+use axum::middleware::{from_fn_with_state, map_response_with_state};
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::operations::{GetHealth, GetIdentity, GetLastHour, GetLoad};
@@ -32,7 +33,8 @@ pub(super) struct Console {
     pub(super) last_loads: Cache<GetLoad>,
     pub(super) last_probes: Cache<GetHealth>,
     pub(super) last_hours: Cache<GetLastHour>,
-    pub(super) polled: live::PolledStatus,
+    pub(super) polled: PolledStatus,
+    pub(super) sent: SentPages,
     /// The result of the user's last emergency change. The overview does not request it again, because the request
     /// waits for unreachable nodes.
     pub(super) last_emergency: Mutex<Option<EmergencyDelivery>>,
@@ -42,8 +44,19 @@ pub(super) struct Console {
 
 impl Console {
     pub(super) fn new(client: Client, who: WhoReply, until: Option<Instant>) -> Self {
-        let (last_loads, last_probes, last_hours, polled, last_emergency) = Default::default();
-        Self { client, who, last_loads, last_probes, last_hours, polled, last_emergency, until }
+        let (last_loads, last_probes, last_hours, polled, sent, last_emergency) =
+            Default::default();
+        Self {
+            client,
+            who,
+            last_loads,
+            last_probes,
+            last_hours,
+            polled,
+            sent,
+            last_emergency,
+            until,
+        }
     }
 
     /// Returns whether the user's role allows any changes. The cluster authorizes each individual change.
@@ -97,14 +110,13 @@ impl ConsoleSite {
 /// Builds the router of the local single-user console.
 fn routes(console: Arc<Console>, guard: Arc<Guard>) -> Router {
     let entry = (Arc::clone(&guard), home(&console.who));
-    pages()
-        .with_state(console)
+    pages(console)
         .merge(Router::new().route("/enter", get(enter)).with_state(entry))
         .merge(assets())
         .layer(from_fn_with_state(guard, check))
 }
 
-pub(super) fn pages() -> Router<Arc<Console>> {
+pub(super) fn pages(console: Arc<Console>) -> Router {
     Router::new()
         .route("/", get(overview::overview))
         .route("/apps", get(apps::list))
@@ -128,10 +140,11 @@ pub(super) fn pages() -> Router<Arc<Console>> {
         .route("/undo/{revision}", get(undo::preview).post(undo::undo))
         .route("/confirm/{revision}", post(undo::confirm))
         .route("/emergency/{id}/acknowledge", post(emergency::acknowledge))
-        .route("/live", get(live::live))
+        .route("/runbooks/{name}", get(runbook::runbook))
         .fallback(async || Failure::not_found("there is no such page"))
-        .layer(from_fn_with_state(Arc::new(SentPages::default()), send_differences))
-        .layer(map_response(retry_unreachable))
+        .layer(from_fn_with_state(Arc::clone(&console), send_differences))
+        .layer(map_response_with_state(Arc::clone(&console), add_navigation))
+        .with_state(console)
 }
 
 pub(super) fn assets<S: Clone + Send + Sync + 'static>() -> Router<S> {

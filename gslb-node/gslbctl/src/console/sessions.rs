@@ -22,8 +22,7 @@ pub(super) struct Session {
     pub(super) user: String,
     /// The user's IP address, shared with the session's API client.
     pub(super) user_address: UserAddress,
-    /// The session's HTTP router. It is the only owner of the session's state, so dropping the router ends the
-    /// session's event streams.
+    /// The session's HTTP router. It is the only owner of the session's state.
     pub(super) pages: Router,
     pub(super) expires_at: Instant,
 }

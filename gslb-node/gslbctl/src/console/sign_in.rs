@@ -1,6 +1,7 @@
 //! Signs people in to the team console, with a token or with an OpenID Connect provider.
 
-use super::frame::{Failure, Page, render};
+use super::failure::Failure;
+use super::frame::{Page, render};
 use super::guard::{cookie, cookie_value, secret, session_cookie};
 use super::serve::home;
 use super::serve::{Console, pages};
@@ -39,7 +40,6 @@ impl Next {
     pub(super) fn path(&self) -> &str {
         let is_own = self.next.starts_with('/')
             && !self.next.starts_with("//")
-            && !self.next.starts_with("/live")
             && self.next.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\');
         if is_own { &self.next } else { "/" }
     }
@@ -90,17 +90,22 @@ fn client_for(
     Ok(client)
 }
 
-/// Starts a session, and returns its cookie.
+/// Starts a session in place of the browser's previous one, and returns its cookie.
 fn start_session(
     team: &Team,
+    headers: &HeaderMap,
     client: Client,
     who: WhoReply,
     lifetime: Duration,
 ) -> Result<String, Failure> {
+    if let Some(previous) = session_cookie(headers, team.port) {
+        team.sessions.end(previous);
+    }
+
     let (id, now, user, user_address) =
         (secret()?, Instant::now(), who.name.clone(), client.user_address());
     let expires_at = now + lifetime;
-    let pages = pages().with_state(Arc::new(Console::new(client, who, Some(expires_at))));
+    let pages = pages(Arc::new(Console::new(client, who, Some(expires_at))));
     team.sessions.add(id.clone(), Session { user, user_address, pages, expires_at }, now);
     Ok(cookie(team.port, &id) + "; Path=/; HttpOnly; SameSite=Strict; Secure")
 }
@@ -111,7 +116,16 @@ pub(super) async fn with_token(
     headers: HeaderMap,
     Form(given): Form<Token>,
 ) -> Result<Response, Failure> {
-    let client = client_for(&team, given.token.trim(), from, &headers)?;
+    let token = given.token.trim();
+    if let Some(character) = token.chars().find(|character| !character.is_ascii_graphic()) {
+        let reason = format!(
+            "the token contains the character U+{:04X}: copy it again",
+            u32::from(character)
+        );
+        return refuse(&team, &given.next, reason).await;
+    }
+
+    let client = client_for(&team, token, from, &headers)?;
     let attempt = team.attempts.turn(source_of(from)).await;
     let who = match client.get(GetIdentity).await {
         Ok(who) => who,
@@ -123,7 +137,7 @@ pub(super) async fn with_token(
     };
     drop(attempt);
     let next = given.next.path_for(&who);
-    let cookie = start_session(&team, client, who, SESSION_LIFETIME)?;
+    let cookie = start_session(&team, &headers, client, who, SESSION_LIFETIME)?;
     Ok((StatusCode::SEE_OTHER, [(SET_COOKIE, cookie), (LOCATION, next)]).into_response())
 }
 
@@ -180,7 +194,7 @@ pub(super) async fn callback(
         Duration::from_millis(signed_in.expires_ms.saturating_sub(crate::print::now_ms()));
     let client = client_for(&team, &signed_in.token, from, &headers)?;
     let next = next.path_for(&signed_in.who);
-    let session = start_session(&team, client, signed_in.who, lifetime)?;
+    let session = start_session(&team, &headers, client, signed_in.who, lifetime)?;
     let used = format!("{}; Max-Age=0; {ATTEMPT_ATTRIBUTES}", attempt_cookie(team.port));
     // A redirect would continue the provider's navigation, to which the browser adds no `Strict` cookie.
     let headers = [(SET_COOKIE, session), (SET_COOKIE, used), (REFRESH, format!("0; url={next}"))];

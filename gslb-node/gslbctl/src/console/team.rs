@@ -1,7 +1,8 @@
 //! The team console (`gslbctl console --listen`). Each user signs in, and has that user's own role.
 
+use super::delta::VERSION_HEADER;
+use super::failure::Failure;
 use super::filter::encode_query;
-use super::frame::Failure;
 use super::guard::{add_security_headers, session_cookie};
 use super::open::Opened;
 use super::serve::assets;
@@ -161,6 +162,7 @@ async fn page(
     let id = session_cookie(request.headers(), team.port).unwrap_or_default().to_owned();
     let path = request.uri().path_and_query().map_or("/", |path| path.as_str()).to_owned();
     let is_read = request.method() == Method::GET;
+    let is_update = request.headers().contains_key(VERSION_HEADER);
     if let Some((pages, user_address)) = team.sessions.pages(&id, Instant::now()) {
         *user_address.lock() = Some(client_address(from, request.headers()));
         let response = pages.oneshot(request).await.into_response();
@@ -169,6 +171,9 @@ async fn page(
         }
         // End the session, because the cluster no longer accepts its token.
         team.sessions.end(&id);
+    }
+    if is_update {
+        return Failure::new(StatusCode::UNAUTHORIZED, "you are signed out").into_response();
     }
     // Remember the requested page, so that a deep link still works after signing in.
     let next = [("next", if is_read { path.as_str() } else { "/" })];

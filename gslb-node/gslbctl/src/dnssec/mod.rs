@@ -7,7 +7,7 @@ mod hide_names;
 mod key_files;
 pub(crate) mod next_step;
 mod roll;
-mod signed_zone;
+pub(crate) mod signed_zone;
 pub(crate) mod status;
 mod zone_key;
 

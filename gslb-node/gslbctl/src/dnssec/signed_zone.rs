@@ -29,6 +29,6 @@ pub(super) async fn fetch_key(session: &Session, zone: &str) -> Result<Option<Zo
 
 /// Returns whether `other`, the second key of a rollover, is the incoming key. The incoming key will replace the key in
 /// the parent's DS record.
-pub(super) fn is_incoming(other: &RolloverLine) -> bool {
+pub(crate) fn is_incoming(other: &RolloverLine) -> bool {
     matches!(other.stage, RolloverStage::Next | RolloverStage::Signing)
 }

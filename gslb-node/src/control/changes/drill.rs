@@ -1,11 +1,14 @@
-//! Starts a drill, and projects its effect for the reply.
+//! Starts a drill, and projects its effect for the reply. Also notes the drills that other changes abort.
 
 use super::make::change;
 use super::{Changes, summaries};
 use crate::capacity::projection::with_region_out;
+use crate::context::finding::Finding;
 use crate::context::{Body, Operator, Result};
 use axum::Json;
 use gslb_api::{Applied, Basis, ChangeRequest, DrillRequest, DrillStarted, TrafficShares};
+use gslb_state::drill::{End, Ended};
+use gslb_state::{Command, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::timeout;
@@ -39,4 +42,22 @@ pub(crate) async fn start(
         harm,
         notes,
     }))
+}
+
+/// Returns a note for each drill that a change aborts. The preview of a file lists those drills by itself.
+pub(super) fn ended_drill_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
+    if matches!(command, Command::PutConfig(_)) {
+        return Vec::new();
+    }
+
+    let mut notes = Vec::new();
+    for drill in before.drills.running.keys().filter_map(|id| after.drills.find(*id)) {
+        if let Some(Ended { how: End::Aborted, reason, .. }) = &drill.ended {
+            let (id, scope) = (drill.id, drill.scope());
+            notes.push(Finding::reply(format!(
+                "this aborts drill {id}, so traffic returns to {scope}: {reason}"
+            )));
+        }
+    }
+    notes
 }

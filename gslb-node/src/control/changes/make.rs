@@ -5,6 +5,7 @@ use super::Changes;
 use super::accepted_errors::accepted_error_notes;
 use super::address_overrides::{address_notes, covered_endpoints};
 use super::already_removed::{AlreadyRemoved, already_cleared, already_declared, already_removed};
+use super::drill::ended_drill_notes;
 use super::effect::Summary;
 use super::forcing::{permanent_notes, switched_notes};
 use super::harm::{find_harm, lead_with};
@@ -166,6 +167,7 @@ async fn commit_change(
     }
     let mut case = Case::new(before.clone(), proposal, operator);
     case.is_urgent = request.is_emergency();
+    case.is_new_rollout = matches!(request, ChangeRequest::PlaceData(rollout) if rollout.is_new);
     let (revision, id) = case.commit(changes).await?;
     case.add_notes(split_note(&changes.context));
     let (summary, harm, static_note) = tokio::join!(
@@ -241,6 +243,7 @@ pub(crate) fn notes(
     let lists = [
         Vec::from_iter(resulting_split(state, after, command).map(Finding::reply)),
         split_notes(state, after, command),
+        ended_drill_notes(state, after, command),
         permanent_notes(state, after),
         switched_notes(state, after),
         override_notes(state, after, command),

@@ -164,11 +164,13 @@ async fn open_case(
     (case.params, case.report.notes) = (params.clone(), notes);
     // Rolling back to an old revision is slow, so use the blocking pool.
     let (state, proposal) = (Arc::clone(&before), case.proposal.clone());
-    if let Some(resolved) = spawn_blocking(move || state.resolved_and_checked(&proposal))
-        .await
-        .map_err(ApiError::internal)??
-    {
-        case.command = resolved.command;
+    let resolved = spawn_blocking(move || state.resolved_and_checked(&proposal)).await;
+    match resolved.map_err(ApiError::internal)? {
+        Ok(Some(resolved)) => case.command = resolved.command,
+        Ok(None) => {}
+        // A repeated undo finds nothing left to undo, and gets its first reply.
+        Err(_) if matches!(source, Source::Revert(_)) && case.is_repeated() => {}
+        Err(refusal) => return Err(refusal.into()),
     }
     let unchanged = before.last_change_by(owner)..=before.config_index;
     let expected =

@@ -1,11 +1,11 @@
 //! Makes the compiler check each handler against the declaration of its operation in `gslb-api`.
 
 use crate::context::extract::{Read, Text};
-use crate::context::reads::Encoded;
+use crate::context::reads::{Encoded, Tagged};
 use crate::context::{Body, Operator, Params, Result};
 use axum::extract::Path;
 use axum::handler::Handler;
-use axum::http::Uri;
+use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use axum::routing::{MethodFilter, MethodRouter, on};
 use axum::{Extension, Json};
@@ -98,10 +98,15 @@ impl<O> Argument<O> for Uri {
     const IS_INPUT: bool = false;
 }
 
+impl<O> Argument<O> for HeaderMap {
+    const IS_INPUT: bool = false;
+}
+
 /// A type that a handler may return if its operation declares the reply `R`.
 pub(crate) trait Returns<R> {}
 
 impl<R> Returns<R> for Json<R> {}
 impl<R> Returns<R> for Encoded<R> {}
+impl<R> Returns<R> for Tagged<R> {}
 impl<R: Untyped> Returns<R> for Response {}
 impl<R, T: Returns<R>> Returns<R> for Result<T> {}

@@ -131,7 +131,10 @@ async fn parse_client(features: &Features, text: &str) -> Result<IpAddr> {
 fn parse_address(parameter: &str, text: &str) -> Result<IpAddr> {
     let text = text.trim();
     let address = text.split_once('/').map_or(text, |(address, _)| address);
-    address.parse().map(|Address(ip)| ip).map_err(|_| {
+    let length_max = if address.contains(':') { 128 } else { 32 };
+    let length = text.split_once('/').map_or(Ok(0), |(_, length)| length.parse::<u8>());
+    let parsed = address.parse().ok().filter(|_| length.is_ok_and(|length| length <= length_max));
+    parsed.map(|Address(ip)| ip).ok_or_else(|| {
         let expected = "expected an address or prefix, such as 203.0.113.7";
         ApiError::bad_request(format!("`{parameter}` is {text:?}; {expected}"))
     })

@@ -9,7 +9,7 @@ use crate::capacity::balancers::{ProbeResult, by_region};
 use crate::certificates::expiries::certificate_reports;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::finding::Quorum;
-use crate::context::reads::Encoded;
+use crate::context::reads::Tagged;
 use crate::context::reports::{Reports, known_nodes, refresh_reports, serving_nodes};
 use crate::context::text::format_span;
 use crate::context::{Context, Params, Result, now_ms};
@@ -27,6 +27,8 @@ use crate::outcomes::advice::Advisor;
 use crate::zones::primary::failed_copies::FailedCopies;
 use crate::{drills, emergency, hosts, latency, members};
 use axum::Json;
+use axum::http::HeaderMap;
+use axum::http::header::IF_NONE_MATCH;
 use gslb_api::{
     ClientsNow, ClientsState, Expiry, FindingSeverity, IncidentLine, NodeStatus, OldMeaning,
     OverrideScope, ProbeLine, ReadLabel, RollbackLine, SettingsParams, ShiftLine, SplitLine,
@@ -34,6 +36,7 @@ use gslb_api::{
 };
 use gslb_consensus::raft::RaftStatus;
 use gslb_data_path::outlook::stuck_names;
+use gslb_identity::crypto::unique_number;
 use gslb_model::AppId;
 use gslb_state::{Revision, State};
 use parking_lot::Mutex;
@@ -62,6 +65,8 @@ pub(crate) struct Collected {
 
 /// The inputs of the status and the replies that have been built from them, shared by all readers.
 pub(super) struct Overview {
+    /// The entity tag of the replies. It is weak, because each reply has its own time.
+    tag: String,
     collected: Collected,
     /// The status of the cluster, and of each app.
     replies: Mutex<BTreeMap<Option<AppId>, Arc<OnceLock<StatusReply>>>>,
@@ -107,8 +112,9 @@ pub(crate) async fn status(
     features: Arc<Features>,
     reports: Arc<Reports>,
     clients: Arc<Clients>,
+    headers: HeaderMap,
     Params(params): Params<StatusParams>,
-) -> Result<Encoded<StatusReply>> {
+) -> Result<Tagged<StatusReply>> {
     let context = Arc::clone(&features.context);
     let (state, read) = context.read(params.consistency).await?;
     if let Some(app) = &params.app {
@@ -120,8 +126,13 @@ pub(crate) async fn status(
     let collect = |_| Overview::collect(Arc::clone(&features), reports, Arc::clone(&clients));
     let view = clients.overviews.get(key, served, collect).await?;
 
+    let tag = view.value.tag.clone();
+    if headers.get(IF_NONE_MATCH).is_some_and(|known| *known == tag) {
+        return Ok(Tagged { tag, reply: None });
+    }
+
     let build = move || {
-        let Overview { collected, replies } = &*view.value;
+        let Overview { collected, replies, .. } = &*view.value;
         let slot = Arc::clone(replies.lock().entry(params.app.clone()).or_default());
         let shared = slot
             .get_or_init(|| describe(&features, &clients, collected, params.app.as_ref(), read));
@@ -131,7 +142,7 @@ pub(crate) async fn status(
         reply.judge();
         reply
     };
-    context.reads.reply(build).await
+    Ok(Tagged { tag, reply: Some(context.reads.reply(build).await?) })
 }
 
 impl Overview {
@@ -170,7 +181,8 @@ impl Overview {
             peer_probes,
             balancer_probes,
         };
-        Ok(Self { collected, replies: Mutex::default() })
+        let tag = format!("W/\"{:x}\"", unique_number());
+        Ok(Self { tag, collected, replies: Mutex::default() })
     }
 }
 

@@ -1,5 +1,6 @@
 //! The list of apps, and the page of one app, on which its team starts.
 
+use super::confirmation::{Confirmation, Standing};
 use super::events::{Timeline, stored};
 use super::names::pool_and_policy::parse_id;
 use super::names::table;
@@ -35,6 +36,7 @@ const OPEN_DIFFS: usize = 3;
 #[template(path = "apps/list.html")]
 struct AppsPage<'s> {
     frame: Frame<'s>,
+    confirmation: Option<Confirmation>,
     apps: Paged<AppLine>,
 }
 
@@ -45,7 +47,7 @@ struct AppPage<'s> {
     id: AppId,
     /// The status of this app alone.
     own: StatusReply,
-    done: Option<String>,
+    confirmation: Option<Confirmation>,
     grant: Option<Grant>,
     reply: &'s NamesReply,
     names: Paged<&'s NameLine>,
@@ -66,8 +68,6 @@ struct Cell<'s>(Vec<&'s EndpointHealth>);
 
 #[derive(Deserialize)]
 pub(in crate::console) struct Params {
-    /// The revision of the change that the user just made.
-    done: Option<String>,
     /// The revision of an older apply whose diff is shown too.
     diff: Option<String>,
 }
@@ -81,8 +81,10 @@ pub(in crate::console) async fn list(visit: Visit) -> Page {
     let (own, others): (Vec<_>, _) =
         matching.partition(|line| visit.console.who.grant.apps.contains(&line.app));
     let status = status?;
+    let confirmation = Confirmation::find(&visit, &status).await;
     render(&AppsPage {
         frame: visit.frame("apps", &status),
+        confirmation,
         apps: Paged::new([own, others].concat(), "page", &visit.filter),
     })
 }
@@ -110,14 +112,17 @@ pub(in crate::console) async fn app(
     );
     // A new team signs in before its first apply.
     if own.as_ref().is_err_and(|error| error.is_not_found())
+        && !visit.is_update()
         && visit.console.who.grant.apps.contains(&id.to_string())
     {
         return visit.redirect("/apps");
     }
     let (status, reply, health, history) = (status?, reply?, health?, history?);
     let mut pools = BTreeMap::<_, BTreeMap<_, Cell<'_>>>::new();
-    for endpoint in
-        health.endpoints.iter().filter(|it| filter.matches([id.as_str(), &it.pool, &it.region]))
+    for endpoint in health
+        .endpoints
+        .iter()
+        .filter(|it| filter.matches([id.as_str(), &it.pool, &it.region, it.condition().as_str()]))
     {
         pools
             .entry(&*endpoint.pool)
@@ -128,11 +133,12 @@ pub(in crate::console) async fn app(
             .push(endpoint);
     }
     let diffs = diffs(client, &id, &history, params.diff.as_deref()).await;
+    let confirmation = Confirmation::find(&visit, &status).await;
     render(&AppPage {
         frame: visit.frame("apps", &status),
         id,
         own: own?,
-        done: params.done,
+        confirmation,
         grant: visit.console.who.grant.clone().try_into().ok(),
         reply: &reply,
         names: table::rows(&reply.names, filter),

@@ -1,13 +1,16 @@
 //! The audit page: a searchable list of the audit trail.
 
+use super::confirmation::undoable;
 use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::print;
 use askama::Template;
 use axum::extract::Query;
-use gslb_api::operations::ListAudit;
+use gslb_api::operations::{ListAudit, ListHistory};
 use gslb_api::{AuditLine, AuditParams};
+use gslb_state::Revision;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// Maximum number of audit records that are searched. The page shows at most `SHOWN_MAX` of them.
 const SEARCHED_MAX: usize = 10_000;
@@ -20,6 +23,8 @@ struct AuditPage<'s> {
     asked: SearchParams,
     rows: Vec<AuditLine>,
     more: usize,
+    /// The revisions that the user can undo.
+    undoable: BTreeSet<Revision>,
 }
 
 #[derive(Deserialize)]
@@ -30,14 +35,17 @@ pub(in crate::console) struct SearchParams {
 
 pub(in crate::console) async fn audit(visit: Visit, Query(params): Query<SearchParams>) -> Page {
     let all = AuditParams { limit: Some(SEARCHED_MAX), ..AuditParams::default() };
-    let (status, audit) = tokio::join!(visit.status(), visit.client().get_with(ListAudit, &all),);
+    let client = visit.client();
+    let (status, audit, history) =
+        tokio::join!(visit.status(), client.get_with(ListAudit, &all), client.get(ListHistory));
+    let undoable = if visit.console.may_change() { undoable(&history?) } else { BTreeSet::new() };
     let (status, mut rows) = (status?, audit?.entries);
     let search = params.search.trim().to_lowercase();
     rows.retain(|record| matches(record, &search, &visit.filter));
     rows.reverse();
     let more = rows.len().saturating_sub(SHOWN_MAX);
     rows.truncate(SHOWN_MAX);
-    render(&AuditPage { frame: visit.frame("audit", &status), asked: params, rows, more })
+    render(&AuditPage { frame: visit.frame("audit", &status), asked: params, rows, more, undoable })
 }
 
 /// Returns whether the filter matches, and every word of the search text occurs in some field of the record.
@@ -53,7 +61,8 @@ fn matches(record: &AuditLine, search: &str, filter: &Filter) -> bool {
         &revision,
     ];
     filter.matches(texts)
-        && search
-            .split_whitespace()
-            .all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
+        && search.split_whitespace().all(|word| {
+            word.parse() == Ok(record.number)
+                || texts.iter().any(|text| text.to_lowercase().contains(word))
+        })
 }

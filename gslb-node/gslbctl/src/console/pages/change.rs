@@ -3,21 +3,30 @@
 use super::clients;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
-use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::failure::{Failure, without_flags};
+use crate::console::forms::{Refusal, Submitted};
+use crate::console::frame::{Frame, Page, Visit, render};
+use crate::console::serve::home;
 use crate::console::widgets::load::Loads;
 use crate::console::widgets::mark::Mark;
+use crate::print;
 use askama::Template;
 use axum::Form;
 use axum::extract::Query;
-use axum::http::StatusCode;
-use gslb_api::operations::PlanChange;
-use gslb_api::{Applied, ErrorCode, PlanReply, StatusReply};
+use axum::response::IntoResponse;
+use gslb_api::operations::{GetHealth, PlanChange};
+use gslb_api::{
+    Applied, Basis, ChangeRequest, ErrorCode, HealthParams, PlanReply, RegionStatus, StatusParams,
+    StatusReply,
+};
 use gslb_state::Role;
 
 /// The error codes of refusals that an admin may override.
 const OVERRIDABLE_CODES: [ErrorCode; 3] =
     [ErrorCode::SafetyRule, ErrorCode::Drill, ErrorCode::Overload];
+
+/// The duration that the form proposes.
+const DEFAULT_TIME: &str = "1h";
 
 #[derive(Template)]
 #[template(path = "change.html")]
@@ -26,6 +35,9 @@ struct ChangePage<'s> {
     form: ChangeForm,
     /// The largest weight on the slider.
     weight_max: u16,
+    /// Whether the weight is the user's choice, and not the present weight.
+    is_weight_chosen: bool,
+    refusal: Option<Refusal>,
     headline: String,
     basis: String,
     notes: Vec<String>,
@@ -39,24 +51,33 @@ struct ChangePage<'s> {
 
 /// Handles `GET /change`: previews a change without applying it.
 pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm>) -> Page {
+    render_form(&visit, form, None).await
+}
+
+async fn render_form(visit: &Visit, form: ChangeForm, refusal: Option<Refusal>) -> Page {
     let status = visit.status().await?;
-    let form = with_defaults(form, &status, &visit.filter)?;
-    let planned = match form.preview() {
+    let is_weight_chosen = !form.weight.is_empty();
+    let form = with_defaults(form, &status, visit).await?;
+    let planned = match checked(visit, &form, form.preview()).await {
         Ok(request) => visit.client().submit(PlanChange, &request).await,
-        Err(message) => Err(CtlError::Usage(message)),
+        Err(error) => Err(error),
     };
     let (plan, refused, is_for_safety) = match planned {
         Ok(plan) => {
             // If a preview succeeds but reports a refusal, the cause is a missing quorum or region capacity. An admin
             // may override the latter.
-            let refused = plan.refused.clone();
+            let refused = plan.refused.as_deref().map(without_flags);
             (Some(plan), refused, status.has_quorum() || form.is_emergency())
         }
-        Err(error) => match error.body() {
-            body if body.code == ErrorCode::Unreachable => return Err(error.into()),
-            body => (None, Some(body.message), OVERRIDABLE_CODES.contains(&body.code)),
-        },
+        Err(error) if error.body().code == ErrorCode::Unreachable || error.is_busy() => {
+            return Err(error.into());
+        }
+        Err(error) => {
+            let can_be_overridden = OVERRIDABLE_CODES.contains(&error.body().code);
+            (None, Some(Failure::from(error).message), can_be_overridden)
+        }
     };
+
     let basis = basis(plan.as_ref());
     let plan = plan.unwrap_or_default();
     let moved: f64 = plan.forecast.moved.values().sum();
@@ -64,10 +85,13 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
     if moved > 0.0 {
         notes.extend(peak_warnings(&visit.console.loads().await, &plan, status.now_ms));
     }
-    let largest = status.regions.iter().map(|region| region.weight.max(region.declared)).max();
+    let weights = status.regions.iter().map(|region| region.weight.max(region.declared));
+    let largest = weights.chain(form.weight.parse()).max();
     render(&ChangePage {
         frame: visit.frame("change", &status),
         weight_max: largest.unwrap_or(100).max(100),
+        is_weight_chosen,
+        refusal,
         headline: form.outcome(&plan, refused.is_some()),
         basis,
         notes,
@@ -80,15 +104,15 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
 }
 
 /// Fills empty form fields with defaults: drain the first matching region for an hour.
-fn with_defaults(
+async fn with_defaults(
     mut form: ChangeForm,
     status: &StatusReply,
-    filter: &Filter,
+    visit: &Visit,
 ) -> Result<ChangeForm, Failure> {
     if form.is_shift() || form.is_split() {
         return Ok(form);
     }
-    let first = super::region::first_match(status, filter)?;
+    let first = super::region::first_match(status, &visit.filter)?;
     if form.region.is_empty() {
         form.region.clone_from(&first.id);
     }
@@ -99,12 +123,56 @@ fn with_defaults(
         "drain".clone_into(&mut form.action);
     }
     if form.lasts.is_empty() {
-        "1h".clone_into(&mut form.lasts);
+        DEFAULT_TIME.clone_into(&mut form.lasts);
+    }
+    // An emergency change must expire.
+    if form.weight_for.is_empty() && form.is_emergency() {
+        DEFAULT_TIME.clone_into(&mut form.weight_for);
     }
     if form.weight.is_empty() {
-        form.weight = region.weight.to_string();
+        form.weight = present_weight(&form, region, visit).await.to_string();
     }
     Ok(form)
+}
+
+/// Returns the weight that a region has for the pool or app of the form.
+async fn present_weight(form: &ChangeForm, region: &RegionStatus, visit: &Visit) -> u16 {
+    let runtime = match form.app.trim().parse() {
+        Ok(app) => {
+            let params = StatusParams { app: Some(app), ..StatusParams::default() };
+            let regions = visit.client().status_with(&params).await.map(|status| status.regions);
+            let own = regions.into_iter().flatten().find(|own| own.id == region.id);
+            own.and_then(|own| own.pools.into_iter().find_map(|pool| pool.runtime))
+        }
+        Err(_) => {
+            let pool = region.pools.iter().find(|pool| pool.pool == form.pool.trim());
+            pool.and_then(|pool| pool.runtime.clone())
+        }
+    };
+    runtime.map_or(region.weight, |runtime| runtime.weight)
+}
+
+/// Returns the request of a form, unless its endpoint contradicts its region.
+async fn checked(
+    visit: &Visit,
+    form: &ChangeForm,
+    request: Result<ChangeRequest, String>,
+) -> Result<ChangeRequest, CtlError> {
+    let request = request.map_err(CtlError::Usage)?;
+    let Some(endpoint) = form.endpoint() else { return Ok(request) };
+
+    let params = HealthParams { region: form.region.clone(), ..HealthParams::default() };
+    let health = visit.client().get_with(GetHealth, &params).await?;
+    if !health.endpoints.iter().any(|line| line.id == endpoint) {
+        return Err(CtlError::Usage(format!("region {} has no endpoint {endpoint}", form.region)));
+    }
+    Ok(request)
+}
+
+/// Returns the durations to choose from. A duration from the URL is one of them, because the preview uses it.
+fn times(selected: &str) -> Vec<&str> {
+    let is_listed = selected.is_empty() || TIMES.contains(&selected);
+    TIMES.into_iter().chain((!is_listed).then_some(selected)).collect()
 }
 
 /// Returns a warning for each region that gains traffic from the change and would be near or above its capacity at its
@@ -125,27 +193,47 @@ fn basis(plan: Option<&PlanReply>) -> String {
     let Some(plan) = plan else { return "Nothing has changed.".to_owned() };
     let minutes = plan.forecast.covers_s.div_ceil(60).max(1);
     let mut basis = format!(
-        "Nothing has changed yet. From the queries of the last {minutes} min, on revision {}.",
+        "Nothing has changed yet. The shares are a {} of the last {minutes} min, on revision {}.",
+        Basis::Forecast,
         plan.revision
     );
     if !plan.missing.is_empty() {
         basis.push_str(&format!(" Queries to {} are not included.", plan.missing.join(", ")));
     }
+    if plan.missing_observers > 0 {
+        let observers = print::plural(plan.missing_observers, "observer");
+        basis.push_str(&format!(" Queries to {observers} are not included."));
+    }
     basis
 }
 
-/// Handles `POST /change`: applies the change.
-pub(in crate::console) async fn submit(visit: Visit, Form(form): Form<ChangeForm>) -> Page {
-    let bad = |message: String| Failure::new(StatusCode::BAD_REQUEST, message);
-    if form.reason.trim().is_empty() {
-        return Err(bad("a reason is missing: the next on-call engineer needs it".to_owned()));
-    }
-    let request = form.request().map_err(bad)?;
-    let applied: Applied = visit.client().change(&request).await?;
-    let Some(delivery) = applied.emergency else {
-        return visit.done(applied.revision);
+/// Handles `POST /change`: applies the change, or returns to the filled form.
+pub(in crate::console) async fn submit(
+    visit: Visit,
+    Form(form): Form<Submitted<ChangeForm>>,
+) -> Page {
+    let failure = match send(&visit, &form).await {
+        Ok(Applied { emergency: Some(delivery), .. }) => {
+            let address = format!("{}?emergency={}", home(&visit.console.who), delivery.id);
+            *visit.console.last_emergency.lock() = Some(delivery);
+            return visit.redirect(&address);
+        }
+        Ok(applied) => return visit.done(applied.revision),
+        Err(error) => Failure::from(error),
     };
-    let overview = format!("/?emergency={}", delivery.id);
-    *visit.console.last_emergency.lock() = Some(delivery);
-    visit.redirect(&overview)
+
+    let refusal = form.refusal(&failure);
+    match render_form(&visit, form.fields, Some(refusal)).await {
+        Ok(page) => Ok((failure.status, page).into_response()),
+        Err(_) => Err(failure),
+    }
+}
+
+async fn send(visit: &Visit, form: &Submitted<ChangeForm>) -> Result<Applied, CtlError> {
+    if form.fields.reason.trim().is_empty() {
+        let message = "a reason is missing: the next on-call engineer needs it";
+        return Err(CtlError::Usage(message.to_owned()));
+    }
+    let request = checked(visit, &form.fields, form.fields.request()).await?;
+    form.client(visit.client()).change(&request).await
 }

@@ -4,7 +4,7 @@
 use crate::console::widgets::bar;
 use crate::console::widgets::figures::{difference, rate};
 use geo::Country;
-use gslb_api::{AnswerChange, AnswerChanges, PlanReply, RegionLoad};
+use gslb_api::{AnswerChange, AnswerChanges, PlanReply, RegionLoad, percent};
 use gslb_model::RegionId;
 use std::collections::BTreeMap;
 
@@ -45,8 +45,11 @@ pub(in crate::console) fn moving(moved: &BTreeMap<String, f64>) -> Vec<Moving> {
 
 pub(in crate::console) struct BeforeAndAfter {
     pub(in crate::console) region: String,
+    /// The region's share of all queries, now and after the change.
     pub(in crate::console) now: String,
     pub(in crate::console) after: String,
+    /// The used share of the capacity after the change. Empty if the region declares none.
+    pub(in crate::console) used: String,
     pub(in crate::console) was_width: String,
     pub(in crate::console) width: String,
     pub(in crate::console) tone: &'static str,
@@ -56,6 +59,8 @@ pub(in crate::console) struct BeforeAndAfter {
 }
 
 pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAfter> {
+    let share =
+        |queries: f64| percent(100.0 * queries / plan.forecast.queries.max(f64::MIN_POSITIVE));
     let row = |(region, load): (&RegionId, &RegionLoad)| {
         let capacity = plan.capacities.get(region).copied();
         // Without a declared capacity, the bar shows the region's share of all queries.
@@ -67,8 +72,9 @@ pub(in crate::console) fn before_and_after(plan: &PlanReply) -> Vec<BeforeAndAft
         };
         BeforeAndAfter {
             region: region.to_string(),
-            now: format!("{now:.0} %"),
-            after: format!("{after:.0} %"),
+            now: share(load.now),
+            after: share(load.after),
+            used: capacity.map(|_| percent(after)).unwrap_or_default(),
             was_width: width(now),
             width: width(after),
             tone: bar::tone(capacity.map(|_| after)),

@@ -1,6 +1,8 @@
 //! The drill pages: running, scheduled and finished drills.
 
-use crate::console::frame::{Failure, Frame, Page, ReasonForm, Visit, render};
+use crate::console::failure::Failure;
+use crate::console::forms::{Reason, Submitted};
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::mark::Mark;
 use crate::drill::traffic::{Grade, PeriodShares, outcome, periods};
 use crate::print::{self, span, utc};
@@ -87,10 +89,10 @@ pub(in crate::console) async fn drill(visit: Visit, Path(id): Path<u64>) -> Page
 pub(in crate::console) async fn stop(
     visit: Visit,
     Path(id): Path<u64>,
-    Form(form): Form<ReasonForm>,
+    Form(form): Form<Submitted<Reason>>,
 ) -> Page {
-    let stop = StopRequest { id, ramp: false, reason: form.reason };
-    let _: Applied = visit.client().change(&ChangeRequest::StopDrill(stop)).await?;
+    let stop = StopRequest { id, ramp: false, reason: form.fields.reason.clone() };
+    let _: Applied = form.client(visit.client()).change(&ChangeRequest::StopDrill(stop)).await?;
     visit.redirect(&format!("/drills/{id}"))
 }
 

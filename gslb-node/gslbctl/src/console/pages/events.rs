@@ -1,21 +1,20 @@
 //! The timeline of recent events, which merges operator changes and health transitions.
 
+use super::confirmation::undoable;
 use super::steps::Steps;
 use crate::client::Client;
-use crate::console::frame::Failure;
+use crate::console::failure::Failure;
 use crate::console::serve::Console;
 use crate::console::widgets::mark::Mark;
-use crate::print::format_timestamps;
+use crate::print::{format_timestamps, plural};
 use crate::show::events;
 use gslb_api::operations::{ListAudit, ListEvents, ListHistory, ListTransitions};
 use gslb_api::{
     AuditLine, AuditParams, EventsReply, PastEvent, PastEventKind, PeriodParams, TurnLine,
 };
-use gslb_state::Revision;
-use std::collections::BTreeSet;
 
-/// The time window, in ms, within which health transitions are merged into one event. Transitions to different
-/// states are never merged.
+/// The time window, in ms, within which health transitions are merged into one event. Transitions with different
+/// states or reasons are never merged.
 const MERGE_WINDOW_MS: u64 = 3_000;
 /// Maximum number of endpoints that one event lists by name.
 const NAMED_ENDPOINTS_MAX: usize = 3;
@@ -59,11 +58,7 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
         console.client.get(ListHistory),
     );
     let (lines, audit, history) = (lines?.turns, audit?.entries, history?);
-    let applied =
-        history.applied.iter().filter(|apply| apply.undone.is_none()).map(|apply| apply.revision);
-    let undoable: BTreeSet<Revision> = applied
-        .chain(history.changes.iter().filter(|line| !line.has_ended).map(|line| line.revision))
-        .collect();
+    let undoable = undoable(&history);
     let may_change = console.may_change();
     let changes = audit
         .iter()
@@ -75,13 +70,15 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
 }
 
 fn change(record: &AuditLine, can_undo: bool) -> EventLine {
-    let mark = if record.role.is_empty() { Mark::Plain } else { Mark::Hand };
+    // A record of the cluster can share its revision with the change that caused it.
+    let is_manual = !record.role.is_empty();
+    let mark = if is_manual { Mark::Hand } else { Mark::Plain };
     EventLine {
         at_ms: record.at_ms,
         mark,
         what: events::change(record),
         detail: format_timestamps(&record.reason),
-        undo: can_undo.then(|| record.revision.to_string()),
+        undo: (can_undo && is_manual).then(|| record.revision.to_string()),
         earlier: Vec::new(),
     }
 }
@@ -89,7 +86,9 @@ fn change(record: &AuditLine, can_undo: bool) -> EventLine {
 /// Converts health transitions to events, merging transitions that happened at about the same time.
 pub(super) fn transitions(lines: &[TurnLine]) -> Vec<EventLine> {
     let is_together = |a: &TurnLine, b: &TurnLine| {
-        a.state() == b.state() && a.at_ms.abs_diff(b.at_ms) < MERGE_WINDOW_MS
+        a.state() == b.state()
+            && a.reason == b.reason
+            && a.at_ms.abs_diff(b.at_ms) < MERGE_WINDOW_MS
     };
     let event = |group: &[TurnLine]| {
         let first = group.first()?;
@@ -121,6 +120,23 @@ pub(super) struct Timeline {
     pub(super) answers: Vec<gslb_api::PastAnswers>,
 }
 
+/// Merges the events of the names whose answers changed at the same time and for the same reason.
+fn merge_names(events: &[PastEvent]) -> impl DoubleEndedIterator<Item = PastEvent> {
+    let is_same_change = |one: &PastEvent, next: &PastEvent| {
+        [&one.kind, &next.kind] == [&PastEventKind::Answers; 2]
+            && (one.at_ms, &one.detail) == (next.at_ms, &next.detail)
+    };
+    events.chunk_by(is_same_change).filter_map(|group| {
+        let (first, others) = group.split_first()?;
+        let mut merged = first.clone();
+        if !others.is_empty() {
+            merged.what +=
+                &format!(", and the answers of {} changed too", plural(others.len(), "more name"));
+        }
+        Some(merged)
+    })
+}
+
 /// Fetches the stored history of the name or app in `subject`. Returns `None` if the node has none.
 pub(super) async fn stored(client: &Client, subject: PeriodParams) -> Option<Timeline> {
     let newest = AuditParams { limit: Some(RECORDS_MAX), ..AuditParams::default() };
@@ -137,7 +153,7 @@ pub(super) async fn stored(client: &Client, subject: PeriodParams) -> Option<Tim
         let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };
         EventLine { at_ms, mark, what, detail, undo: None, earlier: Vec::new() }
     };
-    Some(Timeline { events: steps.fold(events.into_iter().rev().map(line)), omitted, answers })
+    Some(Timeline { events: steps.fold(merge_names(&events).rev().map(line)), omitted, answers })
 }
 
 #[cfg(test)]

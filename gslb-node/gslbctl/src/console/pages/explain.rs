@@ -1,8 +1,9 @@
 //! The explain page: shows step by step why a client gets its answer.
 
 use crate::change::quoted;
+use crate::console::failure::Failure;
 use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::serve::Console;
 use crate::console::widgets::addresses::{AddressRow, address_rows};
 use crate::console::widgets::link::{label, segment};
@@ -117,8 +118,11 @@ async fn fetch_explanation(
     }
 }
 
-/// Capitalizes the first letter of `text`, for use as a headline.
+/// Capitalizes the first letter of `text`, for use as a headline. A DNS name keeps its spelling.
 fn sentence(text: &str) -> String {
+    if text.split(' ').next().is_some_and(|word| word.contains('.')) {
+        return text.to_owned();
+    }
     let mut letters = text.chars();
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }

@@ -1,8 +1,9 @@
 //! The region page: endpoint health as seen by each node, overrides and health transitions.
 
 use super::events::{EventLine, transitions};
+use crate::console::failure::Failure;
 use crate::console::filter::Filter;
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::condition::Condition;
 use crate::console::widgets::figures::response_time;
 use crate::console::widgets::load::{Peak, Strip};
@@ -18,10 +19,12 @@ use gslb_api::{
     RegionStatus, StatusReply, VantageLine,
 };
 use gslb_model::percent::format_per_mille;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum length of a failure reason in a table cell, in characters. The tooltip shows the full text.
+/// Maximum length of a reply in a table cell, in characters. The list of failed endpoints has the whole text.
 const CELL_CHARS_MAX: usize = 22;
+/// Maximum number of failed endpoints that are listed above the table.
+const FAILED_LISTED_MAX: usize = 10;
 /// Maximum number of pools that the summary line names.
 const NAMED_POOLS_MAX: usize = 5;
 
@@ -42,7 +45,18 @@ struct RegionPage<'s> {
     /// The load chart of each pool, if the region has several pools.
     pools: Vec<(String, Strip)>,
     health: HealthReply,
+    /// The first endpoints that fail their health checks.
+    failed: Vec<Failed>,
+    /// The number of failed endpoints that `failed` omits.
+    more_failed: usize,
     events: Vec<EventLine>,
+}
+
+struct Failed {
+    endpoint: String,
+    target: String,
+    /// Each present error, with the names of the nodes that get it.
+    errors: BTreeMap<String, Vec<String>>,
 }
 
 struct Cell {
@@ -95,6 +109,18 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
     });
     // The order ignores the health, so that rows do not move while the page is open.
     health.endpoints.sort_by(|a, b| (&a.pool, &a.id).cmp(&(&b.pool, &b.id)));
+    // Without a quorum, the vote of a node that has stopped stays in the state.
+    for vantage in &mut health.vantages {
+        vantage.live &= status.nodes.iter().any(|node| node.node.id == vantage.node && node.heard);
+    }
+    let down: BTreeSet<&str> = status.down.iter().map(|endpoint| endpoint.id.as_str()).collect();
+    let down = Vec::from_iter(
+        health.endpoints.iter().filter(|endpoint| down.contains(endpoint.id.as_str())),
+    );
+    let more_failed = down.len().saturating_sub(FAILED_LISTED_MAX);
+    let failed =
+        down.into_iter().take(FAILED_LISTED_MAX).map(|it| describe_failure(it, &health)).collect();
+
     let conditions = status.regions.iter().map(Condition::of);
     let queries = region.answers_per_second;
     render(&RegionPage {
@@ -109,8 +135,24 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
         choices: conditions.filter(|condition| condition.matches(&visit.filter)).collect(),
         facts: facts(region),
         health,
+        failed,
+        more_failed,
         events: transitions(&history).into_iter().take(12).collect(),
     })
+}
+
+fn describe_failure(endpoint: &EndpointHealth, health: &HealthReply) -> Failed {
+    let mut errors: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for node in &health.vantages {
+        let cell = cell(endpoint, node, &health.probes);
+        if cell.tone == Mark::Down {
+            errors.entry(cell.whole).or_default().push(node.name.clone());
+        }
+    }
+    if errors.is_empty() {
+        errors.insert(endpoint.reason.clone(), Vec::new());
+    }
+    Failed { endpoint: endpoint.id.clone(), target: endpoint.target.clone(), errors }
 }
 
 /// Returns a summary line for a region: endpoints, share, utilization and weight.
@@ -150,6 +192,10 @@ fn facts(region: &RegionStatus) -> String {
 /// Builds the table cell for one node's view of an endpoint: the probe RTT, a standby's reply, or the reason for the
 /// failure.
 fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
+    if !node.live {
+        let (short, whole) = ("unknown".to_owned(), format!("{} is silent", node.name));
+        return Cell { tone: Mark::Unknown, short, whole };
+    }
     let Some(vote) = endpoint.votes.iter().find(|vote| vote.node == node.node) else {
         let (short, whole) = ("\u{2013}".to_owned(), "no result yet".to_owned());
         return Cell { tone: Mark::Unknown, short, whole };
@@ -161,15 +207,18 @@ fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> 
         return Cell { tone: Mark::Up, short, whole: format!("standby: {reply}") };
     }
     let time = probe.map(|line| line.rtt_us_ewma).filter(|us| *us > 0);
+    // A vote keeps the first error of a failure.
+    let present = probe.map(|line| &line.reason).filter(|reason| !vote.up && !reason.is_empty());
+    let reason = present.unwrap_or(&vote.reason);
     let short = match (vote.up, time) {
         (true, Some(us)) => response_time(us),
         (true, None) => "up".to_owned(),
-        (false, _) => vote.reason.chars().take(CELL_CHARS_MAX).collect(),
+        (false, _) => reason.chars().take(CELL_CHARS_MAX).collect(),
     };
     let state = if vote.up { HealthState::Up } else { HealthState::Down };
     Cell {
         tone: Mark::of(state.or_degraded(vote.degraded.is_some())),
         short,
-        whole: vote.reason.clone(),
+        whole: reason.clone(),
     }
 }

@@ -28,7 +28,7 @@ pub(in crate::console) struct LastHour {
     pub(in crate::console) chart: QueryChart,
     /// The sum of all regions, if there are several, followed by the regions that are shown.
     pub(in crate::console) rows: Vec<Row>,
-    /// The times of day at the start of each quarter of an hour in the charts.
+    /// The times of day at the start of each quarter of the charts.
     pub(in crate::console) ticks: [String; 4],
     pub(in crate::console) notes: Vec<String>,
 }
@@ -77,7 +77,7 @@ impl Records {
 
     pub(in crate::console) fn draw(self, filter: &Filter, events: &[EventLine]) -> LastHour {
         match self.0 {
-            Ok(reply) => LastHour::new(&reply, filter, events),
+            Ok(reply) => LastHour::new(&since_first_record(&reply), filter, events),
             Err(note) => LastHour { notes: vec![note], ..LastHour::default() },
         }
     }
@@ -116,10 +116,27 @@ impl LastHour {
         Self {
             chart: QueryChart::new(reply, &Vec::from_iter(shown.iter().map(|(id, _)| *id)), events),
             rows: all.into_iter().chain(shown.into_iter().map(row)).collect(),
-            ticks: [0, 15, 30, 45].map(|step| time_of(reply.from_s, step)),
+            ticks: [0, 1, 2, 3]
+                .map(|quarter| time_of(reply.from_s, quarter * reply.recorded.len() / 4)),
             notes: notes(reply, omitted),
         }
     }
+}
+
+/// Removes the minutes before the first record. The rest is a multiple of four, so that each tick is a whole minute.
+fn since_first_record(reply: &LastHourReply) -> LastHourReply {
+    let minutes = reply.recorded.len();
+    let first = reply.recorded.iter().position(|is_recorded| *is_recorded).unwrap_or(0);
+    let skipped = minutes.saturating_sub((minutes - first).next_multiple_of(4));
+
+    let mut reply = reply.clone();
+    reply.from_s += skipped as u64 * 60;
+    reply.recorded.drain(..skipped);
+    for hour in reply.regions.values_mut() {
+        hour.queries.drain(..skipped.min(hour.queries.len()));
+        hour.probes.drain(..skipped.min(hour.probes.len()));
+    }
+    reply
 }
 
 /// Returns the notes about missing data. `omitted` is the number of regions without a row.

@@ -1,7 +1,7 @@
 //! DNS names in the text and the paths of links.
 
+use crate::console::failure::Failure;
 use crate::console::filter::encode_query;
-use crate::console::frame::Failure;
 use gslb_model::DnsName;
 use std::fmt::Display;
 

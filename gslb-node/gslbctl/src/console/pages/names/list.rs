@@ -2,7 +2,7 @@
 
 use super::table;
 use crate::console::frame::{Frame, Page, Visit, render};
-use crate::console::widgets::link::{label, segment};
+use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::paged::Paged;
 use crate::print::{count, plural};
 use askama::Template;
@@ -19,6 +19,8 @@ struct NamesPage<'s> {
     frame: Frame<'s>,
     reply: &'s NamesReply,
     headline: String,
+    /// The zone to which the page is limited.
+    zone: Option<String>,
     busiest: Vec<&'s NameLine>,
     problems: Vec<Problem<'s>>,
     /// The number of names with a problem that `problems` omits.
@@ -35,7 +37,14 @@ struct Problem<'s> {
 pub(in crate::console) async fn names(visit: Visit) -> Page {
     let params = NamesParams::default();
     let (status, reply) = tokio::join!(visit.status(), visit.client().get_with(ListNames, &params));
-    let (status, reply) = (status?, reply?);
+    let (status, mut reply) = (status?, reply?);
+    let zone = visit.filter.parameter("zone").map(parse_segment).transpose()?;
+    if let Some(zone) = &zone {
+        reply.names.retain(|line| {
+            line.name.is_in(zone) && line.zone.as_ref().is_none_or(|own| own == zone)
+        });
+    }
+
     let matching = reply.names.iter().filter(|line| table::matches(line, &visit.filter));
     let mut problems = problems(matching.clone());
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
@@ -46,6 +55,7 @@ pub(in crate::console) async fn names(visit: Visit) -> Page {
         frame: visit.frame("names", &status),
         reply: &reply,
         headline: headline(&reply.names),
+        zone: zone.map(label),
         busiest,
         problems,
         more_problems: omitted.iter().map(|problem| problem.names).sum(),

@@ -2,7 +2,8 @@
 
 use super::band::Band;
 use super::table::{self, Share};
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::failure::Failure;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::pages::events::{Timeline, stored};
 use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::link::{label, parse_segment, segment};

@@ -1,7 +1,8 @@
 //! The pages of one pool and of one policy, each with the steered names that use it.
 
 use super::table;
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::failure::Failure;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;

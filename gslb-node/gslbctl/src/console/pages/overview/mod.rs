@@ -11,6 +11,7 @@ mod problems;
 mod regions;
 mod warnings;
 
+use super::confirmation::{Confirmation, Standing};
 use super::events::{EventLine, latest};
 use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
@@ -19,14 +20,12 @@ use crate::console::widgets::last_hour::{LastHour, Records};
 use crate::console::widgets::map::{self, Flow, Position};
 use crate::console::widgets::mark::Mark;
 use askama::Template;
-use axum::extract::Query;
 use gslb_api::operations::GetTraffic;
-use gslb_api::{EmergencyDelivery, ErrorCode, LastHourParams, StatusParams, StatusReply};
+use gslb_api::{ErrorCode, LastHourParams, StatusParams, StatusReply};
 use headline::Headline;
 use key_figures::Figure;
 use problems::Problems;
 use regions::Regions;
-use serde::Deserialize;
 
 /// Number of events on the overview page.
 const EVENTS_MAX: usize = 7;
@@ -39,9 +38,7 @@ const LISTED_MAX: usize = 10;
 struct Overview<'s> {
     frame: Frame<'s>,
     headline: Headline,
-    notice: Option<Notice>,
-    /// The nodes that serve the emergency change that the user just made.
-    delivery: Option<EmergencyDelivery>,
+    confirmation: Option<Confirmation>,
     figures: Vec<Figure>,
     problems: Problems<'s>,
     flows: Vec<Flow<'s>>,
@@ -54,21 +51,6 @@ struct Overview<'s> {
     /// Notes on the settings that keep their old meaning.
     notes: Vec<String>,
     events: Vec<EventLine>,
-}
-
-/// The banner that confirms the change that the user just made.
-struct Notice {
-    what: String,
-    revision: String,
-    can_undo: bool,
-}
-
-#[derive(Deserialize)]
-pub(in crate::console) struct Params {
-    /// The revision of the change that the user just made.
-    done: Option<String>,
-    /// The ID of the emergency change that the user just made.
-    emergency: Option<String>,
 }
 
 /// Returns the status of an app, if the filter is exactly the name of one.
@@ -85,7 +67,7 @@ async fn selection(visit: &Visit) -> (Option<StatusReply>, Records) {
     (status, Records::fetch(visit, LastHourParams { name: None, app }).await)
 }
 
-pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Params>) -> Page {
+pub(in crate::console) async fn overview(visit: Visit) -> Page {
     let filter = &visit.filter;
     let (status, (of_app, records), traffic, events) = tokio::join!(
         visit.status(),
@@ -104,14 +86,6 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         reply => reply.ok(),
     };
     let traffic = traffic.as_ref();
-    let notice = params.done.map(|revision| {
-        let event = events.iter().find(|event| event.undo.as_ref() == Some(&revision));
-        let what = event.map_or_else(
-            || format!("Revision {revision} is committed"),
-            |event| event.what.clone(),
-        );
-        Notice { what, can_undo: event.is_some(), revision }
-    });
     let last_hour = records.draw(filter, &events);
     events.retain(|event| filter.matches(event.steps().flat_map(|it| [&it.what, &it.detail])));
     events.truncate(EVENTS_MAX);
@@ -120,12 +94,11 @@ pub(in crate::console) async fn overview(visit: Visit, Query(params): Query<Para
         regions.add_history(&visit.console.loads().await, status.now_ms);
     }
     let selected = if filter.is_empty() { Vec::new() } else { regions.matching_ids() };
-    let delivery = visit.console.last_emergency.lock().clone();
+    let confirmation = Confirmation::find(&visit, &status).await;
     render(&Overview {
         frame: visit.frame("overview", &status),
         headline: Headline::new(shown),
-        notice,
-        delivery: delivery.filter(|last| params.emergency.as_ref() == Some(&last.id)),
+        confirmation,
         figures: key_figures::figures(shown),
         problems: Problems::new(shown, filter_of_shown),
         flows: traffic.map(|traffic| map::flows(&status, traffic, &selected)).unwrap_or_default(),

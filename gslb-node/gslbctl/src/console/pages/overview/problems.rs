@@ -139,8 +139,17 @@ impl<'s> Problems<'s> {
             status.incidents.iter().map(|it| IncidentProblem::new(it, status, &mut regions)),
         );
         let total = incidents.len() + regions.len() + warnings.len();
-        incidents.retain(|incident| incident.matches(filter));
-        regions.retain(|condition| condition.matches(filter));
+        let failed =
+            Vec::from_iter(status.down.iter().filter(|endpoint| filter.matches([&endpoint.id])));
+        incidents.retain(|incident| {
+            let has_pool =
+                |pool: &PoolId| failed.iter().any(|endpoint| endpoint.pool == pool.as_str());
+            incident.matches(filter) || incident.line.pools.iter().any(has_pool)
+        });
+        regions.retain(|condition| {
+            condition.matches(filter)
+                || failed.iter().any(|endpoint| endpoint.region == condition.region.id)
+        });
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
         regions.sort_by_key(|condition| condition.level.rank());

@@ -6,7 +6,8 @@
 mod signing;
 mod summary;
 
-use crate::console::frame::{Failure, Frame, Page, Visit, render};
+use crate::console::failure::Failure;
+use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::link::{label, parse_segment, segment};
 use crate::console::widgets::mark::Mark;
 use crate::console::widgets::paged::Paged;
@@ -14,7 +15,7 @@ use crate::print::{Tone, count, plural};
 use crate::zone::list::{format_serial, source};
 use askama::Template;
 use axum::extract::Path;
-use gslb_api::{RecordLine, StatusReply, WarningCode, ZonesReply};
+use gslb_api::{RecordLine, StatusReply, WarningCode};
 use gslb_state::secondary_zones::accept_command;
 use summary::{Replies, ZoneSummary};
 
@@ -34,7 +35,6 @@ const WARNINGS: [WarningCode; 6] = [
 #[template(path = "zones/list.html")]
 struct ZonesPage<'s> {
     frame: Frame<'s>,
-    reply: &'s ZonesReply,
     headline: String,
     problems: Vec<&'s ZoneSummary<'s>>,
     /// The number of zones with a problem that `problems` omits.
@@ -47,7 +47,6 @@ struct ZonesPage<'s> {
 #[template(path = "zones/zone.html")]
 struct ZonePage<'s> {
     frame: Frame<'s>,
-    reply: &'s ZonesReply,
     zone: &'s ZoneSummary<'s>,
     /// The command that accepts a held transfer.
     accept: Option<String>,
@@ -67,7 +66,6 @@ pub(in crate::console) async fn zones(visit: Visit) -> Page {
     let omitted = problems.split_off(problems.len().min(PROBLEMS_LISTED_MAX));
     render(&ZonesPage {
         frame: visit.frame("zones", &status),
-        reply: &replies.zones,
         headline,
         problems,
         more_problems: omitted.len(),
@@ -89,7 +87,6 @@ pub(in crate::console) async fn zone(visit: Visit, Path(apex): Path<String>) -> 
         zone.records.iter().copied().filter(|line| summary::record_matches(line, &visit.filter));
     render(&ZonePage {
         frame: visit.frame("zones", &status),
-        reply: &replies.zones,
         zone: &zone,
         accept: held.map(|held| accept_command(&apex, held.serial)),
         rollovers_paused: replies.dnssec.rollovers_paused,

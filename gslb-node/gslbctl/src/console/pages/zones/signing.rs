@@ -3,6 +3,7 @@
 use crate::change::quoted;
 use crate::console::widgets::link::label;
 use crate::dnssec::next_step::{NextStep, join_tags};
+use crate::dnssec::signed_zone::is_incoming;
 use crate::print::{Tone, utc};
 use gslb_api::{SignedZoneLine, ZoneKeyLine, ZoneLine};
 
@@ -17,6 +18,24 @@ pub(super) struct Signing<'r> {
 }
 
 impl<'r> Signing<'r> {
+    /// Returns the DS record of the zone, and when the parent may publish it.
+    pub(super) fn ds(&self) -> Option<(&'r str, String)> {
+        let key = self.key?;
+        let advice = if key.disabling.is_some() {
+            "Do not publish it: DNSSEC is being disabled.".to_owned()
+        } else if !key.ds_allowed {
+            format!(
+                "Do not publish it before {}: caches may still have unsigned answers.",
+                utc(key.ds_from_ms)
+            )
+        } else if key.rollover.as_ref().is_some_and(is_incoming) {
+            "Another key is about to replace this one: leave the parent's record until the next step says so.".to_owned()
+        } else {
+            "The parent may publish it now.".to_owned()
+        };
+        Some((&key.ds, advice))
+    }
+
     /// Describes `zone`. `line` is `None` for a member of a catalog.
     pub(super) fn new(zone: &ZoneLine, line: Option<&'r SignedZoneLine>) -> Self {
         let step = line.map_or(NextStep::Unsigned { is_checked: false }, NextStep::of);

@@ -2,8 +2,8 @@
 
 use super::signing::Signing;
 use crate::client::Client;
+use crate::console::failure::Failure;
 use crate::console::filter::Filter;
-use crate::console::frame::Failure;
 use crate::print::{Cell, Tone, plural};
 use crate::secondary::lag::{ZoneCopies, ZoneCopy};
 use crate::zone::list::{source, transfer_state};
@@ -82,7 +82,8 @@ impl ZoneSummary<'_> {
     }
 
     pub(super) fn matches(&self, filter: &Filter) -> bool {
-        filter.matches([&*self.line.zone, &source(self.line), self.state(), self.signing.state])
+        filter.matches([&*self.line.zone, &source(self.line), self.state()])
+            || filter.names_state(self.signing.state)
             || filter.matches(self.copies.iter().flat_map(|copy| [copy.secondary, copy.lag.text()]))
             || self.records.iter().any(|record| record_matches(record, filter))
     }

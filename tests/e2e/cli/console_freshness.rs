@@ -1,0 +1,175 @@
+//! Tests in Chromium that no page of the console shows old data as current.
+
+use super::console::{Visitor, team_console_with, token};
+use super::console_apps::SHOP;
+use super::console_routes::PAGES;
+use super::console_scene::{Scene, Size};
+use crate::traffic;
+use gslb_tests::browser::Browser;
+use gslb_tests::cluster::Cluster;
+use gslb_tests::delay::DelayProxy;
+use gslb_tests::{programs, wait};
+use serde_json::{Value, json};
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// A rate at which a request and its reply take more than 5 s.
+const SLOW_BYTES_PER_S: u64 = 20;
+
+/// Returns the windows that count as current after 5 s. Each window uses its own timer, which runs after the page's
+/// earlier timers even on a busy machine.
+const CURRENT_AFTER_5_S: &str = "
+    const check = (tab) => new Promise((done) => tab.setTimeout(() => {
+        done(tab.document.getElementById('lost').hidden ? [tab.location.pathname] : []);
+    }, 5000));
+    return Promise.all(tabs.map(check)).then((paths) => paths.flat());";
+
+/// Writes a context file whose only server has this address.
+fn context_with_server(cluster: &Cluster, address: &str) -> PathBuf {
+    let original = cluster.operator.context();
+    let text = fs::read_to_string(original).unwrap();
+    let servers = text.lines().find(|line| line.starts_with("servers")).unwrap();
+    let path = original.with_file_name("one-server.toml");
+    fs::write(&path, text.replace(servers, &format!("servers = [\"https://{address}\"]"))).unwrap();
+    path
+}
+
+/// Opens each page in its own window, and stores the windows in the script variable `tabs`.
+fn open_windows(browser: &Browser, paths: &[&str]) {
+    browser.run("window.tabs = []");
+    for path in paths {
+        browser.run(&format!("tabs.push(open({path:?}, '', 'popup,width=400,height=300'))"));
+        let is_loaded = "return Boolean(tabs.at(-1).document.getElementById('lost'))";
+        wait::until_true(path, || browser.run(is_loaded) == true);
+    }
+}
+
+/// Waits until each window has been current since this call.
+fn wait_until_current(browser: &Browser) {
+    browser.run("window.waiting = tabs");
+    let stale = || {
+        browser.run(
+            "waiting = waiting.filter((tab) => !tab.document.getElementById('lost').hidden);
+            return waiting.map((tab) => tab.location.pathname)",
+        )
+    };
+    wait::until_matches("all windows to be current", stale, |paths| *paths == json!([]));
+}
+
+#[test]
+fn every_page_turns_grey_within_5_s_if_the_node_is_slow_hangs_or_fails() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let mut scene = Scene::start(Size::Small, 1);
+    let (browser, operator) = (&scene.browser, &scene.cluster.operator);
+    operator.run("apply --app shop -f", &[&scene.cluster.write("shop.toml", SHOP)]);
+    operator.run("drill start sin --pool img --for 1h --reason test", &[]);
+    let drain = operator.json("drain fra --pool api --for 1h --reason test");
+    let undo = format!("/undo/{}", drain["revision"].as_str().unwrap());
+
+    let node = &scene.cluster.nodes[0];
+    let link = DelayProxy::start(node.address(), node.api().parse().unwrap(), Duration::ZERO);
+    let directory = scene.cluster.directory().join("behind-link");
+    fs::create_dir(&directory).unwrap();
+    let context = context_with_server(&scene.cluster, &link.address().to_string());
+    let visitor = Visitor::start(&context, &directory);
+    browser.open(&visitor.address);
+    browser.open(&format!("{}/runbooks/no-leader", visitor.site));
+    open_windows(browser, &[&PAGES[..], &[&undo]].concat());
+    wait_until_current(browser);
+
+    scene.cluster.nodes[0].process().signal("STOP");
+    assert_eq!(browser.run(CURRENT_AFTER_5_S), json!([]), "the node hangs");
+    scene.cluster.nodes[0].process().signal("CONT");
+    wait_until_current(browser);
+
+    link.limit(Some(SLOW_BYTES_PER_S));
+    assert_eq!(browser.run(CURRENT_AFTER_5_S), json!([]), "the node is slow");
+    link.limit(None);
+    wait_until_current(browser);
+
+    scene.cluster.nodes[0].kill();
+    assert_eq!(browser.run(CURRENT_AFTER_5_S), json!([]), "the node has failed");
+
+    // The runbooks need no node.
+    browser.open(&format!("{}/runbooks/region-down", visitor.site));
+    browser.wait_for("main", "gslbctl");
+}
+
+#[test]
+fn notices_follow_the_state_of_the_cluster() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let scene = Scene::start(Size::Small, 1);
+    let (browser, operator) = (&scene.browser, &scene.cluster.operator);
+    scene.open("/?done=9.999");
+    assert_eq!(browser.texts("#done"), [""]);
+
+    operator.run("drill start sin --for 1h --reason test", &[]);
+    scene.open("/drills/1");
+    browser.wait_for("#stop", "Stop the drill");
+    operator.run("drill stop 1 --reason test", &[]);
+    wait::until_true("the button to disappear", || browser.texts("#stop button").is_empty());
+
+    operator.run("apply --app shop -f", &[&scene.cluster.write("shop.toml", SHOP)]);
+    scene.open("/apps/shop");
+    operator.run("app remove shop --reason test --accept removal=100,lost-answers", &[]);
+    browser.wait_for("#lost", "This no longer exists");
+    browser.wait_for("#state", "Removed since");
+}
+
+#[test]
+fn page_is_rendered_again_only_after_a_change() {
+    let Some(()) = programs::need(&["curl"]) else { return };
+    let cluster = traffic::cluster(1);
+    let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
+    visitor.request(&visitor.address, &[]);
+
+    let mut version = "none".to_owned();
+    let mut update = || {
+        let header = format!("Page-Version: {version}");
+        let (status, body) = visitor.request(&visitor.site, &["--header", &header]);
+        if let Ok(update) = serde_json::from_str::<Value>(&body) {
+            update["version"].as_str().unwrap().clone_into(&mut version);
+        }
+        (status, body)
+    };
+    assert_eq!(update().0, 200);
+    wait::until_matches("a confirmation without content", &mut update, |reply| reply.0 == 204);
+
+    cluster.operator.run("drain fra --for 1h --reason CHG-1", &[]);
+    wait::until_matches("the drain", &mut update, |reply| reply.1.contains("CHG-1"));
+}
+
+#[test]
+fn cut_off_node_shows_the_lost_quorum_and_ends_a_revoked_session_when_it_returns() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let mut cluster = traffic::cluster(3);
+    let secret = token(&cluster, "ann", "operator");
+    let context = context_with_server(&cluster, &cluster.nodes[0].api());
+    let (_console, site) = team_console_with(&context, cluster.directory());
+    let browser = Browser::start(cluster.directory());
+    cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));
+    let sign_in = || {
+        browser.open(&format!("{site}/change?region=fra&action=drain"));
+        if browser.texts("[name=token]").len() == 1 {
+            browser.type_into("[name=token]", &format!("{}\u{e007}", secret.trim()));
+        }
+        browser.text(".top")
+    };
+    wait::until_matches("the node to accept the token", sign_in, |top| top.contains("ann"));
+
+    // The console's node misses the revocation, and restarts alone.
+    cluster.nodes[0].kill();
+    cluster.operator.retry("token remove ann --reason lost", &[]);
+    cluster.nodes[1].kill();
+    cluster.nodes[2].kill();
+    cluster.nodes[0].start();
+    browser.wait_for("#outdated", "No quorum");
+    browser.wait_for("#verdict", "Make an emergency change");
+
+    cluster.nodes[1].start();
+    cluster.nodes[2].start();
+    browser.wait_for("#lost", "you are signed out");
+    browser.click("#sign-in a");
+    browser.wait_for("main", "Sign in");
+}
