@@ -24,7 +24,8 @@ fn submit_repeatedly(scene: &mut Scene, action: &str) {
     ));
 
     scene.cluster.nodes[0].kill();
-    assert_eq!(scene.browser.run("return submit().then((reply) => reply.ok)"), false, "{action}");
+    let failure = scene.browser.run("return submit().then((reply) => reply.text())").to_string();
+    assert!(failure.contains("Submit again") && failure.contains("form_id"), "{action}: {failure}");
     scene.cluster.nodes[0].start();
     scene.cluster.wait_for_voters();
 
@@ -100,6 +101,9 @@ fn form_starts_from_the_present_weight_and_returns_after_a_refusal() {
     assert!(!browser.text("#refusal").contains("--"));
     assert_eq!(browser.run("return document.getElementById('reason').value"), "INC-2");
     assert!(browser.text("nav").contains("Overview"));
+
+    scene.open("/audit?search=record+2");
+    assert_eq!(browser.texts("#audit tbody tr").len(), 1);
 
     scene.open("/change?region=sin&action=drain&endpoint=web-fra-0");
     browser.wait_for("#verdict", "region sin has no endpoint web-fra-0");

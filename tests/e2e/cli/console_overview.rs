@@ -8,6 +8,7 @@ use gslb_tests::browser::Browser;
 use gslb_tests::{programs, traffic, wait};
 use serde_json::json;
 use std::path::Path;
+use std::time::Duration;
 
 const LABELS: &str = "#map .map-label .name";
 const ROWS: &str = "#regions a.region";
@@ -34,11 +35,56 @@ fn number(browser: &Browser, expression: &str) -> f64 {
     browser.run(&format!("return {expression}")).as_f64().unwrap()
 }
 
+fn writes_pictures() -> bool {
+    std::env::var_os("GSLB_WRITE_PICTURES").is_some()
+}
+
+/// Waits until the chart of a picture spans this many minutes.
+fn fill_chart(browser: &Browser, minutes: usize) {
+    if writes_pictures() {
+        wait::until_within(Duration::from_secs(600), "the chart to fill", || {
+            let filled = browser.texts("#queries .minute").len();
+            (filled >= minutes).then_some(()).ok_or(filled)
+        });
+    }
+}
+
 fn write_picture(browser: &Browser, name: &str) {
-    if std::env::var_os("GSLB_WRITE_PICTURES").is_some() {
+    if writes_pictures() {
         wait::until_true("the forecast", || !browser.text("#figures").contains("being computed"));
         browser.screenshot(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs").join(name));
     }
+}
+
+#[test]
+fn first_screen_has_the_traffic_and_the_actions_and_an_incident_is_one_card() {
+    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    let scene = Scene::start(Size::Small, 3);
+    let browser = &scene.browser;
+    // With capacities, a figure would be unknown until the load of a whole day is recorded.
+    let file = scene.cluster.operator.export();
+    let lines = file.lines().filter(|line| !line.starts_with("capacity ="));
+    scene.cluster.apply(&Vec::from_iter(lines).join("\n"));
+    browser.resize(1440, 900);
+    scene.wait_for_queries();
+    browser.wait_for("h1", "All 3 regions are up");
+    for selector in ["#region-sin .actions", "#queries", "#map"] {
+        let top = format!("document.querySelector('{selector}').getBoundingClientRect().top");
+        assert!(number(browser, &top) < 700.0, "{selector}");
+    }
+    fill_chart(browser, 7);
+
+    scene.servers.fra.answer_with(503);
+    browser.wait_for("#incident-site-fra", "Next: Repair fra");
+    assert_eq!(browser.texts("#incidents > li").len(), 1);
+    browser.type_into("#filter", "web-fra-0");
+    wait_for_texts(browser, ROWS, &["fra"]);
+    scene.open("/");
+    fill_chart(browser, 11);
+    browser.resize(1440, 1080);
+    write_picture(browser, "console.png");
+    browser.click("#incident-site-fra .runbook");
+    browser.wait_for(".prose", "gslbctl");
 }
 
 #[test]
@@ -79,7 +125,6 @@ fn sixty_regions_stay_readable_during_an_incident() {
     browser.hover("h1");
     browser.run("document.activeElement.blur()");
     wait_for_texts(browser, "#region-fra .load", &["0 %"]);
-    write_picture(browser, "console.png");
 
     updates_are_small(browser);
     layout_fits_every_screen(browser);

@@ -4,13 +4,17 @@ use super::filter::Filter;
 use super::serve::Console;
 use crate::CtlError;
 use askama::Template;
-use axum::extract::State;
+use axum::Form;
+use axum::body::{Body, to_bytes};
+use axum::extract::{FromRequest, Request, State};
 use axum::http::header::REFRESH;
 use axum::http::{Method, StatusCode};
+use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
 use std::sync::Arc;
 
 const RETRY_AFTER_S: u16 = 3;
+const FORM_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone, Debug)]
 pub(super) struct Failure {
@@ -39,6 +43,8 @@ struct FailurePage<'f> {
     failure: &'f Failure,
     /// `None` for a visitor who is not signed in.
     navigation: Option<Navigation>,
+    /// The fields of a submitted form that may be sent again.
+    fields: Vec<(String, String)>,
 }
 
 impl Failure {
@@ -50,8 +56,8 @@ impl Failure {
         Self::new(StatusCode::NOT_FOUND, message)
     }
 
-    fn render(&self, navigation: Option<Navigation>) -> Response {
-        match (FailurePage { failure: self, navigation }).render() {
+    fn render(&self, navigation: Option<Navigation>, fields: Vec<(String, String)>) -> Response {
+        match (FailurePage { failure: self, navigation, fields }).render() {
             Ok(text) => (self.status, Html(text)).into_response(),
             Err(_) => (self.status, self.message.clone()).into_response(),
         }
@@ -77,29 +83,43 @@ impl From<CtlError> for Failure {
 
 /// Removes the advice about `--accept` from a refusal, because the console has no such flag.
 pub(super) fn without_flags(refusal: &str) -> String {
-    Vec::from_iter(refusal.lines().filter(|line| !line.contains("--accept"))).join("\n")
+    Vec::from_iter(refusal.lines().filter(|line| !line.starts_with("If this is intended")))
+        .join("\n")
 }
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        let mut response = self.render(None);
+        let mut response = self.render(None, Vec::new());
         response.extensions_mut().insert(self);
         response
     }
 }
 
-/// Adds the navigation to the error pages of a session. A page that failed for lack of a node reloads itself, unless
-/// that would repeat a change.
+/// Adds the navigation to the error pages of a session. A page that failed for lack of a node reloads itself, and a form
+/// can be submitted again.
 pub(super) async fn add_navigation(
     State(console): State<Arc<Console>>,
-    method: Method,
-    response: Response,
+    request: Request,
+    next: Next,
 ) -> Response {
+    let (head, body) = request.into_parts();
+    let Ok(body) = to_bytes(body, FORM_BYTES_MAX).await else {
+        return Failure::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is too large")
+            .into_response();
+    };
+    let request = || Request::from_parts(head.clone(), Body::from(body.clone()));
+    let response = next.run(request()).await;
     let Some(failure) = response.extensions().get::<Failure>() else { return response };
-    let mut response = failure.render(Some(Navigation::new(&console)));
+
     let is_temporary =
         failure.status.is_server_error() || failure.status == StatusCode::TOO_MANY_REQUESTS;
-    if method == Method::GET && is_temporary {
+    let mut fields = Vec::new();
+    if is_temporary && head.method == Method::POST {
+        fields = Form::from_request(request(), &()).await.map(|Form(all)| all).unwrap_or_default();
+    }
+
+    let mut response = failure.render(Some(Navigation::new(&console)), fields);
+    if is_temporary && head.method == Method::GET {
         response.headers_mut().insert(REFRESH, RETRY_AFTER_S.into());
     }
     response

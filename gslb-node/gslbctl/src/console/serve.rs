@@ -14,7 +14,7 @@ use crate::client::Client;
 use crate::{CtlError, Result};
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
-use axum::middleware::{from_fn_with_state, map_response_with_state};
+use axum::middleware::from_fn_with_state;
 use axum::response::IntoResponse;
 use axum::routing::{get, post};
 use gslb_api::operations::{GetHealth, GetIdentity, GetLastHour, GetLoad};
@@ -143,7 +143,7 @@ pub(super) fn pages(console: Arc<Console>) -> Router {
         .route("/runbooks/{name}", get(runbook::runbook))
         .fallback(async || Failure::not_found("there is no such page"))
         .layer(from_fn_with_state(Arc::clone(&console), send_differences))
-        .layer(map_response_with_state(Arc::clone(&console), add_navigation))
+        .layer(from_fn_with_state(Arc::clone(&console), add_navigation))
         .with_state(console)
 }
 

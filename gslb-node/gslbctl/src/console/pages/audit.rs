@@ -50,6 +50,11 @@ pub(in crate::console) async fn audit(visit: Visit, Query(params): Query<SearchP
 
 /// Returns whether the filter matches, and every word of the search text occurs in some field of the record.
 fn matches(record: &AuditLine, search: &str, filter: &Filter) -> bool {
+    // Drill reports cite a record in this form.
+    if let Some(Ok(number)) = search.strip_prefix("record ").map(str::parse::<u64>) {
+        return record.number == number;
+    }
+
     let revision = record.revision.to_string();
     let texts = [
         &record.actor,

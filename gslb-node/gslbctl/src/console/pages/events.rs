@@ -121,7 +121,7 @@ pub(super) struct Timeline {
 }
 
 /// Merges the events of the names whose answers changed at the same time and for the same reason.
-fn merge_names(events: &[PastEvent]) -> impl DoubleEndedIterator<Item = PastEvent> {
+fn merge_names(events: &[PastEvent]) -> impl Iterator<Item = PastEvent> {
     let is_same_change = |one: &PastEvent, next: &PastEvent| {
         [&one.kind, &next.kind] == [&PastEventKind::Answers; 2]
             && (one.at_ms, &one.detail) == (next.at_ms, &next.detail)
@@ -135,6 +135,24 @@ fn merge_names(events: &[PastEvent]) -> impl DoubleEndedIterator<Item = PastEven
         }
         Some(merged)
     })
+}
+
+/// Makes the answers that a change has caused part of that change's entry.
+fn merge_effects(events: impl Iterator<Item = PastEvent>) -> Vec<PastEvent> {
+    let mut merged: Vec<PastEvent> = Vec::new();
+    for event in events {
+        let cause = merged.last_mut().filter(|last| {
+            (&last.kind, &event.kind) == (&PastEventKind::Change, &PastEventKind::Answers)
+                && last.at_ms == event.at_ms
+                && event.detail.contains(&last.what)
+        });
+        match cause {
+            Some(change) if change.detail.is_empty() => change.detail = event.what,
+            Some(change) => change.detail += &format!("; {}", event.what),
+            None => merged.push(event),
+        }
+    }
+    merged
 }
 
 /// Fetches the stored history of the name or app in `subject`. Returns `None` if the node has none.
@@ -153,12 +171,32 @@ pub(super) async fn stored(client: &Client, subject: PeriodParams) -> Option<Tim
         let mark = if is_manual { Mark::Hand } else { Mark::of_tone(events::stored_tone(&kind)) };
         EventLine { at_ms, mark, what, detail, undo: None, earlier: Vec::new() }
     };
-    Some(Timeline { events: steps.fold(merge_names(&events).rev().map(line)), omitted, answers })
+    let newest_first = merge_effects(merge_names(&events)).into_iter().rev();
+    Some(Timeline { events: steps.fold(newest_first.map(line)), omitted, answers })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn change_and_its_answers_are_one_entry() {
+        let event = |kind, what: &str, detail: &str| PastEvent {
+            at_ms: 1,
+            kind,
+            what: what.to_owned(),
+            detail: detail.to_owned(),
+        };
+        let events = [
+            event(PastEventKind::Change, "ann: drain fra", "CHG-1"),
+            event(PastEventKind::Answers, "a gets iad", "ann: drain fra"),
+            event(PastEventKind::Answers, "b gets iad", "ann: drain fra"),
+            event(PastEventKind::Answers, "c gets iad", "sin is down"),
+        ];
+        let details = merge_effects(merge_names(&events)).into_iter().map(|event| event.detail);
+        let change = "CHG-1; a gets iad, and the answers of 1 more name changed too";
+        assert_eq!(Vec::from_iter(details), [change, "sin is down"]);
+    }
 
     #[test]
     fn simultaneous_failures_are_one_event() {

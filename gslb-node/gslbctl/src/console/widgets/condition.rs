@@ -88,4 +88,14 @@ impl<'s> Condition<'s> {
         let pools = self.region.pools.iter().map(|pool| &pool.pool);
         filter.matches([&self.region.id, &self.words()]) || filter.matches(pools)
     }
+
+    /// Like [`Self::matches`], but also searches the failed endpoints of the region.
+    pub(in crate::console) fn matches_with_endpoints(
+        &self,
+        filter: &Filter,
+        status: &gslb_api::StatusReply,
+    ) -> bool {
+        let failed = status.down.iter().filter(|endpoint| endpoint.region == self.region.id);
+        self.matches(filter) || filter.matches(failed.map(|endpoint| &endpoint.id))
+    }
 }

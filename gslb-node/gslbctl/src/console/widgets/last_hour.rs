@@ -28,8 +28,8 @@ pub(in crate::console) struct LastHour {
     pub(in crate::console) chart: QueryChart,
     /// The sum of all regions, if there are several, followed by the regions that are shown.
     pub(in crate::console) rows: Vec<Row>,
-    /// The times of day at the start of each quarter of the charts.
-    pub(in crate::console) ticks: [String; 4],
+    /// Up to four times of day for the axis, each with its position in percent.
+    pub(in crate::console) ticks: Vec<(usize, String)>,
     pub(in crate::console) notes: Vec<String>,
 }
 
@@ -116,18 +116,25 @@ impl LastHour {
         Self {
             chart: QueryChart::new(reply, &Vec::from_iter(shown.iter().map(|(id, _)| *id)), events),
             rows: all.into_iter().chain(shown.into_iter().map(row)).collect(),
-            ticks: [0, 1, 2, 3]
-                .map(|quarter| time_of(reply.from_s, quarter * reply.recorded.len() / 4)),
+            ticks: ticks(reply),
             notes: notes(reply, omitted),
         }
     }
 }
 
-/// Removes the minutes before the first record. The rest is a multiple of four, so that each tick is a whole minute.
-fn since_first_record(reply: &LastHourReply) -> LastHourReply {
+fn ticks(reply: &LastHourReply) -> Vec<(usize, String)> {
     let minutes = reply.recorded.len();
-    let first = reply.recorded.iter().position(|is_recorded| *is_recorded).unwrap_or(0);
-    let skipped = minutes.saturating_sub((minutes - first).next_multiple_of(4));
+    let starts = (0..minutes).step_by(minutes.div_ceil(4).max(1));
+    starts.map(|minute| (100 * minute / minutes, time_of(reply.from_s, minute))).collect()
+}
+
+/// Removes the minutes before the first queries, or before the first record if there were none.
+fn since_first_record(reply: &LastHourReply) -> LastHourReply {
+    let hours = reply.regions.values();
+    let first_queries =
+        hours.filter_map(|hour| hour.queries.iter().position(|rate| *rate > 0.0)).min();
+    let first_record = reply.recorded.iter().position(|is_recorded| *is_recorded);
+    let skipped = first_queries.or(first_record).unwrap_or(0).min(reply.recorded.len());
 
     let mut reply = reply.clone();
     reply.from_s += skipped as u64 * 60;

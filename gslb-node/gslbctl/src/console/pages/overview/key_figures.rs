@@ -20,7 +20,12 @@ pub(super) fn figures(status: &StatusReply) -> Vec<Figure> {
     let clients = status.clients.as_ref();
     let mut figures =
         vec![trouble(status).unwrap_or_else(|| healthy(clients, status.has_partial_failures()))];
-    figures.extend(status.region_loss.as_ref().map(region_loss));
+    // Without capacities, the verdict is unknown unless a name would lose all of its endpoints.
+    let has_capacity = status.regions.iter().any(|region| region.capacity.is_some());
+    let loss = status.region_loss.as_ref();
+    figures.extend(
+        loss.filter(|loss| has_capacity || loss.verdict != LossVerdict::Unknown).map(region_loss),
+    );
     figures.extend([away(clients), regions_up(status)]);
     figures.extend(detours(status));
     if clients.is_some_and(|clients| clients.state == ClientsState::Unknown) {

@@ -8,10 +8,13 @@ use crate::print::{minute, utc};
 use crate::traffic::describe_override;
 use gslb_api::{IncidentCause, IncidentLine, MemberKind, OverrideScope, RegionPool, StatusReply};
 use gslb_api::{RegionLevel, StatusFinding, percent};
+use gslb_model::text::abbreviated_list;
 use gslb_model::{AppId, PoolId, RegionId};
+use std::collections::BTreeSet;
 
-/// Numbers of regions and warnings that are visible until the user expands the list.
+/// Numbers of regions, errors and warnings that are visible in the list.
 const REGIONS_SHOWN: usize = 6;
+const ERRORS_SHOWN: usize = 4;
 const WARNINGS_SHOWN: usize = 3;
 const DAY_MS: u64 = 86_400_000;
 
@@ -45,7 +48,7 @@ pub(super) struct IncidentProblem<'s> {
     pub(super) link: String,
     /// The regions that have no other problem than this incident.
     pub(super) regions: Vec<RegionProblem<'s>>,
-    pub(super) warnings: Folded<Warning>,
+    pub(super) warnings: Vec<Warning>,
     pub(super) since: Option<String>,
 }
 
@@ -64,7 +67,7 @@ impl<'s> IncidentProblem<'s> {
         };
         let regions = regions.extract_if(.., is_explained).map(|it| describe(it, status)).collect();
         let findings = status.warnings_under(Some(&line.id));
-        let warnings = Folded::new(warnings::merged(status, &findings), WARNINGS_SHOWN);
+        let warnings = warnings::merged(status, &findings);
         let link = match line.pools.first().filter(|_| line.cause != IncidentCause::Site) {
             Some(pool) => format!("/pools/{pool}"),
             None => format!("/regions/{}", line.subject),
@@ -146,10 +149,7 @@ impl<'s> Problems<'s> {
                 |pool: &PoolId| failed.iter().any(|endpoint| endpoint.pool == pool.as_str());
             incident.matches(filter) || incident.line.pools.iter().any(has_pool)
         });
-        regions.retain(|condition| {
-            condition.matches(filter)
-                || failed.iter().any(|endpoint| endpoint.region == condition.region.id)
-        });
+        regions.retain(|condition| condition.matches_with_endpoints(filter, status));
         warnings.retain(|warning| filter.matches(warning.variants.iter().chain([&warning.text])));
         // The load is no part of the key, so that entries do not swap places while the user reads them.
         regions.sort_by_key(|condition| condition.level.rank());
@@ -186,8 +186,13 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
     let failed_ms = failed().filter_map(|endpoint| endpoint.since_ms).min();
     let (mut starts, mut details) = (Vec::new(), Vec::new());
     if sound < all {
-        let reason = failed().find(|endpoint| !endpoint.reason.is_empty());
-        let reason = reason.map(|endpoint| format!(": {}", endpoint.reason)).unwrap_or_default();
+        let mut errors = BTreeSet::from_iter(failed().map(|endpoint| endpoint.reason.as_str()));
+        errors.remove("");
+        let reason = match errors.len() {
+            0 => String::new(),
+            1 => format!(": {}", String::from_iter(errors)),
+            _ => format!(" with different errors: {}", abbreviated_list(errors, ERRORS_SHOWN)),
+        };
         details.push(format!("{} of {all} endpoints fail{reason}", all - sound));
     }
     if let Some(failed) = region.failing_requests {

@@ -36,7 +36,7 @@ impl<'s> Regions<'s> {
     ) -> Self {
         let row = |condition: Condition<'s>| Row {
             position: traffic.and_then(|all| Position::of_region(all, &condition.region.id)),
-            is_match: condition.matches(filter),
+            is_match: condition.matches_with_endpoints(filter, status),
             condition,
             strip: None,
             peak: None,
@@ -54,6 +54,14 @@ impl<'s> Regions<'s> {
 
     pub(super) fn is_table(&self) -> bool {
         self.matching().count() <= TABLE_ROWS_MAX
+    }
+
+    pub(super) fn has_capacities(&self) -> bool {
+        self.all.iter().any(|row| row.capacity().is_some())
+    }
+
+    pub(super) fn has_history(&self) -> bool {
+        self.matching().any(|row| row.strip.is_some())
     }
 
     pub(super) fn has_map(&self) -> bool {

@@ -6,14 +6,16 @@ use gslb_api::{FindingSeverity, StatusFinding, StatusReply, WarningCode};
 use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// Number of bytes of a warning that are visible until the user expands it.
-const LEAD_BYTES: usize = 200;
-
 pub(super) struct Warning {
     /// A unique identifier that does not change with the figures in the text.
     pub(super) key: String,
     /// The line of the first finding.
     pub(super) text: String,
+    /// The first clause of the problem.
+    pub(super) title: String,
+    /// The rest of the problem.
+    pub(super) cause: String,
+    pub(super) advice: Option<String>,
     pub(super) nodes: Vec<String>,
     /// The line of each finding, if the lines differ.
     pub(super) variants: Vec<String>,
@@ -32,12 +34,18 @@ impl Warning {
             lines.clear();
         }
 
+        let parts = findings.first().filter(|finding| finding.has_parts());
+        let (title, cause) = first_clause(parts.map_or(&text, |finding| &finding.problem));
+
         // The key becomes the ID of an element, and a finding's subject can have any character.
         let mut hasher = DefaultHasher::new();
         group.key.hash(&mut hasher);
         Self {
             key: format!("{:x}", hasher.finish()),
             text,
+            title,
+            cause,
+            advice: parts.and_then(|finding| finding.advice.clone()),
             nodes: distinct(findings.iter().flat_map(|finding| finding.nodes.clone())),
             variants: lines,
             commands: distinct(findings.iter().filter_map(|finding| finding.command.clone())),
@@ -48,16 +56,13 @@ impl Warning {
     pub(super) fn mark(&self) -> Mark {
         if self.is_critical { Mark::Failing } else { Mark::Warn }
     }
+}
 
-    /// Returns the start of a long text, up to the end of a word.
-    pub(super) fn lead(&self) -> &str {
-        let end = self.text.match_indices(' ').find(|(index, _)| *index >= LEAD_BYTES);
-        end.and_then(|(index, _)| self.text.get(..index)).unwrap_or(&self.text)
-    }
-
-    pub(super) fn rest(&self) -> &str {
-        self.text.get(self.lead().len()..).unwrap_or_default()
-    }
+/// Splits a text at its first colon or full stop.
+fn first_clause(text: &str) -> (String, String) {
+    let splits = [": ", ". "].into_iter().filter_map(|separator| text.split_once(separator));
+    let (clause, rest) = splits.min_by_key(|(clause, _)| clause.len()).unwrap_or((text, ""));
+    (clause.to_owned(), rest.to_owned())
 }
 
 /// The findings that share an entry.
@@ -188,10 +193,14 @@ mod tests {
     }
 
     #[test]
-    fn long_warning_is_folded_between_words() {
-        for (length, rest) in [(LEAD_BYTES - 1, ""), (LEAD_BYTES, " end")] {
-            let problem = "x".repeat(length) + " end";
-            assert_eq!(entries(&[finding("long", "n1", &problem)])[0].rest(), rest);
+    fn first_clause_is_the_title() {
+        for (problem, title, cause) in [
+            ("n1 is silent: 10.0.0.1:53 fails. So", "n1 is silent", "10.0.0.1:53 fails. So"),
+            ("n1 is silent. Cause: unknown", "n1 is silent", "Cause: unknown"),
+            ("n1 is silent", "n1 is silent", ""),
+        ] {
+            let entries = entries(&[finding("silent", "n1", problem)]);
+            assert_eq!([&entries[0].title, &entries[0].cause], [title, cause]);
         }
     }
 }
