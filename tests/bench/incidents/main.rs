@@ -49,7 +49,8 @@ const PACKAGES: &str =
 /// Counts the client requests that fail during incidents, with gslb, gdnsd and PowerDNS.
 ///
 /// Each column has one configuration for all incidents. gslb probes `/health` with `degrade = "auto"`, with and without
-/// the statistics of HAProxy. gdnsd and PowerDNS probe the clients' page with a timeout of 1 s.
+/// the statistics of HAProxy. gdnsd, PowerDNS and a third column of gslb probe the clients' page with a timeout
+/// of 1 s.
 ///
 /// Needs root. A run takes six minutes, and all its traffic stays in its own network namespaces. A run whose clients
 /// or relay were late is void: it is left out of the table, and the exit code is 1.

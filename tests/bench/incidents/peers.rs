@@ -74,7 +74,7 @@ impl<'a> Peers<'a> {
 
     fn name_server(&self, server: Server, site: Site) -> IpAddr {
         match server {
-            Server::Gslb | Server::GslbWithoutStatistics => {
+            Server::Gslb | Server::GslbWithoutStatistics | Server::GslbProbingThePage => {
                 self.network.hosts.address(site.index())
             }
             Server::Gdnsd => site.address(3).into(),

@@ -27,20 +27,29 @@ pub(crate) enum Server {
     Gslb,
     /// The same cluster with only the HTTP monitor.
     GslbWithoutStatistics,
+    /// The same cluster with only the check of the peers.
+    GslbProbingThePage,
     Gdnsd,
     PowerDns,
 }
 
 impl Server {
-    pub(crate) const ALL: [Self; 4] =
-        [Self::Gslb, Self::GslbWithoutStatistics, Self::Gdnsd, Self::PowerDns];
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Gslb,
+        Self::GslbWithoutStatistics,
+        Self::GslbProbingThePage,
+        Self::Gdnsd,
+        Self::PowerDns,
+    ];
     /// The configurations that the cluster serves.
-    pub(crate) const IN_CLUSTER: [Self; 2] = [Self::Gslb, Self::GslbWithoutStatistics];
+    pub(crate) const IN_CLUSTER: [Self; 3] =
+        [Self::Gslb, Self::GslbWithoutStatistics, Self::GslbProbingThePage];
 
     pub(crate) fn zone(self) -> &'static str {
         match self {
             Self::Gslb => "gslb.example",
             Self::GslbWithoutStatistics => "probes.example",
+            Self::GslbProbingThePage => "page.example",
             Self::Gdnsd => "gdnsd.example",
             Self::PowerDns => "pdns.example",
         }
@@ -136,8 +145,8 @@ impl Plan {
                 Incident::Hidden => {
                     plan.add_behind_haproxy(&service);
                     // The other servers get their own endpoints, so their clients do not change HAProxy's counters.
-                    let servers =
-                        vec![Server::GslbWithoutStatistics, Server::Gdnsd, Server::PowerDns];
+                    let mut servers = Server::ALL.to_vec();
+                    servers.retain(|server| *server != Server::Gslb);
                     plan.add_repeats(&Service { servers, ..service }, standby);
                 }
                 _ => plan.add_repeats(&service, standby),

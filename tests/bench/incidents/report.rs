@@ -16,7 +16,7 @@ const MAX_LATE_FRAMES: f64 = 0.02;
 const MIN_WARM_UP: Duration = Duration::from_secs(65);
 
 /// The figures of one row: the TTL alone, and then each server.
-type Figures = [f64; 5];
+type Figures = [f64; 1 + Server::ALL.len()];
 
 /// Counts how many scheduled events happened late.
 #[derive(Debug, Default)]
@@ -93,22 +93,23 @@ impl Scores {
 
     /// Returns the figures of one row, scaled to a client that sends one request per second.
     fn figures(&self, incident: Incident, part: fn(&Count) -> u32) -> Figures {
-        let [gslb, without_statistics, gdnsd, power_dns] = Server::ALL.map(|server| {
-            let count = &self.0[&(incident, server)];
-            COUNTED.as_secs_f64() * f64::from(part(count)) / f64::from(count.sent)
-        });
-        [incident.ttl_alone(), gslb, without_statistics, gdnsd, power_dns]
+        let [gslb, without_statistics, probing_the_page, gdnsd, power_dns] =
+            Server::ALL.map(|server| {
+                let count = &self.0[&(incident, server)];
+                COUNTED.as_secs_f64() * f64::from(part(count)) / f64::from(count.sent)
+            });
+        [incident.ttl_alone(), gslb, without_statistics, probing_the_page, gdnsd, power_dns]
     }
 }
 
 /// Formats the medians of some runs as a Markdown table. The control is not part of the sum.
 pub(crate) fn table(runs: &[Scores], rows: &[Incident]) -> String {
     let mut text = format!(
-        "| failed requests of {} | TTL alone | gslb | gslb without statistics | gdnsd | PowerDNS |\n\
-         |---|---|---|---|---|---|\n",
+        "| failed requests of {} | TTL alone | gslb | gslb without statistics | gslb probing the page | gdnsd | PowerDNS |\n\
+         |---|---|---|---|---|---|---|\n",
         COUNTED.as_secs()
     );
-    let (mut sums, mut control) = (vec![[0.0; 5]; runs.len()], String::new());
+    let (mut sums, mut control) = (vec![Figures::default(); runs.len()], String::new());
     for &incident in rows {
         let figures = |part| Vec::from_iter(runs.iter().map(|run| run.figures(incident, part)));
         let (title, failed) = (incident.title(), figures(|count| count.failed));
@@ -133,6 +134,8 @@ fn median(mut values: Vec<f64>) -> f64 {
 /// Formats the medians of one row.
 fn row(title: &str, runs: &[Figures]) -> String {
     let figure = |column: usize| median(runs.iter().map(|run| run[column]).collect());
-    let figures = [0, 1, 2, 3, 4].map(|column| figure(column).round().to_string()).join(" | ");
+    let columns = 0..=Server::ALL.len();
+    let figures =
+        Vec::from_iter(columns.map(|column| figure(column).round().to_string())).join(" | ");
     format!("| {title} | {figures} |\n")
 }

@@ -8,8 +8,16 @@ use gslb_tests::programs::Programs;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The monitors of the tutorial. Endpoints behind HAProxy use `web`, and all other endpoints use `http`.
+/// The monitors of the tutorial. Endpoints behind HAProxy use `web`, and all other endpoints use `http`. The
+/// monitor `page` is the check of the peers.
 const MONITORS: &str = r#"
+[[monitors]]
+id = "page"
+kind = "http"
+path = "/"
+timeout = "1s"
+degrade = "auto"
+
 [[monitors]]
 id = "http"
 kind = "http"
@@ -61,11 +69,13 @@ pub(crate) fn file(network: &Network, plan: &Plan) -> String {
         let zone = server.zone();
         text += &format!("[[zones]]\nname = {zone:?}\nrecords = {APEX:?}\n");
         for service in plan.services_of(server) {
-            let id = &service.label;
-            text +=
-                &format!("[[names]]\nname = \"*.{id}.{zone}\"\npool = {id:?}\npolicy = {id:?}\n");
-            // Both configurations are equal in the incidents without load, so their names share a pool.
-            pools.insert(pool_and_policy(service));
+            let monitor = monitor(server, service);
+            // Configurations with the same monitor share a pool.
+            let (label, id) = (&service.label, format!("{}-{monitor}", service.label));
+            text += &format!(
+                "[[names]]\nname = \"*.{label}.{zone}\"\npool = {id:?}\npolicy = {id:?}\n"
+            );
+            pools.insert(pool_and_policy(service, &id, monitor));
             regions.extend(service.tiers.iter().map(|tier| region(service, &tier[0])));
         }
     }
@@ -91,9 +101,16 @@ fn region(service: &Service, endpoint: &Endpoint) -> String {
     }
 }
 
+fn monitor(server: Server, service: &Service) -> &'static str {
+    match server {
+        Server::GslbProbingThePage => "page",
+        _ if service.has_haproxy() => "web",
+        _ => "http",
+    }
+}
+
 /// Returns the pool and the policy of a service.
-fn pool_and_policy(service: &Service) -> String {
-    let (id, monitor) = (&service.label, if service.has_haproxy() { "web" } else { "http" });
+fn pool_and_policy(service: &Service, id: &str, monitor: &str) -> String {
     let order: Vec<String> = service.tiers.iter().map(|tier| region(service, &tier[0])).collect();
     let endpoint = |(number, endpoint): (usize, &Endpoint)| {
         let (region, address) = (region(service, endpoint), endpoint.address);
