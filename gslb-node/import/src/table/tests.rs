@@ -256,6 +256,20 @@ fn every_ignored_or_renamed_column_is_reported() {
     ]);
 }
 
+#[test]
+fn host_names_of_one_region_do_not_limit_the_addresses_of_another() {
+    let text = "\
+name,region,address
+www.example.com,fra,a.example.net
+www.example.com,fra,b.example.net
+www.example.com,iad,192.0.2.2
+www.example.com,iad,192.0.2.3
+";
+    let imported = import("table", &[("t.csv", text)]);
+    let config = imported.state(&[]).config;
+    assert!(config.policies.values().all(|policy| policy.max_answers > 1));
+}
+
 proptest::proptest! {
     #![proptest_config(seeded())]
     #[test]

@@ -149,7 +149,7 @@ impl Draft {
             }
             // The source picks one host name for each answer. With the addresses of several host names in one answer,
             // their weights would have no effect.
-            if steered.has_competing_aliases() {
+            if steered.flatten && steered.has_competing_aliases() {
                 steered.max_answers = Some(1);
             }
             let requested = steered.max_answers.unwrap_or(u32::MAX);
