@@ -187,6 +187,12 @@ fn invalid_values_report_line_and_cause() {
             "wieght = 100",
             "13: regions[fra].wieght: unknown field; did you mean weight? Allowed here: ",
         ),
+        (
+            "kind = \"http\"",
+            "kind = \"http\"\nfailure_threshold = 3",
+            "unknown field; use fall for",
+        ),
+        ("kind = \"failover\"", "kind = \"failover\"\nweights = 1", "set weights in the pool"),
         ("region = \"fra\"", "region = \"far\"", "there is no region far; did you mean fra?"),
         ("id = \"fra\"", "id =\u{a0}\"fra\"", "a no-break space (U+00A0): type it again"),
         ("id = \"fra\"", "id = \u{201c}fra\u{201d}", "a curly quote (U+201C): type it again"),
@@ -202,6 +208,8 @@ fn invalid_utf8_is_allowed_only_in_comments() {
     assert_eq!(parse(&decode_text(&latin(CLEAN))).unwrap(), clean());
     let named = CLEAN.replace("Lisbon", "São Paulo");
     assert!(parse(&named).is_ok());
+    let converted_wrongly = CLEAN.replace("Lisbon", "S\u{fffd}o Paulo");
+    assert!(parse(&decode_text(converted_wrongly.as_bytes())).is_ok());
     let errors = parse(&decode_text(&latin(&named))).unwrap_err();
     let line = 1 + named.lines().position(|line| line.contains("São")).unwrap();
     let expected = format!(

@@ -1,7 +1,7 @@
 //! Reads a table field by field, and collects every error with its line and path.
 
 use super::reading::DocumentParser;
-use super::suggest::closest;
+use super::suggest::field_hint;
 use super::values::{choice, flag, parse_integer};
 use crate::document::units::{format_ms, parse_ms};
 use crate::error::Fault;
@@ -347,10 +347,8 @@ impl<'a, 't> Fields<'a, 't> {
             if !seen.contains(name) {
                 let known: Vec<&str> = seen.iter().copied().collect();
                 let allowed = known.join(", ");
-                let message = match closest(name, known.iter().copied()) {
-                    Some(key) => {
-                        format!("unknown field; did you mean {key}? Allowed here: {allowed}")
-                    }
+                let message = match field_hint(name, &known) {
+                    Some(hint) => format!("unknown field; {hint} Allowed here: {allowed}"),
                     None => format!("unknown field; allowed here: {allowed}"),
                 };
                 self.has_errors.set(true);

@@ -3,7 +3,7 @@
 use super::fields::Fields;
 use super::json;
 use super::lines::Lines;
-use crate::encoding::NOT_TEXT;
+use crate::encoding::{NOT_TEXT, UNDECODABLE};
 use crate::error::{Fault, Faults};
 use crate::limits::DIAGNOSTICS_MAX;
 use std::cell::{OnceCell, RefCell};
@@ -197,12 +197,12 @@ fn detect_other_format(text: &str) -> Option<(usize, &'static str)> {
 
 /// Returns the offsets of invalid UTF-8 bytes in keys and values. Invalid bytes in comments are harmless.
 fn invalid_byte_offsets(text: &str, table: &DeTable<'_>) -> Vec<usize> {
-    if !text.contains(char::REPLACEMENT_CHARACTER) {
+    if !text.contains(UNDECODABLE) {
         return Vec::new();
     }
     let mut found = Vec::new();
     let mut scan = |span: std::ops::Range<usize>| {
-        let stray = text.get(span.clone()).and_then(|part| part.find(char::REPLACEMENT_CHARACTER));
+        let stray = text.get(span.clone()).and_then(|part| part.find(UNDECODABLE));
         found.extend(stray.map(|at| span.start + at));
     };
     for (key, value) in table {

@@ -1,5 +1,25 @@
 //! "Did you mean ...?" suggestions for misspelled words.
 
+/// Fields that newcomers expect, each with a field that identifies the table, and a hint.
+const EXPECTED_FIELDS: [(&str, &str, &str); 6] = [
+    ("search_string", "body", "use body for a text that the response must contain"),
+    ("failure_threshold", "fall", "use fall for the number of failed probes"),
+    ("success_threshold", "rise", "use rise for the number of passed probes"),
+    ("insecure", "verify", "use verify = false to accept any certificate"),
+    ("weights", "kind", "set weights in the pool, or weight in each region"),
+    ("fallback", "policy", "set all_down = \"fallback\" and fallback in the name's policy"),
+];
+
+/// Returns a hint, as a sentence, for an unknown field of a table that has the `known` fields.
+pub(super) fn field_hint(typed: &str, known: &[&str]) -> Option<String> {
+    for (expected, neighbour, hint) in EXPECTED_FIELDS {
+        if typed == expected && known.contains(&neighbour) {
+            return Some(format!("{hint}."));
+        }
+    }
+    closest(typed, known.iter().copied()).map(|field| format!("did you mean {field}?"))
+}
+
 /// Returns the known word of which `typed` is most likely a misspelling or a prefix.
 pub fn closest<'k>(typed: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
     let typed = typed.to_lowercase();
