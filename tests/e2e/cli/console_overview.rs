@@ -81,7 +81,7 @@ fn first_screen_has_the_traffic_and_the_actions_and_an_incident_is_one_card() {
     wait_for_texts(browser, ROWS, &["fra"]);
     scene.open("/");
     fill_chart(browser, 11);
-    browser.resize(1440, 1080);
+    browser.resize(1440, 1100);
     write_picture(browser, "console.png");
     browser.click("#incident-site-fra .runbook");
     browser.wait_for(".prose", "gslbctl");
@@ -320,6 +320,7 @@ fn dead_node_is_one_problem(scene: &Scene) {
     scene.open("/");
     wait_for_texts(browser, "#node-problems h3", &["node n2 is unreachable"]);
     browser.wait_for("#node-problems", "If one more fails");
+    browser.wait_for("#events", "node n2 became unreachable");
     assert!(!browser.texts("#critical li, #warnings li").concat().contains("unreachable"));
     browser.wait_for("#node-problems", "gslb-node is not running there");
 }

@@ -24,7 +24,8 @@ pub struct Measurement {
     pub samples: Option<u64>,
     /// The names of the nodes that did not report the whole period.
     pub missing: Vec<String>,
-    /// The reasons that the forecast gave for the answers that still pointed to the drilled region.
+    /// For a step, the forecast's reasons for the answers that still pointed to the drilled region. For the minute before
+    /// the drill, the reasons why it may not be typical.
     pub reasons: Vec<String>,
 }
 

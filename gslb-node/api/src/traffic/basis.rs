@@ -1,4 +1,4 @@
-//! What a share of the traffic rests on.
+//! The source of a traffic share: a measurement, a forecast or an assumption.
 
 use gslb_model::percent::format_per_mille;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// What a share of the traffic rests on.
+/// The source of a traffic share.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
@@ -80,7 +80,7 @@ pub(crate) mod as_assumed {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct TrafficShares {
-    /// What `shares` rests on.
+    /// The source of `shares`.
     #[serde(default)]
     basis: Basis,
     /// Each region's share of the answers, per mille. Empty if it is unknown.

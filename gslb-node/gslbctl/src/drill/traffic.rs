@@ -12,7 +12,7 @@ const LISTED_NODES_MAX: usize = 5;
 pub(crate) struct PeriodShares {
     /// Names the period, such as `step 2`.
     pub(crate) title: String,
-    /// States what the shares rest on.
+    /// Describes the source of the shares.
     pub(crate) basis: String,
     /// The share of the drilled region, and of every other region with answers, in per mille.
     pub(crate) shares: Vec<(String, u16)>,

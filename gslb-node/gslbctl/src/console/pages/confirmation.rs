@@ -22,7 +22,7 @@ pub(super) enum Confirmation {
     Stored(EmergencyDelivery),
 }
 
-/// What has become of a committed change.
+/// The present state of a committed change.
 pub(super) enum Standing {
     CanBeUndone,
     /// The change has started the drill with this ID, which is still running.

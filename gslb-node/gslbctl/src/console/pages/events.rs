@@ -10,7 +10,8 @@ use crate::print::{format_timestamps, plural};
 use crate::show::events;
 use gslb_api::operations::{ListAudit, ListEvents, ListHistory, ListTransitions};
 use gslb_api::{
-    AuditLine, AuditParams, EventsReply, PastEvent, PastEventKind, PeriodParams, TurnLine,
+    AuditLine, AuditParams, EventsReply, NodeStatus, PastEvent, PastEventKind, PeriodParams,
+    StatusReply, TurnLine,
 };
 
 /// The time window, in ms, within which health transitions are merged into one event. Transitions with different
@@ -67,6 +68,33 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
     let mut events: Vec<EventLine> = transitions(&lines).into_iter().chain(changes).collect();
     events.sort_by_key(|event| std::cmp::Reverse(event.at_ms));
     Ok(Steps::find(&audit).fold(events))
+}
+
+/// Returns when each node was lost, or when it last started. Only times after `first_ms` are included.
+pub(super) fn node_events(status: &StatusReply, first_ms: u64) -> Vec<EventLine> {
+    let mut events = Vec::new();
+    for NodeStatus { node, heard, heard_ms_ago, report } in &status.nodes {
+        let (age_ms, mark, what) = match (heard, heard_ms_ago, report) {
+            (false, Some(age_ms), _) => (*age_ms, Mark::Down, "became unreachable"),
+            (true, age_ms, Some(report)) => {
+                (report.uptime_ms + age_ms.unwrap_or(0), Mark::Warn, "started")
+            }
+            _ => continue,
+        };
+        let at_ms = status.now_ms.saturating_sub(age_ms);
+        if at_ms > first_ms {
+            let what = format!("node {} {what}", node.name);
+            events.push(EventLine {
+                at_ms,
+                mark,
+                what,
+                detail: String::new(),
+                undo: None,
+                earlier: Vec::new(),
+            });
+        }
+    }
+    events
 }
 
 fn change(record: &AuditLine, can_undo: bool) -> EventLine {

@@ -14,6 +14,8 @@ use std::time::Duration;
 const WEEK_PARAMS: LoadParams = LoadParams { hours: 168, step_minutes: 10, region: None };
 /// Number of ten-minute steps in a day. A chart shows one day, followed by `FORECAST_STEPS` steps of forecast.
 const STEPS_PER_DAY: usize = 144;
+/// With less than an hour of data, the chart of a day is nearly empty.
+const STEPS_MIN: usize = 6;
 const FORECAST_STEPS: usize = 48;
 /// Number of ten-minute steps that are averaged to estimate a past day's load at the current time of day.
 const BASELINE_STEPS: usize = 3;
@@ -56,7 +58,7 @@ fn max_value(steps: &[Option<f64>]) -> f64 {
 /// Builds the chart of a past day, without a forecast. Returns `None` if there are fewer than two data points.
 fn past_strip(day: &[Option<f64>], top: f64, label: String) -> Option<Strip> {
     let top = FULL_SCALE * top;
-    (day.iter().flatten().count() >= 2).then(|| Strip {
+    (day.iter().flatten().count() >= STEPS_MIN).then(|| Strip {
         area: curve(day, 0, top, true),
         past: curve(day, 0, top, false),
         ahead: String::new(),

@@ -12,7 +12,7 @@ mod regions;
 mod warnings;
 
 use super::confirmation::{Confirmation, Standing};
-use super::events::{EventLine, latest};
+use super::events::{EventLine, latest, node_events};
 use crate::console::filter::Filter;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
@@ -26,6 +26,7 @@ use headline::Headline;
 use key_figures::Figure;
 use problems::Problems;
 use regions::Regions;
+use std::cmp::Reverse;
 
 /// Number of events on the overview page.
 const EVENTS_MAX: usize = 7;
@@ -76,6 +77,11 @@ pub(in crate::console) async fn overview(visit: Visit) -> Page {
         latest(&visit.console),
     );
     let (status, mut events) = (status?, events?);
+    // The nodes of a new cluster start before its first event.
+    let first_ms = events.last().map_or(0, |event| event.at_ms);
+    events.extend(node_events(&status, first_ms));
+    events.sort_by_key(|event| Reverse(event.at_ms));
+
     // The status of an app is already limited to that app.
     let no_filter = Filter::default();
     let (shown, filter_of_shown) =
