@@ -597,7 +597,7 @@ mod tests {
         let summary = describe(&state, &after, &region, &command, &movement, true);
         let expected = "fra keeps only clients that no other region can take until 00:01 UTC; 100 % of all traffic moves, \
                         all to iad; now iad 100 %";
-        assert_eq!(summary, expected);
+        assert_eq!(summary, Basis::Forecast.label(expected));
     }
 
     #[test]
@@ -648,6 +648,9 @@ mod tests {
                 "no traffic moves: fra is the only region that is up for its clients",
             ),
         ] {
+            let has_shares = expected.contains('%');
+            let expected =
+                if has_shares { Basis::Forecast.label(expected) } else { expected.to_owned() };
             assert_eq!(summary_of(before, &command), expected, "{}", command.summary());
         }
     }
