@@ -12,7 +12,7 @@ use gslb_state::{Command, Feature, SetLoadShedding, State};
 use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::spawn_blocking;
+use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, timeout};
 
 /// Interval between checks while the state does not change.
@@ -28,6 +28,7 @@ const URGENT_LOAD_RATIO: f64 = 1.02;
 pub(crate) async fn watch(capacity: &Capacity) {
     let mut states = capacity.context.cluster.watch();
     let mut last_change: Option<Instant> = None;
+    let mut planner = Planner::default();
     let mut limiter = LoadLimiter::from_state(&states.borrow());
     loop {
         let state = Arc::clone(&states.borrow_and_update());
@@ -43,8 +44,9 @@ pub(crate) async fn watch(capacity: &Capacity) {
             let demand = capacity.demand().await;
             let has_aborted = abort_overloading_drills(capacity, &demand.cells, &state).await;
             if !has_aborted {
+                let inputs = Inputs { state, demand, by_limits: limiter.shares() };
                 let is_committed =
-                    shed_load(capacity, demand, &limiter, state, &mut last_change).await;
+                    shed_load(capacity, inputs, &limiter, &mut planner, &mut last_change).await;
                 if is_committed {
                     limiter.exceeded_limits = None;
                 }
@@ -62,19 +64,16 @@ pub(crate) async fn watch(capacity: &Capacity) {
 /// proposal succeeded.
 async fn shed_load(
     capacity: &Capacity,
-    demand: Demand,
+    inputs: Inputs,
     limiter: &LoadLimiter,
-    state: Arc<State>,
+    planner: &mut Planner,
     last_change: &mut Option<Instant>,
 ) -> bool {
-    let by_limits = limiter.shares();
-    let before = committed(&state);
-    let lowered = lowered_by_limits(&state, &by_limits);
-    let planning = spawn_blocking(move || Plan::new(&state, &demand, &by_limits));
-    let Ok(plan) = planning.await else { return false };
+    let lowered = lowered_by_limits(&inputs.state, &inputs.by_limits);
+    let Ok(plan) = planner.plan(inputs).await else { return false };
 
     let is_due = last_change.is_none_or(|at| at.elapsed() > CHANGE_INTERVAL_MIN);
-    if (plan.is_urgent || is_due) && plan.differs_from(&before) {
+    if let Some(plan) = plan.filter(|plan| plan.is_urgent || is_due) {
         let is_committed = propose(capacity, plan.shares, limiter).await;
         if is_committed {
             *last_change = Some(Instant::now());
@@ -117,7 +116,39 @@ fn reason_for<'l>(kept: &KeptShares, limiter: &'l LoadLimiter) -> &'l str {
     }
 }
 
+/// Everything that a [`Plan`] depends on.
+struct Inputs {
+    state: Arc<State>,
+    demand: Demand,
+    /// The largest shares that the limits allow.
+    by_limits: Shares,
+}
+
+/// Keeps the last plan. The demand changes only every few seconds, and a plan examines every name in use.
+#[derive(Default)]
+struct Planner {
+    last: Option<(Inputs, Option<Plan>)>,
+}
+
+impl Planner {
+    /// Returns the result of [`Plan::new`], and computes it only if an input has changed.
+    async fn plan(&mut self, inputs: Inputs) -> Result<Option<Plan>, JoinError> {
+        if let Some((known, plan)) = &self.last
+            && Arc::ptr_eq(&known.state, &inputs.state)
+            && Arc::ptr_eq(&known.demand.cells, &inputs.demand.cells)
+            && known.by_limits == inputs.by_limits
+        {
+            return Ok(plan.clone());
+        }
+
+        let (plan, inputs) = spawn_blocking(move || (Plan::new(&inputs), inputs)).await?;
+        self.last = Some((inputs, plan.clone()));
+        Ok(plan)
+    }
+}
+
 /// The shares that fit the current demand.
+#[derive(Clone)]
 struct Plan {
     shares: Shares,
     /// Whether a region is clearly above its capacity with the committed shares.
@@ -125,12 +156,13 @@ struct Plan {
 }
 
 impl Plan {
-    /// Computes the shares with which the demand fits the capacities, and which do not exceed `by_limits`. This is too
-    /// slow for an async task.
+    /// Computes the shares with which the demand fits the capacities, and which do not exceed `by_limits`. Returns
+    /// `None` if they differ too little from the committed shares to be worth a proposal. This is too slow for an async
+    /// task.
     ///
     /// If the demand cannot fit, the shares overload the regions by the same factor. While the demand is incomplete, no
     /// region with a capacity gets traffic back.
-    fn new(state: &State, demand: &Demand, by_limits: &Shares) -> Self {
+    fn new(Inputs { state, demand, by_limits }: &Inputs) -> Option<Self> {
         let largest = demand.cells.largest();
         let [ordinary_caps, manual_caps] = by_limits;
         let ordinary = fitting_shares(state, &largest, demand.is_complete, ordinary_caps);
@@ -140,15 +172,10 @@ impl Plan {
             fitting_shares(state, &largest, demand.is_complete, manual_caps)
         };
 
-        Self {
-            shares: normalized(state, [ordinary, manual]),
-            is_urgent: has_urgent_overload(state, &demand.cells),
-        }
-    }
-
-    /// Returns whether the plan differs enough from the shares `before` to be worth a proposal.
-    fn differs_from(&self, before: &Shares) -> bool {
-        zip(&self.shares, before).any(|(planned, before)| differs(planned, before))
+        let shares = normalized(state, [ordinary, manual]);
+        let before = committed(state);
+        let is_different = zip(&shares, &before).any(|(planned, before)| differs(planned, before));
+        is_different.then(|| Self { shares, is_urgent: has_urgent_overload(state, &demand.cells) })
     }
 }
 
