@@ -7,33 +7,50 @@ use gslb_api::{ProbeLine, ProbePhase, WarningCode};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State, Subject};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 /// Maximum number of endpoints that a note about missing verdicts names.
 const NAMED_ENDPOINTS_MAX: usize = 10;
 
-/// The latest probe results, by endpoint.
-pub(crate) struct Remarks<'p>(HashMap<&'p str, Vec<&'p ProbeLine>>);
+/// The latest probe results.
+pub(crate) struct Remarks<'p> {
+    by_endpoint: HashMap<&'p str, Vec<&'p ProbeLine>>,
+    /// The few endpoints with an [unusual](is_unusual) probe. The findings need not look up any other.
+    unusual: HashSet<&'p str>,
+}
 
 impl<'p> Remarks<'p> {
     pub(crate) fn new(probes: impl IntoIterator<Item = &'p ProbeLine>) -> Self {
         let mut by_endpoint: HashMap<&str, Vec<&ProbeLine>> = HashMap::new();
+        let mut unusual = HashSet::new();
         for probe in probes {
             by_endpoint.entry(&probe.endpoint).or_default().push(probe);
+            if is_unusual(probe) {
+                unusual.insert(probe.endpoint.as_str());
+            }
         }
         for probes in by_endpoint.values_mut() {
             probes.sort_by_key(|probe| (&probe.monitor, probe.node));
         }
-        Self(by_endpoint)
+        Self { by_endpoint, unusual }
     }
 
     pub(crate) fn probes(&self, id: &EndpointId) -> &[&'p ProbeLine] {
-        self.0.get(id.as_str()).map_or(&[], Vec::as_slice)
+        self.by_endpoint.get(id.as_str()).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns all probes of an endpoint if one of them is unusual, and otherwise none.
+    fn probes_if_unusual(&self, id: &EndpointId) -> &[&'p ProbeLine] {
+        if self.unusual.contains(id.as_str()) { self.probes(id) } else { &[] }
     }
 
     /// Returns the warning of a passing probe, such as a certificate that expires soon.
     fn warning(&self, id: &EndpointId) -> Option<&'p str> {
-        let passing = self.probes(id).iter().copied().filter(|probe| probe.phase == ProbePhase::Up);
+        let passing = self
+            .probes_if_unusual(id)
+            .iter()
+            .copied()
+            .filter(|probe| probe.phase == ProbePhase::Up);
         passing.filter_map(|probe| probe.warning.as_deref()).min()
     }
 
@@ -88,7 +105,7 @@ impl<'p> Remarks<'p> {
     ) -> impl Iterator<Item = (Option<&'p String>, &'p ProbeLine)> {
         // The results of all nodes, by address and monitor. The endpoint itself has no address.
         let mut results = BTreeMap::<_, Vec<&'p ProbeLine>>::new();
-        for &probe in self.probes(id) {
+        for &probe in self.probes_if_unusual(id) {
             results.entry((None, &probe.monitor)).or_default().push(probe);
             for (address, line) in &probe.addresses {
                 results.entry((Some(address), &line.monitor)).or_default().push(line);
@@ -197,7 +214,7 @@ impl<'p> Remarks<'p> {
     fn lapse_note(&self, state: &State) -> Option<Finding> {
         let mut flaky = Vec::new();
         for (pool, endpoint) in state.config.endpoints() {
-            if self.probes(&endpoint.id).iter().copied().any(keeps_failing)
+            if self.probes_if_unusual(&endpoint.id).iter().copied().any(keeps_failing)
                 && is_in_service(state, pool, endpoint)
                 && state.degraded(pool, endpoint).is_none()
             {
@@ -269,6 +286,14 @@ fn is_excluded_address(state: &State, subject: &Subject) -> bool {
 fn detection_ms(state: &State, pool: &Pool, endpoint: &Endpoint) -> Option<u64> {
     let monitor = state.config.monitor_of(pool, endpoint)?;
     state.config.leaves(monitor).iter().map(|leaf| leaf.verdict_spread_ms()).max()
+}
+
+/// Returns whether a probe has a warning, keeps failing, or has no result for its endpoint or for an address.
+fn is_unusual(probe: &ProbeLine) -> bool {
+    probe.warning.is_some()
+        || keeps_failing(probe)
+        || probe.inconclusive_ms.is_some()
+        || probe.addresses.values().any(|address| address.inconclusive_ms.is_some())
 }
 
 /// Returns whether about a tenth of the probes fail, in a sample that is large enough.

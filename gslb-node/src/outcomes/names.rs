@@ -3,6 +3,7 @@
 use super::Evidence;
 use super::conditions::Conditions;
 use super::effect::Effect;
+use geo::Continent;
 use gslb_api::{AddressFamily, ClientOutcome, OutcomeCause, OutcomeState};
 use gslb_data_path::compile::{Group, Reason};
 use gslb_data_path::demand::{AffectedNames, ClientShares};
@@ -34,7 +35,7 @@ impl Outcomes {
         names.extend(shares.measured.keys().chain(shares.assumed.keys()));
         names.extend(evidence.requests.names.keys());
 
-        let mut reasons = Reasons { state: evidence.state, known: BTreeMap::new() };
+        let mut reasons = Reasons::new(evidence.state);
         let mut outcomes = BTreeMap::new();
         for name in names.into_iter().filter(|name| evidence.state.config.names.contains_key(*name))
         {
@@ -117,18 +118,26 @@ fn outcome(
 /// Finds the reasons for moves. Names with the same pools and policy share the result.
 struct Reasons<'s> {
     state: &'s State,
+    /// The continents whose clients may get answers of their own.
+    detours: BTreeSet<Continent>,
     known: BTreeMap<Group<'s>, BTreeSet<Reason>>,
 }
 
-impl Reasons<'_> {
+impl<'s> Reasons<'s> {
+    fn new(state: &'s State) -> Self {
+        Self { state, detours: state.continents_with_detours(), known: BTreeMap::new() }
+    }
+
     /// Returns the worst reason for which the clients of a name have `left` their usual regions.
     fn worst(&mut self, name: &DnsName, left: &BTreeSet<RegionId>) -> Option<OutcomeCause> {
         let state = self.state;
         let steered = state.config.names.get(name)?;
         let mut reasons = BTreeSet::new();
         for group in Group::all_of(steered, state.config.resolves_aliases(steered)) {
-            let of_group =
-                self.known.entry(group).or_insert_with(|| reasons_in(state, group, left));
+            let of_group = self
+                .known
+                .entry(group)
+                .or_insert_with(|| reasons_in(state, &self.detours, group, left));
             reasons.extend(of_group.iter().copied());
         }
 
@@ -140,10 +149,15 @@ impl Reasons<'_> {
 
 /// Returns the reasons in the regions that clients have `left`. A failed standby has lost no clients, so the other
 /// regions count only if these have no reason, as when they take a tier below its `min_healthy`.
-fn reasons_in(state: &State, group: Group<'_>, left: &BTreeSet<RegionId>) -> BTreeSet<Reason> {
+fn reasons_in(
+    state: &State,
+    detours: &BTreeSet<Continent>,
+    group: Group<'_>,
+    left: &BTreeSet<RegionId>,
+) -> BTreeSet<Reason> {
     let mut own = BTreeSet::new();
     let mut others = BTreeSet::new();
-    let continents = state.continents_with_detours().into_iter().map(Some);
+    let continents = detours.iter().copied().map(Some);
     for continent in continents.chain([None]) {
         for ((_, region), causes) in group.causes_in(state, continent) {
             for cause in causes {

@@ -161,6 +161,10 @@ pub fn fenced_clients(state: &ServedState) -> Vec<FencedClients<'_>> {
 
 /// Returns the failover tiers that have some endpoints up, but too few.
 pub fn short_tiers(state: &ServedState) -> Vec<ShortTier<'_>> {
+    if !state.config.policies.values().any(|policy| can_run_short(policy)) {
+        return Vec::new();
+    }
+
     // Several groups can use a pool in the same way, which is examined only once.
     let mut uses: BTreeSet<(&PolicyId, &PoolId, bool)> = BTreeSet::new();
     for group in names_by_group(&state.config).into_keys() {
@@ -183,6 +187,11 @@ pub fn short_tiers(state: &ServedState) -> Vec<ShortTier<'_>> {
     short
 }
 
+/// Returns whether a policy has failover tiers that one working endpoint may not satisfy.
+fn can_run_short(policy: &Policy) -> bool {
+    policy.failover().is_some_and(|failover| !failover.is_plain())
+}
+
 /// Returns the short tiers of one policy in one pool. With `is_resolved`, aliases are replaced by their addresses. The
 /// pool is judged by itself, without the other pools of its names.
 fn short_tiers_of_pool<'s>(
@@ -193,7 +202,7 @@ fn short_tiers_of_pool<'s>(
 ) -> Vec<ShortTier<'s>> {
     let Some(policy) = state.config.policies.get(policy_id) else { return Vec::new() };
     let Some(pool) = state.config.pools.get(pool_id) else { return Vec::new() };
-    if policy.failover().is_none_or(|failover| failover.is_plain()) {
+    if !can_run_short(policy) {
         return Vec::new();
     }
     let view = PoolView::with_resolution(state, pool, is_resolved);

@@ -11,6 +11,7 @@
 //! queries of the last minute, or else equal demand per country -------+
 //! ```
 
+use super::facts::StateFacts;
 use super::names::{Listing, Selection};
 use super::overview::{Overview, OverviewKey};
 use super::shared::SharedViews;
@@ -35,7 +36,7 @@ use gslb_state::history::RecentChanges;
 use gslb_state::{Checks, ServedState, State, Subject};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::time::timeout;
 
 /// The current answers of this node, and their effect on clients.
@@ -73,6 +74,7 @@ struct Steady {
     /// The answers for equal demand on all names. They cover the names without recent queries, which may be queried at
     /// any time. `None` if there is no steered name.
     assumed: Option<ClientAnswers>,
+    facts: OnceLock<StateFacts>,
 }
 
 impl CurrentAnswers {
@@ -95,6 +97,11 @@ impl CurrentAnswers {
         let stepping_down = served.leaders_in_switchover(now_ms);
         let inputs = Inputs { served, stepping_down, open, requests, ..Inputs::default() };
         inputs.answers(None, now_ms, |_| Arc::clone(uniform_demand))
+    }
+
+    /// Returns the parts of the status that no measurement changes. The first call for a state computes them.
+    pub(crate) fn facts(&self) -> &StateFacts {
+        self.steady.facts.get_or_init(|| StateFacts::new(self))
     }
 
     /// Returns the answers of one app's names.
@@ -184,6 +191,7 @@ impl Inputs {
             None => Arc::new(Steady {
                 conditions: evidence.troubled_conditions(),
                 assumed: self.answers_for(&uniform_demand(&state), &checks),
+                facts: OnceLock::new(),
             }),
         };
 
@@ -362,5 +370,26 @@ pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
         names_with_lost_family: clients.names_with_lost_family,
         failed_requests: clients.failed_requests,
         ..clients_now(&shares, Basis::Forecast)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::as_served;
+    use crate::incidents::scene::Scene;
+
+    #[test]
+    fn facts_are_computed_again_for_another_state_but_not_for_another_demand() {
+        let mut scene = Scene::new(3);
+        let inputs = |scene: &Scene| Inputs { served: as_served(&scene.0), ..Inputs::default() };
+        let uniform = |state: &State| Arc::new(Cells::uniform(state));
+        let calm = inputs(&scene);
+        let first = calm.answers(None, 0, uniform);
+        let later = calm.answers(Some(&first), 0, uniform);
+        assert!(std::ptr::eq(first.facts(), later.facts()));
+
+        scene.fail(0..3, "fra");
+        assert!(!inputs(&scene).has_same_answers(&calm));
     }
 }

@@ -15,7 +15,6 @@ use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::outcomes::conditions::with_only;
 use gslb_api::IncidentLine;
-use gslb_data_path::outlook::stuck_names;
 use gslb_model::DnsName;
 use gslb_state::ServedState;
 use gslb_state::history::RecentChanges;
@@ -53,7 +52,7 @@ impl crate::Fuzzing {
         let evidence =
             Evidence { state, checks: &answers.checks, requests: &answers.requests, now_ms };
         let advisor = Advisor::new(evidence, &[]);
-        let incidents = incident_lines(&answers.incidents, &advisor, &stuck_names(state), true);
+        let incidents = incident_lines(&answers.incidents, &advisor, &answers.facts().stays, true);
         (incidents, texts)
     }
 

@@ -18,6 +18,7 @@ mod explain_hidden;
 mod explain_reasons;
 mod explain_response;
 mod explain_summary;
+mod facts;
 pub(crate) mod flows;
 mod health_filter;
 pub(crate) mod metrics;

@@ -35,7 +35,6 @@ use gslb_api::{
     StatusFinding, StatusParams, StatusReply, StayingNames, WarningCode, WeightLine, WeightsReply,
 };
 use gslb_consensus::raft::RaftStatus;
-use gslb_data_path::outlook::stuck_names;
 use gslb_identity::crypto::unique_number;
 use gslb_model::AppId;
 use gslb_state::{Revision, State};
@@ -260,9 +259,9 @@ pub(crate) fn describe(
         observers,
         nodes,
         serving: &serving_nodes(nodes),
-        stays: &stuck_names(state),
+        stays: &answers.facts().stays,
         failing: &answers.failing,
-        outcomes: &answers.outcomes,
+        shortages: &answers.facts().shortages,
         requests: &answers.requests,
         emergency: &emergency::lines::noteworthy(&features.context),
         suspects: &scope.suspects,

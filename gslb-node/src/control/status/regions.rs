@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Status of a region, collected over all pools.
 #[derive(Default)]
-struct RegionTotals {
+pub(super) struct RegionTotals {
     pools: Vec<RegionPool>,
     /// The override kind that all endpoints of the region share. It is `None` until the first endpoint has been added
     /// to the totals, and `Some(None)` if the endpoints have no common override.
@@ -75,14 +75,9 @@ pub(crate) fn regions(
         with_own_incident: pools_with_own_incident(&current.incidents),
     };
 
-    let mut gathered = gather(current);
-    let mut statuses = Vec::new();
-    for region in config.regions.values() {
-        let totals =
-            gathered.remove(&region.id).unwrap_or_else(|| site_totals(current, &region.id));
-        statuses.push(survey.status(region, totals));
-    }
-    statuses
+    let gathered = &current.facts().regions;
+    let status = |region: &Region| Some(survey.status(region, gathered.get(&region.id)?));
+    config.regions.values().filter_map(|region| status(region)).collect()
 }
 
 /// Sets the response time of each region whose load balancers report none to the median of its passing `probes`.
@@ -138,12 +133,12 @@ fn count_of(counts: &BTreeMap<&str, f64>, region: &RegionId) -> f64 {
 }
 
 impl Survey<'_> {
-    fn status(&self, region: &Region, totals: RegionTotals) -> RegionStatus {
+    fn status(&self, region: &Region, totals: &RegionTotals) -> RegionStatus {
         let (state, id) = (&self.current.state, &region.id);
         let target = OverrideTarget::Region(id.clone());
         let own_override = state.overrides.get(&target);
         let override_kind = own_override.map(|set| set.kind).or(totals.override_kind.flatten());
-        let (overall, of_site) = self.states(id, &totals, override_kind);
+        let (overall, of_site) = self.states(id, totals, override_kind);
 
         let per_second = count_of(&self.traffic.per_second, id);
         let load = match self.current.loads.as_ref() {
@@ -165,7 +160,7 @@ impl Survey<'_> {
             declared: region.weight,
             runtime: runtime_weight_line(state, &(None, id.clone())),
             overridden: own_override.map(|set| override_line(&target, set)),
-            pools: totals.pools,
+            pools: totals.pools.clone(),
             answers_last_minute: count_of(&self.traffic.last_minute, id) as u64,
             answers_per_second: per_second,
             share_percent: percent(per_second, self.total_per_second),
@@ -261,8 +256,8 @@ fn without_exceptions<'p>(
     if others.len() * 2 > pools.len() { others } else { pools.to_vec() }
 }
 
-/// Collects the status of each region that has endpoints.
-fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
+/// Collects the status of each declared region.
+pub(super) fn gather(current: &CurrentAnswers) -> BTreeMap<RegionId, RegionTotals> {
     let state = &*current.state;
     let mut regions: BTreeMap<&RegionId, RegionTotals> = BTreeMap::new();
     for pool in state.config.pools.values() {
@@ -281,7 +276,13 @@ fn gather(current: &CurrentAnswers) -> BTreeMap<&RegionId, RegionTotals> {
             regions.entry(region).or_default().pools.push(status);
         }
     }
-    regions
+
+    let mut declared = BTreeMap::new();
+    for id in state.config.regions.keys() {
+        let totals = regions.remove(id).unwrap_or_else(|| site_totals(current, id));
+        declared.insert(id.clone(), totals);
+    }
+    declared
 }
 
 /// Collects the status of a region that has no endpoints of its own from the endpoints that have it as their site.

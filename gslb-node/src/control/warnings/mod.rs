@@ -19,7 +19,6 @@ use crate::dns::cluster_servfail::ClusterServfail;
 use crate::features::Features;
 use crate::incidents::grouping::Incident;
 use crate::outcomes::advice::Advisor;
-use crate::outcomes::names::Outcomes;
 use crate::outcomes::requests::Requests;
 use crate::zones::primary::failed_copies::FailedCopies;
 use crate::{
@@ -168,7 +167,8 @@ pub(crate) struct ClusterView<'a> {
     pub(crate) stays: &'a [StayingNames],
     /// The endpoints that clients get although they fail.
     pub(crate) failing: &'a BTreeSet<EndpointId>,
-    pub(crate) outcomes: &'a Outcomes,
+    /// The findings about pools that lack an address family, a region or a failover tier.
+    pub(crate) shortages: &'a [Finding],
     pub(crate) requests: &'a Requests,
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
@@ -221,7 +221,8 @@ impl ClusterView<'_> {
         let lists = [
             alarm::findings(state, now_ms),
             self.suspects.findings(state),
-            pools::findings(state, self.outcomes, now_ms),
+            self.shortages.to_vec(),
+            pools::failback_warnings(state, now_ms),
             fences::findings(state),
             regions::findings(state, regions, app),
             staying::findings(state, self.stays),

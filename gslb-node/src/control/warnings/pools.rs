@@ -9,7 +9,7 @@ use crate::outcomes::names::Outcomes;
 use gslb_api::{AddressFamily, WarningCode};
 use gslb_data_path::compile::pool_view::{Kind, PoolView};
 use gslb_data_path::outlook::shortage::{
-    BypassedPool, ShortTier, all_down_names, bypassed_pools, short_tiers,
+    AllDownNames, BypassedPool, ShortTier, bypassed_pools, short_tiers,
 };
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
@@ -18,11 +18,15 @@ use gslb_state::{Feature, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub(super) fn findings(state: &ServedState, outcomes: &Outcomes, now_ms: u64) -> Vec<Finding> {
-    let mut findings = all_down_warnings(state);
+/// Returns the findings about pools that lack an address family, a region or a failover tier.
+pub(crate) fn shortages(
+    state: &ServedState,
+    all_down: &[AllDownNames<'_>],
+    outcomes: &Outcomes,
+) -> Vec<Finding> {
+    let mut findings = all_down_warnings(all_down);
     findings.extend(bypassed_findings(state));
     findings.extend(family_warnings(state, outcomes));
-    findings.extend(failback_warnings(state, now_ms));
     findings.extend(tier_warnings(state));
     findings
 }
@@ -141,9 +145,9 @@ fn bypassed_findings(state: &ServedState) -> Vec<Finding> {
 }
 
 /// Returns a warning for each group of names whose pools have no region up.
-fn all_down_warnings(state: &ServedState) -> Vec<Finding> {
+fn all_down_warnings(all_down: &[AllDownNames<'_>]) -> Vec<Finding> {
     let mut warnings = Vec::new();
-    for down in all_down_names(state) {
+    for down in all_down {
         let names: Vec<&DnsName> = down.names.iter().map(|name| &name.name).collect();
         let Some(first_name) = names.first() else { continue };
         let setting = match down.policy {

@@ -6,7 +6,7 @@ use crate::control::status::clients::CurrentAnswers;
 use crate::incidents::grouping::Incident;
 use crate::outcomes::conditions::taken_out_since;
 use gslb_api::WarningCode;
-use gslb_data_path::outlook::shortage::{all_down_names, stopped_standbys};
+use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::PoolId;
 use gslb_state::history::{RecentChanges, RevertTarget, Suspect, Symptom};
 use gslb_state::{OverrideTarget, Revision, ServedState, State};
@@ -29,7 +29,7 @@ impl Suspects {
         drop_site_failures(&mut list, &answers.incidents);
         drop_maintenance(&mut list, state, &answers.incidents);
         drop_standbys(&mut list, state);
-        add_overrides(&mut list, state, now_ms);
+        add_overrides(&mut list, answers, now_ms);
 
         let covered = if list.is_empty() { BTreeMap::new() } else { covered_pools(state) };
         Self { list, covered, now_ms }
@@ -214,12 +214,13 @@ fn drop_standbys(list: &mut Vec<Suspect>, state: &ServedState) {
 }
 
 /// Adds the drains and forced states that leave a pool without a region, and sorts the list.
-fn add_overrides(list: &mut Vec<Suspect>, state: &ServedState, now_ms: u64) {
+fn add_overrides(list: &mut Vec<Suspect>, answers: &CurrentAnswers, now_ms: u64) {
+    let state = &answers.state;
     if state.overrides.is_empty() {
         return;
     }
-    let pools: BTreeSet<&PoolId> = all_down_names(state).iter().map(|down| down.pool).collect();
-    for suspect in pools.into_iter().filter_map(|pool| state.suspect_override(pool, now_ms)) {
+    let pools = &answers.facts().all_down_pools;
+    for suspect in pools.iter().filter_map(|pool| state.suspect_override(pool, now_ms)) {
         match list.iter_mut().find(|known| known.revision == suspect.revision) {
             Some(known) => known.symptoms.extend(suspect.symptoms),
             None => list.push(suspect),
