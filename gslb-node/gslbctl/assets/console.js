@@ -157,15 +157,15 @@ async function update() {
 }
 
 const form = document.querySelector("form[data-preview]");
-const slider = document.getElementById("weight");
-// Whether the weight is the user's choice. Otherwise the slider follows the present weight of the selected target.
-let isWeightChosen = slider?.hasAttribute("data-chosen");
+const slider = document.getElementById("weight"), end = document.getElementById("weight_for");
+// The fields that follow the present weight of the selected target, because the user has not chosen their values.
+const following = new Set([slider, end].filter((field) => field && !field.hasAttribute("data-chosen")));
 
 function refresh() {
   if (form) {
     const fields = new URLSearchParams(new FormData(form));
     fields.delete("form_id");
-    if (slider && !isWeightChosen) fields.delete("weight");
+    for (const field of following) fields.delete(field.name);
     history.replaceState(null, "", "/change?" + fields);
   }
   return update();
@@ -174,12 +174,17 @@ function refresh() {
 // Copies the values that the console has filled in from the preview into the form, which sends only what it shows.
 function adoptDefaults(next) {
   if (!slider) return;
-  if (!isWeightChosen) {
+  if (following.has(slider)) {
     const { max, value } = next.getElementById("weight");
     Object.assign(slider, { max, value });
     document.getElementById("weight-shown").value = value;
   }
-  document.getElementById("weight_for").value ||= next.getElementById("weight_for").value;
+  const { value, options } = next.getElementById("weight_for");
+  // An emergency change must expire, even if the user has chosen "never".
+  if (value !== end.value && (following.has(end) || !end.value)) {
+    end.replaceChildren(...options);
+    end.value = value;
+  }
 }
 
 // A page holds no connection between its requests, because a browser allows only six for all windows of a site. A hidden
@@ -198,11 +203,9 @@ setTimeout(poll);
 // Preview the change while the user edits the form or moves the slider.
 let waiting;
 form?.addEventListener("input", (event) => {
-  if (["region", "app", "pool"].includes(event.target.id)) isWeightChosen = false;
-  if (event.target === slider) {
-    isWeightChosen = true;
-    document.getElementById("weight-shown").value = slider.value;
-  }
+  if (slider && ["region", "app", "pool"].includes(event.target.id)) following.add(slider);
+  following.delete(event.target);
+  if (event.target === slider) document.getElementById("weight-shown").value = slider.value;
   clearTimeout(waiting);
   waiting = setTimeout(refresh, TYPING_PAUSE);
 });

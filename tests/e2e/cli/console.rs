@@ -187,12 +187,19 @@ pub(crate) fn certificate(dir: &Path) -> [PathBuf; 2] {
 
 /// Starts a team console, where each user signs in. Returns the process and its URL.
 pub(crate) fn team_console(cluster: &Cluster) -> (Process, String) {
-    team_console_with(cluster.operator.context(), cluster.directory())
+    team_console_with(
+        Command::new(programs::gslbctl()),
+        cluster.operator.context(),
+        cluster.directory(),
+    )
 }
 
-pub(crate) fn team_console_with(context: &Path, dir: &Path) -> (Process, String) {
+pub(crate) fn team_console_with(
+    mut command: Command,
+    context: &Path,
+    dir: &Path,
+) -> (Process, String) {
     let [certificate, key] = certificate(dir);
-    let mut command = Command::new(programs::gslbctl());
     command.arg("--context").arg(context);
     command.args(["console", "--listen", "127.0.0.1:0", "--certificate"]).arg(&certificate);
     let log = dir.join("team.log");

@@ -3,19 +3,14 @@
 use super::console::{Visitor, team_console_with, token};
 use super::console_apps::SHOP;
 use super::console_routes::PAGES;
-use super::console_scene::{Scene, Size};
+use super::console_scene::{SLOW_BYTES_PER_S, Scene, Size, context_with_server};
+use crate::ageing::Clock;
 use crate::traffic;
 use gslb_tests::browser::Browser;
-use gslb_tests::cluster::Cluster;
-use gslb_tests::delay::DelayProxy;
+use gslb_tests::node::with_clock;
 use gslb_tests::{programs, wait};
 use serde_json::{Value, json};
-use std::fs;
-use std::path::PathBuf;
-use std::time::Duration;
-
-/// A rate at which a request and its reply take more than 5 s.
-const SLOW_BYTES_PER_S: u64 = 20;
+use std::process::Command;
 
 /// Returns the windows that count as current after 5 s. Each window uses its own timer, which runs after the page's
 /// earlier timers even on a busy machine.
@@ -24,16 +19,6 @@ const CURRENT_AFTER_5_S: &str = "
         done(tab.document.getElementById('lost').hidden ? [tab.location.pathname] : []);
     }, 5000));
     return Promise.all(tabs.map(check)).then((paths) => paths.flat());";
-
-/// Writes a context file whose only server has this address.
-fn context_with_server(cluster: &Cluster, address: &str) -> PathBuf {
-    let original = cluster.operator.context();
-    let text = fs::read_to_string(original).unwrap();
-    let servers = text.lines().find(|line| line.starts_with("servers")).unwrap();
-    let path = original.with_file_name("one-server.toml");
-    fs::write(&path, text.replace(servers, &format!("servers = [\"https://{address}\"]"))).unwrap();
-    path
-}
 
 /// Opens each page in its own window, and stores the windows in the script variable `tabs`.
 fn open_windows(browser: &Browser, paths: &[&str]) {
@@ -61,20 +46,14 @@ fn wait_until_current(browser: &Browser) {
 fn every_page_turns_grey_within_5_s_if_the_node_is_slow_hangs_or_fails() {
     let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
     let mut scene = Scene::start(Size::Small, 1);
+    let link = scene.use_link();
     let (browser, operator) = (&scene.browser, &scene.cluster.operator);
     operator.run("apply --app shop -f", &[&scene.cluster.write("shop.toml", SHOP)]);
     operator.run("drill start sin --pool img --for 1h --reason test", &[]);
     let drain = operator.json("drain fra --pool api --for 1h --reason test");
     let undo = format!("/undo/{}", drain["revision"].as_str().unwrap());
 
-    let node = &scene.cluster.nodes[0];
-    let link = DelayProxy::start(node.address(), node.api().parse().unwrap(), Duration::ZERO);
-    let directory = scene.cluster.directory().join("behind-link");
-    fs::create_dir(&directory).unwrap();
-    let context = context_with_server(&scene.cluster, &link.address().to_string());
-    let visitor = Visitor::start(&context, &directory);
-    browser.open(&visitor.address);
-    browser.open(&format!("{}/runbooks/no-leader", visitor.site));
+    browser.open(&format!("{}/runbooks/no-leader", scene.visitor.site));
     open_windows(browser, &[&PAGES[..], &[&undo]].concat());
     wait_until_current(browser);
 
@@ -92,7 +71,7 @@ fn every_page_turns_grey_within_5_s_if_the_node_is_slow_hangs_or_fails() {
     assert_eq!(browser.run(CURRENT_AFTER_5_S), json!([]), "the node has failed");
 
     // The runbooks need no node.
-    browser.open(&format!("{}/runbooks/region-down", visitor.site));
+    browser.open(&format!("{}/runbooks/region-down", scene.visitor.site));
     browser.wait_for("main", "gslbctl");
 }
 
@@ -146,7 +125,8 @@ fn cut_off_node_shows_the_lost_quorum_and_ends_a_revoked_session_when_it_returns
     let mut cluster = traffic::cluster(3);
     let secret = token(&cluster, "ann", "operator");
     let context = context_with_server(&cluster, &cluster.nodes[0].api());
-    let (_console, site) = team_console_with(&context, cluster.directory());
+    let (_console, site) =
+        team_console_with(Command::new(programs::gslbctl()), &context, cluster.directory());
     let browser = Browser::start(cluster.directory());
     cluster.wait_for_answer(&[0], &traffic::www(), traffic::steers_to(0));
     let sign_in = || {
@@ -172,4 +152,27 @@ fn cut_off_node_shows_the_lost_quorum_and_ends_a_revoked_session_when_it_returns
     browser.wait_for("#lost", "you are signed out");
     browser.click("#sign-in a");
     browser.wait_for("main", "Sign in");
+}
+
+#[test]
+fn open_page_reports_that_its_session_has_expired() {
+    let Some(()) = programs::need(&["chromium", "chromedriver"]).and(programs::need_libfaketime())
+    else {
+        return;
+    };
+    let cluster = traffic::cluster(1);
+    let secret = token(&cluster, "ann", "operator");
+    let clock = Clock::new(&cluster, "clock");
+    let mut gslbctl = with_clock(&programs::gslbctl(), Some(&clock.0));
+    gslbctl.env("FAKETIME_DONT_FAKE_MONOTONIC", "0");
+    let (_console, site) =
+        team_console_with(gslbctl, cluster.operator.context(), cluster.directory());
+    let browser = Browser::start(cluster.directory());
+    browser.open(&format!("{site}/regions/fra"));
+    browser.type_into("[name=token]", &format!("{}\u{e007}", secret.trim()));
+    browser.wait_for("#live", "UTC");
+
+    clock.set_day(1);
+    browser.wait_for("#lost", "you are signed out");
+    browser.wait_for("#state", "Unknown since");
 }

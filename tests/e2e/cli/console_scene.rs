@@ -5,10 +5,13 @@ use gslb_test_traffic::TrafficFile;
 use gslb_tests::browser::Browser;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::delay::DelayProxy;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
 use gslb_tests::{loopback, traffic};
+use std::fs;
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
@@ -27,6 +30,8 @@ const CITIES: &str = "\
     akl NZ -37 174.8, mel AU -37.7 144.8, syd AU -33.9 151.2";
 /// The pools. The pool `web` serves the name `www`, and each other pool serves a name like its ID.
 const POOLS: [&str; 5] = ["web", "api", "img", "login", "video"];
+/// A rate at which a request and its reply take more than 5 s.
+pub(crate) const SLOW_BYTES_PER_S: u64 = 20;
 /// The interval at which each city sends a query.
 const QUERY_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -100,6 +105,19 @@ impl Scene {
         self.browser.wait_for("#live", "UTC");
     }
 
+    /// Replaces the console with one that reaches only the first node, through the returned link.
+    pub(crate) fn use_link(&mut self) -> DelayProxy {
+        let node = &self.cluster.nodes[0];
+        let link = DelayProxy::start(node.address(), node.api().parse().unwrap(), Duration::ZERO);
+        let directory = self.cluster.directory().join("behind-link");
+        fs::create_dir(&directory).unwrap();
+
+        let context = context_with_server(&self.cluster, &link.address().to_string());
+        self.visitor = Visitor::start(&context, &directory);
+        self.browser.open(&self.visitor.address);
+        link
+    }
+
     /// Waits until the cluster has measured the queries of the clients.
     pub(crate) fn wait_for_queries(&self) {
         self.cluster.operator.until("the queries to be measured", "status", |status| {
@@ -124,6 +142,16 @@ impl Scene {
                 && find(&status["regions"], "id", "fra")["state"] != "up"
         });
     }
+}
+
+/// Writes a context file whose only server has this address.
+pub(crate) fn context_with_server(cluster: &Cluster, address: &str) -> PathBuf {
+    let original = cluster.operator.context();
+    let text = fs::read_to_string(original).unwrap();
+    let servers = text.lines().find(|line| line.starts_with("servers")).unwrap();
+    let path = original.with_file_name("one-server.toml");
+    fs::write(&path, text.replace(servers, &format!("servers = [\"https://{address}\"]"))).unwrap();
+    path
 }
 
 fn traffic_file(size: Size, servers: &Servers) -> String {

@@ -14,6 +14,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
+/// The longest time that one packet takes on a limited link, in µs. A new limit applies from the next packet.
+const PACKET_US_MAX: u64 = 100_000;
+
 /// A proxy that forwards all connections to one address with a delay. Dropping this value stops the proxy.
 #[derive(Debug)]
 pub struct DelayProxy {
@@ -114,7 +117,10 @@ fn write(mut to: TcpStream, from: &Receiver<(Instant, Vec<u8>)>, byte_us: &Atomi
             std::thread::park_timeout(Duration::from_micros(time_us));
             to.write_all(packet)
         };
-        let size = if byte_us.load(Ordering::Relaxed) == 0 { usize::MAX } else { 1_500 };
+        let size = match PACKET_US_MAX.checked_div(byte_us.load(Ordering::Relaxed)) {
+            Some(bytes) => bytes.clamp(1, 1_500) as usize,
+            None => usize::MAX,
+        };
         if bytes.is_empty() || bytes.chunks(size).try_for_each(send).is_err() {
             break;
         }

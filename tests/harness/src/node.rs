@@ -231,7 +231,7 @@ impl Node {
 }
 
 /// Returns a command that runs a program with the clock offset in a libfaketime file, if there is one.
-pub(crate) fn with_clock(program: &Path, clock: Option<&Path>) -> Command {
+pub fn with_clock(program: &Path, clock: Option<&Path>) -> Command {
     let mut command = Command::new(program);
     for variable in clock.into_iter().flat_map(wrong_clock) {
         command.envs(variable.split_once('='));

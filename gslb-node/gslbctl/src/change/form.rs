@@ -38,9 +38,9 @@ pub(crate) struct ChangeForm {
     pub(crate) pool: String,
     #[serde(rename = "for", default)]
     pub(crate) lasts: String,
-    /// The duration of a weight. Empty means no expiry.
+    /// The duration of a weight. Empty means no expiry, and `None` that the user has not chosen one.
     #[serde(default)]
-    pub(crate) weight_for: String,
+    pub(crate) weight_for: Option<String>,
     /// Ramp time over which a drill moves traffic away. Empty means immediately.
     #[serde(default)]
     pub(crate) ramp: String,
@@ -106,6 +106,10 @@ impl ChangeForm {
         self.action == SWITCHOVER
     }
 
+    pub(crate) fn weight_duration(&self) -> Option<String> {
+        non_blank(self.weight_for.as_deref()?)
+    }
+
     fn parse_name(&self) -> Result<DnsName, String> {
         self.name.parse().map_err(|error| format!("name {:?}: {error}", self.name))
     }
@@ -169,7 +173,7 @@ impl ChangeForm {
             app: self.limited_to("app")?,
             weight,
             percent: None,
-            lasts: non_blank(&self.weight_for).filter(|_| weight.is_some()),
+            lasts: self.weight_duration().filter(|_| weight.is_some()),
             reason: self.reason.trim().to_owned(),
             expect: None,
             override_safety: self.override_safety.is_some(),
@@ -302,7 +306,7 @@ impl ChangeForm {
         match self.action.as_str() {
             "weight" => {
                 let duration =
-                    non_blank(&self.weight_for).map(|it| format!(" for {it}")).unwrap_or_default();
+                    self.weight_duration().map(|it| format!(" for {it}")).unwrap_or_default();
                 format!("Set the weight of {region} to {}{duration}", self.weight)
             }
             SHIFT => match non_blank(&self.weight) {
@@ -356,8 +360,7 @@ impl ChangeForm {
         };
         let arguments = match self.action.as_str() {
             "weight" => {
-                let duration =
-                    non_blank(&self.weight_for).map(|it| format!(" --for {}", quoted(&it)));
+                let duration = self.weight_duration().map(|it| format!(" --for {}", quoted(&it)));
                 format!(
                     "set-weight {region} {}{}",
                     quoted(&self.weight),
@@ -487,7 +490,8 @@ mod tests {
             assert_eq!(form.request().unwrap().is_emergency(), expected, "{action}");
             assert_eq!(form.command().contains(" --emergency "), expected, "{action}");
         }
-        let timed = ChangeForm { weight_for: "2h".into(), lasts: "1h".into(), ..form("weight") };
+        let timed =
+            ChangeForm { weight_for: Some("2h".into()), lasts: "1h".into(), ..form("weight") };
         for (form, lasts) in
             [(checked("weight"), None), (timed, Some("2h")), (form("weight"), None)]
         {

@@ -11,6 +11,7 @@ use axum::http::header::REFRESH;
 use axum::http::{Method, StatusCode};
 use axum::middleware::Next;
 use axum::response::{Html, IntoResponse, Response};
+use gslb_api::{ErrorCode, SafetyFinding};
 use std::sync::Arc;
 
 const RETRY_AFTER_S: u16 = 3;
@@ -73,18 +74,39 @@ impl From<CtlError> for Failure {
         };
 
         let body = error.body();
+        let message = describe_findings(&body.findings)
+            .unwrap_or_else(|| describe(body.code.as_str(), &body.message).to_owned());
         Self {
             status: status.unwrap_or(StatusCode::BAD_GATEWAY),
             details: body.faults.iter().map(ToString::to_string).collect(),
-            message: without_flags(&body.message),
+            message,
         }
     }
 }
 
-/// Removes the advice about `--accept` from a refusal, because the console has no such flag.
-pub(super) fn without_flags(refusal: &str) -> String {
-    Vec::from_iter(refusal.lines().filter(|line| !line.starts_with("If this is intended")))
-        .join("\n")
+/// Describes the refusal that a preview predicts.
+pub(super) fn predicted_refusal(
+    refused: Option<&str>,
+    findings: &[SafetyFinding],
+) -> Option<String> {
+    let message = refused?;
+    Some(describe_findings(findings).unwrap_or_else(|| message.to_owned()))
+}
+
+/// Lists the findings of a refusal. The refusal's own message also advises flags, which the console does not have.
+fn describe_findings(findings: &[SafetyFinding]) -> Option<String> {
+    let lines = findings.iter().map(|finding| describe(&finding.code, &finding.message));
+    (!findings.is_empty()).then(|| Vec::from_iter(lines).join("\n"))
+}
+
+/// Returns the message of an error, or the console's own text where that message advises `--emergency`.
+fn describe<'m>(code: &str, message: &'m str) -> &'m str {
+    match ErrorCode::from(code) {
+        ErrorCode::NoQuorum => "there is no quorum, so only emergency changes are possible",
+        ErrorCode::NoLeader => "the cluster has no leader at the moment: try again",
+        ErrorCode::UnknownOutcome => "the cluster did not respond in time",
+        _ => message,
+    }
 }
 
 impl IntoResponse for Failure {

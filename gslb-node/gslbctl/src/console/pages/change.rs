@@ -3,7 +3,7 @@
 use super::clients;
 use crate::CtlError;
 use crate::change::{ACTIONS, ChangeForm, RAMPS, TIMES};
-use crate::console::failure::{Failure, without_flags};
+use crate::console::failure::{Failure, predicted_refusal};
 use crate::console::forms::{Refusal, Submitted};
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::serve::home;
@@ -16,9 +16,10 @@ use axum::extract::Query;
 use axum::response::IntoResponse;
 use gslb_api::operations::{GetHealth, PlanChange};
 use gslb_api::{
-    Applied, Basis, ChangeRequest, ErrorCode, HealthParams, PlanReply, RegionStatus, StatusParams,
-    StatusReply,
+    Applied, Basis, ChangeRequest, ErrorCode, HealthParams, PlanReply, RegionStatus,
+    RuntimeWeightLine, StatusParams, StatusReply,
 };
+use gslb_model::document::units::format_ms;
 use gslb_state::Role;
 
 /// The error codes of refusals that an admin may override.
@@ -27,6 +28,8 @@ const OVERRIDABLE_CODES: [ErrorCode; 3] =
 
 /// The duration that the form proposes.
 const DEFAULT_TIME: &str = "1h";
+
+const MINUTE_MS: u64 = 60_000;
 
 #[derive(Template)]
 #[template(path = "change.html")]
@@ -37,6 +40,8 @@ struct ChangePage<'s> {
     weight_max: u16,
     /// Whether the weight is the user's choice, and not the present weight.
     is_weight_chosen: bool,
+    /// Whether the duration of the weight is the user's choice, and not the remaining time of the present weight.
+    is_end_chosen: bool,
     refusal: Option<Refusal>,
     headline: String,
     basis: String,
@@ -57,6 +62,7 @@ pub(in crate::console) async fn plan(visit: Visit, Query(form): Query<ChangeForm
 async fn render_form(visit: &Visit, form: ChangeForm, refusal: Option<Refusal>) -> Page {
     let status = visit.status().await?;
     let is_weight_chosen = !form.weight.is_empty();
+    let is_end_chosen = form.weight_for.is_some();
     let form = with_defaults(form, &status, visit).await?;
     let planned = match checked(visit, &form, form.preview()).await {
         Ok(request) => visit.client().submit(PlanChange, &request).await,
@@ -66,7 +72,7 @@ async fn render_form(visit: &Visit, form: ChangeForm, refusal: Option<Refusal>) 
         Ok(plan) => {
             // If a preview succeeds but reports a refusal, the cause is a missing quorum or region capacity. An admin
             // may override the latter.
-            let refused = plan.refused.as_deref().map(without_flags);
+            let refused = predicted_refusal(plan.refused.as_deref(), &plan.findings);
             (Some(plan), refused, status.has_quorum() || form.is_emergency())
         }
         Err(error) if error.body().code == ErrorCode::Unreachable || error.is_busy() => {
@@ -91,6 +97,7 @@ async fn render_form(visit: &Visit, form: ChangeForm, refusal: Option<Refusal>) 
         frame: visit.frame("change", &status),
         weight_max: largest.unwrap_or(100).max(100),
         is_weight_chosen,
+        is_end_chosen,
         refusal,
         headline: form.outcome(&plan, refused.is_some()),
         basis,
@@ -125,19 +132,29 @@ async fn with_defaults(
     if form.lasts.is_empty() {
         DEFAULT_TIME.clone_into(&mut form.lasts);
     }
-    // An emergency change must expire.
-    if form.weight_for.is_empty() && form.is_emergency() {
-        DEFAULT_TIME.clone_into(&mut form.weight_for);
-    }
+
+    let present = runtime_weight(&form, region, visit).await;
     if form.weight.is_empty() {
-        form.weight = present_weight(&form, region, visit).await.to_string();
+        form.weight = present.as_ref().map_or(region.weight, |line| line.weight).to_string();
+    }
+    if form.weight_for.is_none() {
+        let expires_ms = present.and_then(|line| line.expires_ms);
+        form.weight_for = expires_ms.map(|at_ms| remaining_time(at_ms, status.now_ms));
+    }
+    // An emergency change must expire.
+    if form.weight_duration().is_none() && form.is_emergency() {
+        form.weight_for = Some(DEFAULT_TIME.to_owned());
     }
     Ok(form)
 }
 
-/// Returns the weight that a region has for the pool or app of the form.
-async fn present_weight(form: &ChangeForm, region: &RegionStatus, visit: &Visit) -> u16 {
-    let runtime = match form.app.trim().parse() {
+/// Returns the runtime weight that applies to a region in the pool or app of the form.
+async fn runtime_weight(
+    form: &ChangeForm,
+    region: &RegionStatus,
+    visit: &Visit,
+) -> Option<RuntimeWeightLine> {
+    let own = match form.app.trim().parse() {
         Ok(app) => {
             let params = StatusParams { app: Some(app), ..StatusParams::default() };
             let regions = visit.client().status_with(&params).await.map(|status| status.regions);
@@ -149,7 +166,13 @@ async fn present_weight(form: &ChangeForm, region: &RegionStatus, visit: &Visit)
             pool.and_then(|pool| pool.runtime.clone())
         }
     };
-    runtime.map_or(region.weight, |runtime| runtime.weight)
+    own.or_else(|| region.runtime.clone())
+}
+
+/// Formats the time until an expiry, rounded up to whole minutes.
+fn remaining_time(expires_ms: u64, now_ms: u64) -> String {
+    let minutes = expires_ms.saturating_sub(now_ms).div_ceil(MINUTE_MS).max(1);
+    format_ms(minutes * MINUTE_MS)
 }
 
 /// Returns the request of a form, unless its endpoint contradicts its region.

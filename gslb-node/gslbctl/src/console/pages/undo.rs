@@ -1,7 +1,7 @@
 //! The undo page: previews and reverts one change. Also confirms a change that would be rolled back.
 
 use super::clients;
-use crate::console::failure::{Failure, without_flags};
+use crate::console::failure::{Failure, predicted_refusal};
 use crate::console::forms::{Reason, Refusal, Submitted};
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::mark::Mark;
@@ -59,7 +59,7 @@ async fn render_form(
         refusal,
         changes: preview.changes,
         notes,
-        refused: preview.refused.as_deref().map(without_flags),
+        refused: predicted_refusal(preview.refused.as_deref(), &preview.findings),
         plan,
     })
 }
