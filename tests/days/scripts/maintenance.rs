@@ -48,7 +48,7 @@ pub(crate) fn run(lab: &mut Lab) {
 
     lab.start_node(FRA);
     lab.start_servers();
-    lab.run(from_runbook("node clear fra-1"));
+    lab.run(from_runbook("node drain fra-1 --clear"));
     lab.change(|world| world.drained.clear());
     lab.run(from_runbook("set-weight fra 20% --wait"));
     lab.run(from_runbook("clear fra --wait"));
