@@ -3,7 +3,7 @@
 use super::Context;
 use bytes::Bytes;
 use futures::future::{OptionFuture, join_all};
-use gslb_api::{Miss, NodeReport, Way};
+use gslb_api::{Miss, NodeReport, Silence, Way};
 use gslb_consensus::raft::PeerError;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -37,6 +37,36 @@ struct PeerLink {
     since: Instant,
     last_failure: Option<(Miss, Option<String>)>,
     rtt_samples: VecDeque<Duration>,
+    /// The time of the last response.
+    answered: Option<Instant>,
+    last_silence: Option<Silence>,
+}
+
+impl PeerLink {
+    fn new() -> Self {
+        Self {
+            since: Instant::now(),
+            last_failure: None,
+            rtt_samples: VecDeque::new(),
+            answered: None,
+            last_silence: None,
+        }
+    }
+
+    /// Notes a response, and the silence that it ends. An observer polls rarely, so only failed requests show a silence.
+    fn note_response(&mut self) {
+        let pause = self.answered.replace(Instant::now()).map(|answered| answered.elapsed());
+        if let Some(pause) = pause
+            && pause >= SILENT_AFTER
+            && self.last_failure.is_some()
+        {
+            let until_ms = gslb_clock::unix_ms();
+            let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
+            self.last_silence =
+                Some(Silence { from_ms: until_ms.saturating_sub(pause_ms), until_ms });
+        }
+        self.last_failure = None;
+    }
 }
 
 #[derive(Default)]
@@ -61,12 +91,10 @@ impl Heartbeats {
         outcome: Result<Option<Duration>, (Miss, Option<String>)>,
     ) -> bool {
         let mut links = self.links.lock();
-        let new =
-            || PeerLink { since: Instant::now(), last_failure: None, rtt_samples: VecDeque::new() };
-        let link = links.entry(id).or_insert_with(new);
+        let link = links.entry(id).or_insert_with(PeerLink::new);
         match outcome {
             Ok(rtt) => {
-                link.last_failure = None;
+                link.note_response();
                 link.rtt_samples.extend(rtt);
                 if link.rtt_samples.len() > RTT_SAMPLES {
                     link.rtt_samples.pop_front();
@@ -109,6 +137,7 @@ impl Heartbeats {
                     missed,
                     why: reason.flatten(),
                     rtt_ms,
+                    last_silence: link.last_silence,
                     ..Way::default()
                 },
             ))
@@ -279,6 +308,26 @@ mod tests {
         assert_eq!((failed.heard, failed.missed, failed.why), (false, Some(Miss::Refused), None));
         heartbeats.record_outcome(2, Ok(Some(ms(1))));
         assert_eq!(link().unwrap().missed, None);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_long_pause_with_failed_requests_is_a_silence() {
+        for (pause, has_failed, expected_ms) in [
+            (SILENT_AFTER, true, Some(5_000)),
+            (SILENT_AFTER - ms(1), true, None),
+            (SILENT_AFTER, false, None),
+        ] {
+            let heartbeats = Heartbeats::default();
+            heartbeats.record_outcome(2, Ok(None));
+            if has_failed {
+                heartbeats.record_outcome(2, Err((Miss::Silence, None)));
+            }
+            tokio::time::advance(pause).await;
+            heartbeats.record_outcome(2, Ok(None));
+
+            let silence = heartbeats.link_states([2].into_iter())[&2].last_silence;
+            assert_eq!(silence.map(|silence| silence.until_ms - silence.from_ms), expected_ms);
+        }
     }
 
     #[test]

@@ -176,3 +176,23 @@ fn open_page_reports_that_its_session_has_expired() {
     browser.wait_for("#lost", "you are signed out");
     browser.wait_for("#state", "Unknown since");
 }
+
+#[test]
+fn node_that_was_cut_off_leaves_two_events() {
+    let Some(()) = programs::need(&["curl"]) else { return };
+    let mut cluster = traffic::cluster(3);
+    let context = context_with_server(&cluster, &cluster.nodes[0].api());
+    let visitor = Visitor::start(&context, cluster.directory());
+    let overview = || visitor.request(&visitor.site, &[]).1;
+    visitor.request(&visitor.address, &[]);
+    // Only a loss after the first event is listed.
+    wait::until_matches("a later report", overview, |page| page.contains("on 3 of 3 nodes"));
+
+    cluster.nodes[2].process().signal("STOP");
+    wait::until_matches("the loss", overview, |page| page.contains("node n3 became unreachable"));
+    cluster.nodes[2].process().signal("CONT");
+    wait::until_matches("the loss and the return", overview, |page| {
+        page.contains("node n3 became unreachable")
+            && page.contains("node n3 became reachable again")
+    });
+}

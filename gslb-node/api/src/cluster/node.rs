@@ -200,6 +200,19 @@ pub struct Way {
     /// The ID of the member that relays requests while the direct link is broken.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub via: Option<u64>,
+    /// The last period of 5 s or more without a response, if one has ended since the node started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_silence: Option<Silence>,
+}
+
+/// A past period in which a peer did not respond.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
+pub struct Silence {
+    /// The time of the last response before the period, in ms since 1970.
+    pub from_ms: u64,
+    /// The time of the first response after the period, in ms since 1970.
+    pub until_ms: u64,
 }
 
 string_enum! {

@@ -70,30 +70,38 @@ pub(super) async fn latest(console: &Console) -> Result<Vec<EventLine>, Failure>
     Ok(Steps::find(&audit).fold(events))
 }
 
-/// Returns when each node was lost, or when it last started. Only times after `first_ms` are included.
+/// Returns when each node last started, was lost and returned. Only times after `first_ms` are included.
 pub(super) fn node_events(status: &StatusReply, first_ms: u64) -> Vec<EventLine> {
+    let queried = status.nodes.iter().find(|line| line.node.id == status.asked);
+    let links = queried.and_then(|line| line.report.as_ref()).map(|report| &report.ways);
+
     let mut events = Vec::new();
     for NodeStatus { node, heard, heard_ms_ago, report } in &status.nodes {
-        let (age_ms, mark, what) = match (heard, heard_ms_ago, report) {
-            (false, Some(age_ms), _) => (*age_ms, Mark::Down, "became unreachable"),
-            (true, age_ms, Some(report)) => {
-                (report.uptime_ms + age_ms.unwrap_or(0), Mark::Warn, "started")
-            }
-            _ => continue,
-        };
-        let at_ms = status.now_ms.saturating_sub(age_ms);
-        if at_ms > first_ms {
-            let what = format!("node {} {what}", node.name);
+        let mut add = |at_ms: u64, mark: Mark, what: &str| {
             events.push(EventLine {
                 at_ms,
                 mark,
-                what,
+                what: format!("node {} {what}", node.name),
                 detail: String::new(),
                 undo: None,
                 earlier: Vec::new(),
             });
+        };
+
+        if let Some(silence) = links.and_then(|links| links.get(&node.id)?.last_silence) {
+            add(silence.from_ms, Mark::Down, "became unreachable");
+            add(silence.until_ms, Mark::Up, "became reachable again");
+        }
+        let Some(age_ms) = heard_ms_ago else { continue };
+        let heard_ms = status.now_ms.saturating_sub(*age_ms);
+        if !heard {
+            add(heard_ms, Mark::Down, "became unreachable");
+        } else if let Some(report) = report {
+            add(heard_ms.saturating_sub(report.uptime_ms), Mark::Warn, "started");
         }
     }
+
+    events.retain(|event| event.at_ms > first_ms);
     events
 }
 
