@@ -126,6 +126,15 @@ fn form_starts_from_the_present_weight_and_returns_after_a_refusal() {
     browser.type_into("#weight_for", "never");
     browser.wait_for("#verdict code", "set-weight iad 40 --reason");
 
+    // The click comes before the values of the newly selected region.
+    scene.open("/change?region=iad&action=weight&reason=INC-3");
+    let before = change_count(&scene);
+    browser.run("document.getElementById('region').value = 'sin'; document.querySelector('#verdict .main').click()");
+    browser.wait_for("#refusal", "changed after its preview");
+    assert_eq!(change_count(&scene), before);
+    browser.click("#verdict .main");
+    browser.wait_for("#done", "sin");
+
     // The rule arrives between the preview and the click.
     scene.open("/change?region=sin&action=drain&reason=INC-2");
     operator.run("rule add all --reason capacity", &["at-least 3 of fra,iad,sin"]);

@@ -106,10 +106,11 @@ fn sixty_regions_stay_readable_during_an_incident() {
     assert_eq!(grouped + browser.texts("#map .marker:not(.group)").len(), 60);
     let rows = browser.texts(ROWS);
     assert_eq!(rows.len(), 60);
-    browser.hover("#region-ams");
+    browser.click("#region-ams summary");
     let visible = "return [...document.querySelectorAll('#regions .btn')]
         .filter((button) => button.checkVisibility()).map((button) => button.ariaLabel)";
     assert_eq!(browser.run(visible), json!(["Drain ams", "Weight of ams"]));
+    browser.click("#region-ams summary");
     browser.run("document.querySelector('#region-fra a').focus()");
 
     scene.start_incident();

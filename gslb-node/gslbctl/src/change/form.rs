@@ -54,6 +54,9 @@ pub(crate) struct ChangeForm {
     /// The "emergency change" checkbox, which is offered while there is no quorum.
     #[serde(default)]
     pub(crate) emergency: Option<String>,
+    /// The label of the button that submitted the form. It comes from the last preview that the page has received.
+    #[serde(default)]
+    pub(crate) button: Option<String>,
 }
 
 /// The action that shifts a pool of a name instead of changing a region.
@@ -117,7 +120,7 @@ impl ChangeForm {
     /// Returns the endpoint, if the action can have one. The browser also submits the hidden fields of other actions.
     pub(crate) fn endpoint(&self) -> Option<String> {
         let is_override = matches!(self.action.as_str(), "drain" | "down" | "up" | "clear");
-        non_blank(&self.endpoint).filter(|_| is_override)
+        if is_override { non_blank(&self.endpoint) } else { None }
     }
 
     fn target(&self) -> String {

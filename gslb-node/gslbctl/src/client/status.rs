@@ -55,7 +55,9 @@ impl Client {
     ) -> Result<TaggedStatus> {
         let client = Self { known_tag: known.and_then(|known| known.tag.clone()), ..self.clone() };
         let response = client.send(GetStatus.into(), params, &None, timeout).await?;
-        if let Some(known) = known.filter(|_| is_not_modified(&response)) {
+        if let Some(known) = known
+            && is_not_modified(&response)
+        {
             return Ok(known.clone());
         }
 

@@ -45,8 +45,11 @@ impl Frame<'_> {
     pub(super) fn brake_warnings(&self, names: &[NameLine]) -> Vec<&str> {
         let is_shown =
             |pool: &PoolId| names.iter().flat_map(NameLine::pool_ids).any(|id| id == pool.as_str());
-        let frozen =
-            self.status.findings.iter().filter(|it| it.code == WarningCode::VerdictsFrozen);
+        let frozen = self
+            .status
+            .findings
+            .iter()
+            .filter(|finding| finding.code == WarningCode::VerdictsFrozen);
         let shown = frozen.filter(|finding| finding.pool.as_ref().is_none_or(is_shown));
         shown.take(BRAKE_WARNINGS_MAX).map(|finding| finding.text.as_str()).collect()
     }

@@ -257,6 +257,12 @@ async fn send(visit: &Visit, form: &Submitted<ChangeForm>) -> Result<Applied, Ct
         let message = "a reason is missing: the next on-call engineer needs it";
         return Err(CtlError::Usage(message.to_owned()));
     }
+    // On a slow link, the fields can be ahead of the preview, and can still have the values of another region.
+    if form.fields.button.as_ref().is_some_and(|label| *label != form.fields.title()) {
+        let message =
+            "the form was changed after its preview: check the new preview, and submit it again";
+        return Err(CtlError::Usage(message.to_owned()));
+    }
     let request = checked(visit, &form.fields, form.fields.request()).await?;
     form.client(visit.client()).change(&request).await
 }

@@ -49,8 +49,10 @@ impl Confirmation {
             tokio::try_join!(client.get_with(ListAudit, &own), client.get(ListHistory)).ok()?;
 
         // The cluster can add records of its own to the same revision, such as the end of a drill.
-        let record =
-            audit.entries.iter().find(|it| it.revision == revision && !it.role.is_empty())?;
+        let record = audit
+            .entries
+            .iter()
+            .find(|entry| entry.revision == revision && !entry.role.is_empty())?;
         let standing = match status.drills.iter().find(|drill| drill.started == revision) {
             Some(drill) => Standing::RunsDrill(drill.id),
             None => standing(&history, revision),

@@ -118,8 +118,11 @@ pub(in crate::console) async fn region(visit: Visit, Path(id): Path<String>) -> 
         health.endpoints.iter().filter(|endpoint| down.contains(endpoint.id.as_str())),
     );
     let more_failed = down.len().saturating_sub(FAILED_LISTED_MAX);
-    let failed =
-        down.into_iter().take(FAILED_LISTED_MAX).map(|it| describe_failure(it, &health)).collect();
+    let failed = down
+        .into_iter()
+        .take(FAILED_LISTED_MAX)
+        .map(|endpoint| describe_failure(endpoint, &health))
+        .collect();
 
     let conditions = status.regions.iter().map(Condition::of);
     let queries = region.answers_per_second;
@@ -193,8 +196,8 @@ fn facts(region: &RegionStatus) -> String {
 /// failure.
 fn cell(endpoint: &EndpointHealth, node: &VantageLine, probes: &[ProbeLine]) -> Cell {
     if !node.live {
-        let (short, whole) = ("unknown".to_owned(), format!("{} is silent", node.name));
-        return Cell { tone: Mark::Unknown, short, whole };
+        let whole = format!("{} is silent", node.name);
+        return Cell { tone: Mark::Unknown, short: "unknown".to_owned(), whole };
     }
     let Some(vote) = endpoint.votes.iter().find(|vote| vote.node == node.node) else {
         let (short, whole) = ("\u{2013}".to_owned(), "no result yet".to_owned());

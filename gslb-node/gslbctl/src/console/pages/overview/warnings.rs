@@ -58,10 +58,16 @@ impl Warning {
     }
 }
 
-/// Splits a text at its first colon or full stop.
+/// Splits a text at its first colon or full stop outside parentheses.
 fn first_clause(text: &str) -> (String, String) {
-    let splits = [": ", ". "].into_iter().filter_map(|separator| text.split_once(separator));
-    let (clause, rest) = splits.min_by_key(|(clause, _)| clause.len()).unwrap_or((text, ""));
+    let ends = text.match_indices(": ").chain(text.match_indices(". "));
+    let splits = ends.map(|(position, separator)| {
+        let (clause, rest) = text.split_at(position);
+        (clause, rest.trim_start_matches(separator))
+    });
+    let whole =
+        splits.filter(|(clause, _)| clause.matches('(').count() == clause.matches(')').count());
+    let (clause, rest) = whole.min_by_key(|(clause, _)| clause.len()).unwrap_or((text, ""));
     (clause.to_owned(), rest.to_owned())
 }
 
@@ -158,6 +164,21 @@ mod tests {
         drained["advice"] = json!("To end that");
         drained["command"] = json!(format!("gslbctl node drain {node} --clear"));
         drained
+    }
+
+    #[test]
+    fn title_is_the_first_clause_with_whole_parentheses() {
+        for (text, title, cause) in [
+            ("fra is down: HTTP 503. Repair it", "fra is down", "HTTP 503. Repair it"),
+            (
+                "a drain (by ann: INC-1) is late. It ends",
+                "a drain (by ann: INC-1) is late",
+                "It ends",
+            ),
+            ("a drain (by ann: INC-1) is late", "a drain (by ann: INC-1) is late", ""),
+        ] {
+            assert_eq!(first_clause(text), (title.to_owned(), cause.to_owned()));
+        }
     }
 
     #[test]
