@@ -73,8 +73,10 @@ impl Capacity {
 
     /// Groups this node's sample by an encoded [`Regrouping`], and returns the encoded tally.
     async fn regroup_own(&self, request: Bytes) -> Option<Vec<u8>> {
-        let (sampler, state) = (self.sampler.clone(), self.context.cluster.state());
-        let (table, database) = (self.geoip.table(), self.geoip.database(&state));
+        let sampler = self.sampler.clone();
+        let state = self.context.cluster.state();
+        let table = self.geoip.table();
+        let database = self.geoip.database(&state);
         let work = move || {
             let regrouping: Regrouping = postcard::from_bytes(&request).ok()?;
             let tally =

@@ -36,7 +36,8 @@ impl DrillCounts {
         dns: Arc<Dns>,
         sampler: Sampler,
     ) {
-        let (mut states, mut served) = (context.cluster.watch(), context.served.clone());
+        let mut states = context.cluster.watch();
+        let mut served = context.served.clone();
         let started = Instant::now();
         let mut reader =
             Reader { dns, sampler, totals: BTreeMap::new(), started, read_at: started };
@@ -60,7 +61,8 @@ impl DrillCounts {
                 (reader, counter, ended)
             };
             let Ok((next_reader, next_counter, ended)) = spawn_blocking(read).await else { return };
-            (reader, counter) = (next_reader, next_counter);
+            reader = next_reader;
+            counter = next_counter;
             self.0.lock().extend(ended.into_iter().map(|count| (Instant::now(), count)));
         }
     }

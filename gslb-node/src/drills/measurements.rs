@@ -40,7 +40,8 @@ pub(crate) async fn record(reports: &Reports) {
                 measurement.reasons.extend(earlier_drill(&state, drill));
             }
             if has_stayed(drill, period, &measurement) {
-                let (state, drill) = (state.clone(), drill.clone());
+                let state = state.clone();
+                let drill = drill.clone();
                 let reasons = spawn_blocking(move || reasons_to_stay(&state, &drill)).await;
                 measurement.reasons = reasons.unwrap_or_default();
             }
@@ -164,15 +165,18 @@ fn reasons_to_stay(state: &ServedState, drill: &Drill) -> Vec<String> {
     // The answers for a name do not show which of its pools they came from.
     let config = &state.config;
     let mut others = BTreeSet::new();
-    for name in
-        config.names.values().filter(|name| name.pools.iter().any(|it| drill.covers(&it.pool)))
+    for name in config
+        .names
+        .values()
+        .filter(|name| name.pools.iter().any(|entry| drill.covers(&entry.pool)))
     {
         let pools = name.pools.iter().filter_map(|entry| config.pools.get(&entry.pool));
         let spared = pools.filter(|pool| !drill.covers(&pool.id) && pool.reaches(&drill.region));
         others.extend(spared.map(|pool| &pool.id));
     }
     if !others.is_empty() {
-        let (pools, region) = (first_and_more(others), &drill.region);
+        let pools = first_and_more(others);
+        let region = &drill.region;
         reasons.push(format!(
             "the same names also reach {region} through pool {pools}, which was not drilled"
         ));

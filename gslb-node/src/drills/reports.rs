@@ -96,8 +96,10 @@ fn measured_traffic(measurement: &Measurement) -> DrillTraffic {
 
     let total = measurement.total();
     let mut shares = BTreeMap::new();
-    for (region, count) in answers.iter().filter(|_| total > 0) {
-        shares.insert(region.clone(), per_mille(*count as f64 / total as f64));
+    if total > 0 {
+        for (region, count) in &answers {
+            shares.insert(region.clone(), per_mille(*count as f64 / total as f64));
+        }
     }
 
     let counted = CountedAnswers {

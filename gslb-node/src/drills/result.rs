@@ -27,7 +27,10 @@ pub(super) fn judge(drill: &Drill) -> DrillResult {
         return result(DrillVerdict::Stayed, Some(0), summary.to_owned());
     }
 
-    let counted = deepest.filter(|_| is_turning_back).and_then(|(position, step)| {
+    let counted = deepest.and_then(|(position, step)| {
+        if !is_turning_back {
+            return None;
+        }
         let before = drill.measurements.get(&Period::MinuteBefore)?;
         Some((before, drill.measurements.get(&Period::Step(position))?, step.keep))
     });
@@ -40,7 +43,7 @@ pub(super) fn judge(drill: &Drill) -> DrillResult {
     };
 
     // A drill that is stopped during its ramp can have a very short last step.
-    let during = deepest_usable_step(drill).filter(|_| keep > 0).unwrap_or(during);
+    let during = if keep > 0 { deepest_usable_step(drill).unwrap_or(during) } else { during };
     let mut judged = compare(&drill.region, before, during);
     judged.notes.extend(before.reasons.iter().cloned());
     if keep > 0 {
@@ -105,7 +108,8 @@ fn compare(region: &RegionId, before: &Measurement, during: &Measurement) -> Dri
         0 => (DrillVerdict::Moved, format!("all traffic left {region}")),
         FULL_SHARE => (DrillVerdict::Stayed, format!("no traffic left {region}")),
         _ => {
-            let (left, stayed) = (format_per_mille(left), format_per_mille(stayed));
+            let left = format_per_mille(left);
+            let stayed = format_per_mille(stayed);
             (
                 DrillVerdict::Stayed,
                 format!("{left} of the traffic left {region}, and {stayed} stayed"),

@@ -248,8 +248,8 @@ impl RunningNode {
     fn start_demand(&mut self, sampler: Sampler) {
         let dns = Arc::clone(&self.features.dns);
         self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
-        let (counts, context) =
-            (Arc::clone(&self.features.drill_counts), Arc::clone(&self.features.context));
+        let counts = Arc::clone(&self.features.drill_counts);
+        let context = Arc::clone(&self.features.context);
         self.tasks.spawn(counts.run(context, Arc::clone(&dns), sampler.clone()));
         let suspects = self.features.probes.hints.suspects.subscribe();
         self.tasks.spawn(sampler.run(

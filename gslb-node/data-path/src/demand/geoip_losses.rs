@@ -31,7 +31,8 @@ fn describe_losses(
 
     for (field, families) in lost_fields {
         if let Some(policy) = used.get(&field) {
-            let (what, families) = (plural(field), families.join(" and "));
+            let what = plural(field);
+            let families = families.join(" and ");
             losses.push(format!("the {what} of {families} addresses, which policy {policy} uses"));
         }
     }

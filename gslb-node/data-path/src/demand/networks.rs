@@ -67,7 +67,9 @@ impl RuleNetworks {
         // Load shedding uses the tally, so older generations keep counting by location alone.
         let has_rules = |policy: &Policy| policy.filters.iter().any(Filter::is_subnet);
         let policies = &state.config.policies;
-        if !state.steers_with(Feature::FullRanking) || !policies.values().any(|it| has_rules(it)) {
+        if !state.steers_with(Feature::FullRanking)
+            || !policies.values().any(|policy| has_rules(policy))
+        {
             return networks;
         }
 
@@ -86,8 +88,10 @@ impl RuleNetworks {
                 continue;
             }
             let index = indexes.entry(ids.clone()).or_insert_with(|| {
-                let filters =
-                    ids.iter().filter_map(|id| policies.get(*id)).flat_map(|it| &it.filters);
+                let filters = ids
+                    .iter()
+                    .filter_map(|id| policies.get(*id))
+                    .flat_map(|policy| &policy.filters);
                 networks.add_set(filters.flat_map(Filter::networks).collect())
             });
             networks

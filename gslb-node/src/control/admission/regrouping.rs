@@ -10,7 +10,10 @@ use gslb_data_path::demand::{Regrouping, UnseenChanges};
 
 /// Collects the demand as a new file would group it, and notes what cannot be judged.
 pub(super) async fn collect(changes: &Changes, case: &mut Case) -> Result<()> {
-    let Some(after) = case.after.clone().filter(|_| case.put().is_some()) else { return Ok(()) };
+    if case.put().is_none() {
+        return Ok(());
+    }
+    let Some(after) = case.after.clone() else { return Ok(()) };
     let before = case.before.clone();
     if before.config.names.is_empty() {
         return Ok(());

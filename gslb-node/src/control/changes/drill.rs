@@ -53,7 +53,8 @@ pub(super) fn ended_drill_notes(before: &State, after: &State, command: &Command
     let mut notes = Vec::new();
     for drill in before.drills.running.keys().filter_map(|id| after.drills.find(*id)) {
         if let Some(Ended { how: End::Aborted, reason, .. }) = &drill.ended {
-            let (id, scope) = (drill.id, drill.scope());
+            let id = drill.id;
+            let scope = drill.scope();
             notes.push(Finding::reply(format!(
                 "this aborts drill {id}, so traffic returns to {scope}: {reason}"
             )));

@@ -35,7 +35,7 @@ pub(super) async fn describe_movement(changes: &Changes, case: &Case) -> Option<
         let work = move || {
             let [before, after] = settled(&before, &after, &command);
             let forecast = forecast(&tally, &before, &after);
-            describe(&forecast).filter(|_| is_judged || !forecast.moved.is_empty())
+            if is_judged || !forecast.moved.is_empty() { describe(&forecast) } else { None }
         };
         changes.summaries.compute(work).await.flatten()
     };

@@ -133,11 +133,14 @@ fn parse_address(parameter: &str, text: &str) -> Result<IpAddr> {
     let address = text.split_once('/').map_or(text, |(address, _)| address);
     let length_max = if address.contains(':') { 128 } else { 32 };
     let length = text.split_once('/').map_or(Ok(0), |(_, length)| length.parse::<u8>());
-    let parsed = address.parse().ok().filter(|_| length.is_ok_and(|length| length <= length_max));
-    parsed.map(|Address(ip)| ip).ok_or_else(|| {
-        let expected = "expected an address or prefix, such as 203.0.113.7";
-        ApiError::bad_request(format!("`{parameter}` is {text:?}; {expected}"))
-    })
+    if let Ok(Address(ip)) = address.parse()
+        && length.is_ok_and(|length| length <= length_max)
+    {
+        return Ok(ip);
+    }
+
+    let expected = "expected an address or prefix, such as 203.0.113.7";
+    Err(ApiError::bad_request(format!("`{parameter}` is {text:?}; {expected}")))
 }
 
 /// Models a query that carries the client's subnet, which may span several locations. `text` is the `client` parameter.

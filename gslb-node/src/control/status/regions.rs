@@ -76,8 +76,11 @@ pub(crate) fn regions(
     };
 
     let gathered = &current.facts().regions;
-    let status = |region: &Region| Some(survey.status(region, gathered.get(&region.id)?));
-    config.regions.values().filter_map(|region| status(region)).collect()
+    let mut statuses = Vec::new();
+    for (id, region) in config.regions.iter() {
+        statuses.extend(gathered.get(id).map(|totals| survey.status(region, totals)));
+    }
+    statuses
 }
 
 /// Sets the response time of each region whose load balancers report none to the median of its passing `probes`.
