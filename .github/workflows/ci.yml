@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 120 # A run takes about 60 minutes on two cores.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # The tests create network namespaces, mounts and cgroups. `--init` reaps the children of killed processes.
       # `cargo verify` keeps temporary files in /dev/shm only if it has 8 GiB free and allows execution.
       options: --privileged --init --tmpfs /dev/shm:rw,exec,size=9g
@@ -49,7 +49,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --shm-size 1g # The browser runs in a network namespace.
     steps:
       - uses: actions/checkout@v6
@@ -74,7 +74,7 @@ jobs:
   dependencies:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v6
         with:
@@ -86,7 +86,7 @@ jobs:
     if: github.event_name != 'schedule'
     runs-on: ubuntu-24.04
     timeout-minutes: 45
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v6
         with:

@@ -1,6 +1,6 @@
 # Build from the repository root:
 #   docker build -f deploy/containers/Dockerfile --build-arg GSLB_COMMIT=$(git rev-parse HEAD) -t gslb .
-FROM docker.io/library/rust:1.95-trixie AS build
+FROM docker.io/library/rust:1.100-trixie AS build
 WORKDIR /src
 COPY . .
 # The build context has no Git repository. Without this argument, the binary shows its version but no commit.

@@ -31,7 +31,7 @@ impl<const BYTES: usize> CrashFile<BYTES> {
     }
 
     pub fn save(&self, record: &impl Serialize) {
-        self.write(postcard::to_extend(record, vec![FORMAT]).unwrap_or_default());
+        self.write(postcard::serialize_with_flavor(record, vec![FORMAT]).unwrap_or_default());
     }
 
     /// Empties the file, and stops writing to it.

@@ -39,7 +39,8 @@ impl DayFiles {
         fs::create_dir_all(&self.0)?;
         let mut file =
             OpenOptions::new().create(true).read(true).append(true).open(self.file(day))?;
-        let (mut text, mut last) = (Vec::new(), [b'\n']);
+        let mut text = Vec::new();
+        let mut last = *b"\n";
         if let Some(end) = file.metadata()?.len().checked_sub(1) {
             file.read_exact_at(&mut last, end)?;
         }

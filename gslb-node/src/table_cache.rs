@@ -107,7 +107,7 @@ impl TableCache {
         {
             return drop(fs::remove_file(&path));
         }
-        let Ok(mut bytes) = postcard::to_allocvec(&([0_u8; 4], binary, inputs, value)) else {
+        let Ok(mut bytes) = postcard::to_vec(&([0_u8; 4], binary, inputs, value)) else {
             return;
         };
         if let Some((checksum, rest)) = bytes.split_first_chunk_mut() {

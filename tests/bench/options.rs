@@ -3,6 +3,7 @@
 use crate::cpu;
 use crate::scenario::Scenario;
 use clap::{Parser, ValueEnum as _};
+use gslb_tests::programs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -174,9 +175,7 @@ impl Options {
     /// Returns the path of the JSON results file.
     pub(crate) fn json_file(&self) -> PathBuf {
         self.json.clone().unwrap_or_else(|| {
-            // The benchmark binary is at `TARGET/PROFILE/deps/NAME`.
-            let this = std::env::current_exe().expect("the path of the benchmark binary is known");
-            let target = this.ancestors().nth(3).expect("cargo puts benches into deps/");
+            let (target, _) = programs::target();
             target.join("bench/load.json")
         })
     }

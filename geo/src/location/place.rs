@@ -73,11 +73,15 @@ macro_rules! code {
 
 code!(
     /// An ISO 3166-1 alpha-2 country code.
-    Country, 2..=2, "an ISO 3166-1 country code, such as DE"
+    Country,
+    2..=2,
+    "an ISO 3166-1 country code, such as DE"
 );
 code!(
     /// The part of an ISO 3166-2 code after the country.
-    Subdivision, 1..=3, "the part of an ISO 3166-2 code after the country, such as CA"
+    Subdivision,
+    1..=3,
+    "the part of an ISO 3166-2 code after the country, such as CA"
 );
 
 /// A continent, with the codes of the MaxMind schema.

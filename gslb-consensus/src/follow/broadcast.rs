@@ -333,7 +333,7 @@ impl FeedBroadcast {
     /// Returns the checksum of a state, encoded as in a `Mark`.
     #[cfg(test)]
     pub(super) fn sum_for_test(state: &State) -> Vec<u8> {
-        postcard::to_stdvec(&sum_of(state)).unwrap()
+        postcard::to_vec(&sum_of(state)).unwrap()
     }
 
     fn sent(&self) -> MutexGuard<'_, Sent> {

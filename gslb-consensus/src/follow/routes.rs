@@ -172,7 +172,7 @@ async fn heartbeat(call: ObserverRequest) -> Result<Vec<u8>, StatusCode> {
     let broadcast = &call.server.broadcast;
     let mark = Mark { revision: broadcast.state().revision(), ..Mark::default() };
     let beat = broadcast.heartbeat(mark).ok_or(StatusCode::SERVICE_UNAVAILABLE)?;
-    postcard::to_stdvec(&beat).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
+    postcard::to_vec(&beat).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// Receives the status reports of an observer and of the observers that it feeds.
@@ -187,8 +187,8 @@ async fn demand(call: ObserverRequest) -> Result<(), Refusal> {
 
 /// Stores the reports in a request, skipping unknown observers and oversized reports.
 fn record_reports(call: &ObserverRequest, store: &ObserverReports) -> Result<(), Refusal> {
-    let bad = |error: postcard::Error| (StatusCode::BAD_REQUEST, error.to_string());
-    let observer_reports: Vec<ObserverReport> = postcard::from_bytes(&call.body).map_err(bad)?;
+    let observer_reports: Vec<ObserverReport> = postcard::from_bytes(&call.body)
+        .map_err(|error| (StatusCode::BAD_REQUEST, error.to_string()))?;
     let state = call.server.broadcast.state();
     let fits = |observer: &ObserverReport| {
         state.observers.contains_key(&observer.id) && observer.payload.len() <= PAYLOAD_MAX_BYTES

@@ -361,7 +361,7 @@ impl Cluster {
             payload,
         });
         let lost = |error: &dyn std::fmt::Display| FollowError::Lost(error.to_string());
-        let body = postcard::to_stdvec(&observer_reports).map_err(|error| lost(&error))?;
+        let body = postcard::to_vec(&observer_reports).map_err(|error| lost(&error))?;
         let sent = self.core.runtime.spawn(async move {
             dialer.call(&upstream, Method::POST, path, body.into()).await.map(drop)
         });

@@ -261,7 +261,7 @@ impl State {
             // No command leads to these states.
             let start = (self.index == 0 || self.history > 0).then(|| self.encode());
             let entry = (start, self.index + 1, envelope.encode());
-            file.write_all(&postcard::to_stdvec(&entry).unwrap()).unwrap();
+            file.write_all(&postcard::to_vec(&entry).unwrap()).unwrap();
         }
         self.apply(self.index + 1, envelope)
     }

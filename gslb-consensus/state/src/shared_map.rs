@@ -307,7 +307,7 @@ mod tests {
                     None => assert_eq!(map.remove(&key), plain.remove(&key)),
                 }
                 assert_eq!(map.len(), plain.len());
-                assert_eq!(postcard::to_stdvec(&map), postcard::to_stdvec(&plain));
+                assert_eq!(postcard::to_vec(&map), postcard::to_vec(&plain));
                 let (probe, pair) = (key.wrapping_mul(7) % 41, |(k, v): (&u8, &u8)| (*k, *v));
                 assert_eq!(map.get(&probe), plain.get(&probe));
                 let before = plain.range(..probe).next_back().map(pair);

@@ -157,7 +157,7 @@ impl Capacity {
     }
 
     pub(crate) async fn encoded_demand_reports(&self) -> Vec<u8> {
-        postcard::to_stdvec(&self.local_demand_reports().await).unwrap_or_default()
+        postcard::to_vec(&self.local_demand_reports().await).unwrap_or_default()
     }
 
     /// Collects the demand of all nodes that report it.

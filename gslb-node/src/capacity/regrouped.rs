@@ -41,7 +41,7 @@ impl Capacity {
     pub(crate) async fn regrouped_demand(&self, regrouping: Regrouping) -> RegroupedDemand {
         let requested = Instant::now();
         let state = self.context.cluster.state();
-        let request = Bytes::from(postcard::to_stdvec(&regrouping).unwrap_or_default());
+        let request = Bytes::from(postcard::to_vec(&regrouping).unwrap_or_default());
 
         let members = state.serving_members().map(|(id, _)| self.regroup_at(id, request.clone()));
         let (regrouped, present) = tokio::join!(join_all(members), self.fetch_all_reports());

@@ -54,7 +54,7 @@ pub(crate) async fn sync_secrets(
         });
         publication.set_cookie_secrets(secrets);
         if received.is_some() || configured.is_some() || !identity.observer {
-            offered.send_replace(postcard::to_stdvec(&secrets).unwrap_or_default().into());
+            offered.send_replace(postcard::to_vec(&secrets).unwrap_or_default().into());
         }
         sleep(if identity.observer && received.is_none() && configured.is_none() {
             INITIAL_POLL_INTERVAL

@@ -81,7 +81,7 @@ pub(super) fn write_structure(
     let latency = Arc::make_mut(&mut structure.latency);
     (latency.next, latency.before) = (None, Arc::default());
     Arc::make_mut(&mut structure.places).next = None;
-    let bytes = postcard::to_extend(&header, vec![FORMAT]).map_err(io::Error::other)?;
+    let bytes = postcard::serialize_with_flavor(&header, vec![FORMAT]).map_err(io::Error::other)?;
     replace(data, disk, STRUCTURE, &structure.encode_after(bytes))
 }
 

@@ -40,7 +40,7 @@ pub(super) fn request_lookups<'r>(
     names: &'r BTreeSet<DnsName>,
     within: Duration,
 ) -> FuturesUnordered<BoxFuture<'r, Option<Answers>>> {
-    let request = Bytes::from(postcard::to_stdvec(&(within, names)).unwrap_or_default());
+    let request = Bytes::from(postcard::to_vec(&(within, names)).unwrap_or_default());
     let requests = FuturesUnordered::new();
     requests.push(look_up_now(own, names, within).map(Some).boxed());
     for id in
@@ -62,7 +62,7 @@ pub(crate) async fn look_up_for_peer(own: Arc<HostNames>, request: Bytes) -> Vec
     let (within, names): (Duration, BTreeSet<DnsName>) =
         postcard::from_bytes(&request).unwrap_or_default();
     let answers = look_up_now(&own, &names, within.min(LOOKUP_TIMEOUT)).await;
-    postcard::to_stdvec(&answers).unwrap_or_default()
+    postcard::to_vec(&answers).unwrap_or_default()
 }
 
 async fn look_up_now(own: &HostNames, names: &BTreeSet<DnsName>, within: Duration) -> Answers {

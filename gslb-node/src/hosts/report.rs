@@ -62,7 +62,7 @@ impl Report {
         let results: BTreeMap<_, _> =
             self.0.iter().map(|(name, (result, _))| (name, (false, result))).collect();
         let outcomes: Vec<_> = self.0.values().map(|(_, outcomes)| outcomes).collect();
-        postcard::to_stdvec(&(results, outcomes)).unwrap_or_default()
+        postcard::to_vec(&(results, outcomes)).unwrap_or_default()
     }
 
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {

@@ -92,7 +92,7 @@ impl RttSamples {
     /// Encodes the samples for the leader, followed by the time of the last rollback.
     fn encode(&self, state: &State, hour: u32) -> Vec<u8> {
         let message = (self.recent(state, hour), state.latency.rolled_back_ms);
-        postcard::to_stdvec(&message).unwrap_or_default()
+        postcard::to_vec(&message).unwrap_or_default()
     }
 }
 

@@ -8,7 +8,7 @@ use gslb_budget::{Cost, Limits, Stop, run};
 use gslb_data_path::compile::{CompileError, Compiler, Published, ZoneKeys};
 use gslb_model::Config;
 use gslb_state::{ServedState, State};
-use postcard::experimental::serialized_size;
+use postcard::serialized_size;
 use std::sync::Arc;
 use std::time::Duration;
 

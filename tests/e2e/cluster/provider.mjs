@@ -1,15 +1,13 @@
 // Runs oidc-provider with a new signing key. An account's name is also its only group.
 // Arguments: the module, the IP address, the console's URL, and whether ID tokens carry the groups.
-import { createHash, createPrivateKey, generateKeyPairSync, randomUUID } from 'node:crypto';
+import { createHash, generateKeyPairSync, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { text } from 'node:stream/consumers';
 
 const [module, address, site, groupsInToken] = process.argv.slice(2);
 const { default: Provider } = await import(module);
-// Node.js 20 can deadlock if it collects the generator's garbage while it exports the generated key object.
-const pair = generateKeyPairSync('rsa', { modulusLength: 2048, privateKeyEncoding: { type: 'pkcs8', format: 'pem' } });
-const key = createPrivateKey(pair.privateKey).export({ format: 'jwk' });
+const key = generateKeyPairSync('rsa', { modulusLength: 2048, privateKeyEncoding: { format: 'jwk' } }).privateKey;
 const provider = new Provider(`https://${address}:9443`, {
   jwks: { keys: [{ ...key, kid: randomUUID() }] },
   features: { deviceFlow: { enabled: true } },

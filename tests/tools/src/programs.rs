@@ -79,12 +79,12 @@ pub fn cargo() -> Command {
 
 /// Returns the target directory in which cargo built this binary, and the name of its profile directory.
 pub fn target() -> (PathBuf, String) {
-    // This binary is at `TARGET/PROFILE/PROGRAM` or `TARGET/PROFILE/deps/TEST`.
+    // This binary is at `TARGET/PROFILE/PROGRAM` or `TARGET/PROFILE/build/PACKAGE/HASH/out/TEST`.
     let this = std::env::current_exe().expect("the path of this binary is known");
-    let is_test = this.parent().is_some_and(|directory| directory.ends_with("deps"));
+    let is_test = this.parent().is_some_and(|directory| directory.ends_with("out"));
     let directory = this
         .ancestors()
-        .nth(1 + usize::from(is_test))
+        .nth(if is_test { 5 } else { 1 })
         .expect("the binary is in a profile directory");
     let target = directory.parent().expect("the profile directory is in the target directory");
     let profile = directory.file_name().expect("a profile has a name");
@@ -139,10 +139,10 @@ pub fn from_conda(name: &str) -> String {
 }
 
 /// The version of axe-core that checks the console. It is pinned, because a new version adds rules.
-pub const AXE_VERSION: &str = "4.14.1";
+pub const AXE_VERSION: &str = "4.14.2";
 
 /// The version of the OpenID Connect provider at which the tests sign in.
-pub const OIDC_PROVIDER_VERSION: &str = "9.16.1";
+pub const OIDC_PROVIDER_VERSION: &str = "9.17.0";
 
 /// Returns the directory in which `cargo verify` installs the npm packages.
 pub fn npm_directory() -> PathBuf {

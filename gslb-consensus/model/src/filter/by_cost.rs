@@ -6,7 +6,7 @@ use crate::traffic::region::PerRegion;
 ///
 /// A rank consists of its lowest cost and all costs that `is_tied` treats as equal to that cost.
 pub(super) fn ranks(costs: &[u32], is_tied: impl Fn(u32, u32) -> bool) -> PerRegion<u8> {
-    let mut lowest: PerRegion<u32> = PerRegion::from_slice(costs);
+    let mut lowest: PerRegion<u32> = PerRegion::from(costs);
     lowest.sort_unstable();
     lowest.dedup_by(|cost, first| is_tied(*first, *cost));
     let rank = |cost: &u32| {

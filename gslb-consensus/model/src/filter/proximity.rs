@@ -6,6 +6,7 @@ use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
 use geo::Place;
 use geo::distance::{biased_km, km, km_to_each};
+use std::iter::repeat_n;
 
 pub(super) struct Proximity;
 
@@ -57,7 +58,7 @@ impl Kind for Proximity {
 /// rank's nearest region if their distances differ by less than the accuracy radius of the client's location.
 fn by_distance(regions: &[&Region], client_location: &Place) -> PerRegion<u8> {
     let Some(here) = client_location.location else {
-        return PerRegion::from_elem(0, regions.len());
+        return repeat_n(0, regions.len()).collect();
     };
     let mut distances: PerRegion<u32> = PerRegion::new();
     let all = km_to_each(here, regions.iter().map(|region| region.location.unwrap_or(here)));

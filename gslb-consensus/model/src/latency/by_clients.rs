@@ -8,6 +8,7 @@ use geo::{Continent, Country, Prefix, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
+use std::iter::repeat_n;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -173,7 +174,7 @@ impl<V: Copy> ByClients<V> {
             [without_country, location.continent.map(Clients::Continent), Some(Clients::Anywhere)];
         let prefixes = client.prefixes().filter(|prefix| self.lengths.contains(&prefix.length()));
         let all = prefixes.map(Clients::Prefix).chain(by_country.chain(wide).flatten());
-        let mut matching = PerRegion::from_elem(None, self.regions.len());
+        let mut matching: PerRegion<_> = repeat_n(None, self.regions.len()).collect();
         for clients in all {
             for row in self.rows_of(clients) {
                 if let Some(slot) = matching.get_mut(usize::from(row.region)) {

@@ -207,10 +207,10 @@ mod tests {
             assert_eq!(probe.to_string(), text);
             let json = serde_json::to_string(&probe).unwrap();
             assert_eq!(serde_json::from_str::<ProbeAddress>(&json).unwrap(), probe);
-            let bytes = postcard::to_stdvec(&probe).unwrap();
+            let bytes = postcard::to_vec(&probe).unwrap();
             assert_eq!(postcard::from_bytes::<ProbeAddress>(&bytes).unwrap(), probe);
             if let ProbeHost::Address(address) = &probe.address {
-                assert_eq!(bytes, postcard::to_stdvec(&(address, probe.port)).unwrap());
+                assert_eq!(bytes, postcard::to_vec(&(address, probe.port)).unwrap());
                 assert!(json.starts_with(&format!("{{\"address\":\"{address}\"")), "{json}");
             }
         }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
 /// One value for each region. Holds up to [`REGIONS_MAX`](crate::limits::REGIONS_MAX) values without allocating.
-pub type PerRegion<T> = SmallVec<[T; 256]>;
+pub type PerRegion<T> = SmallVec<T, 256>;
 
 const _: () = assert!(crate::limits::REGIONS_MAX <= 256);
 

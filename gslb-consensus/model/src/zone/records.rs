@@ -238,7 +238,7 @@ mod tests {
             let Record { owner, rtype, ttl, rdata } = r.clone();
             OwnRow { owner, rtype, ttl, rdata }
         };
-        postcard::to_stdvec(&records.iter().map(row).collect::<Vec<_>>()).unwrap()
+        postcard::to_vec(&records.iter().map(row).collect::<Vec<_>>()).unwrap()
     }
 
     #[test]
@@ -277,13 +277,13 @@ mod tests {
             .map(|r| record(&r.owner_name().to_string(), r.rtype, r.ttl, r.rdata))
             .collect();
         let bytes = rows(&ordered);
-        assert_eq!(postcard::to_stdvec(&records).unwrap(), bytes);
+        assert_eq!(postcard::to_vec(&records).unwrap(), bytes);
         assert_eq!(postcard::from_bytes::<Records>(&bytes).unwrap(), records);
         let json = serde_json::to_string(&records).unwrap();
         assert_eq!(serde_json::from_str::<Records>(&json).unwrap(), records);
         let one = pack(&[record("a.b.", 1, 300, &[1, 2, 3, 4])]);
         assert_eq!(
-            postcard::to_stdvec(&one).unwrap(),
+            postcard::to_vec(&one).unwrap(),
             b"\x01\x04a.b.\x01\xac\x02\x04\x01\x02\x03\x04"
         );
     }

@@ -92,7 +92,7 @@ impl Core {
         let (status, body) = match self.view.state().retired_directories.get(&id) {
             None => self.send_hello(id, address).await?,
             Some(retired) => {
-                let retired = postcard::to_stdvec(retired).map_err(|error| error.to_string())?;
+                let retired = postcard::to_vec(retired).map_err(|error| error.to_string())?;
                 let offer = self.messenger.call(
                     Lane::Request,
                     Method::POST,

@@ -128,7 +128,7 @@ impl Core {
         let (process, branch) = (self.agreement.process, Branch::of(&self.view.state()));
         let (newest, differs_at) =
             (self.view.hashes.newest(), self.agreement.differs_at(branch, node));
-        postcard::to_stdvec(&Checkpoint { process, branch, newest, differs_at }).unwrap_or_default()
+        postcard::to_vec(&Checkpoint { process, branch, newest, differs_at }).unwrap_or_default()
     }
 
     /// Processes the checkpoint of a member. Returns its newest revision, if it is on this node's branch.

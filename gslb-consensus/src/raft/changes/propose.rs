@@ -103,7 +103,7 @@ impl Attempt {
             Self::Stopped(text) => v1(3, None, None, text),
             Self::Unsupported(text) => v1(4, None, None, text),
         };
-        postcard::to_stdvec(&v1).map_err(|error| error.to_string())
+        postcard::to_vec(&v1).map_err(|error| error.to_string())
     }
 
     /// Decodes the response to a forwarded command. An undecodable response gives `Unknown`.

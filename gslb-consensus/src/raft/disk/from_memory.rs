@@ -156,7 +156,7 @@ impl Core {
         let new = entries.iter().filter(|it| (last.index + 1..=applied).contains(&it.log_id.index));
         let entries = (!is_purged).then(|| new.map(Wire::to_v1).collect());
         let update = Update { leader: self.leader(), quorum_age: self.quorum_age(), entries };
-        postcard::to_stdvec(&update).ok()
+        postcard::to_vec(&update).ok()
     }
 }
 

@@ -81,7 +81,7 @@ fn unavailable(reason: impl ToString) -> Response {
 }
 
 fn respond<T: Serialize>(result: Result<T, TakeoverError>) -> Response {
-    postcard::to_stdvec(&result).map_or_else(unavailable, IntoResponse::into_response)
+    postcard::to_vec(&result).map_or_else(unavailable, IntoResponse::into_response)
 }
 
 async fn respond_with_state(meta: SnapshotMeta, state: Arc<State>) -> Response {
@@ -147,7 +147,7 @@ impl Core {
         request: &Q,
         ttl: Duration,
     ) -> Result<A, TakeoverError> {
-        let body = postcard::to_stdvec(request).map_err(TakeoverError::failed)?;
+        let body = postcard::to_vec(request).map_err(TakeoverError::failed)?;
         let response =
             self.messenger.call(Lane::Request, Method::POST, path, node, body, ttl).await;
         let response = self.response_body(node, path, response)?;

@@ -90,11 +90,11 @@ mod tests {
     use crate::pieces::tests::noise;
     use crate::pieces::{LARGE_BYTES, cut, deflate};
     use crate::raft::transport::upload::Payload;
-    use std::io::Write;
+    use postcard::ser_flavors::Flavor;
 
     fn assemble(inbox: &Inbox, slices: &[&[u8]]) -> Result<Vec<u8>, usize> {
         let mut payload = Payload::default();
-        slices.iter().for_each(|slice| payload.write_all(slice).unwrap());
+        slices.iter().for_each(|slice| payload.try_extend(slice).unwrap());
         let manifest = postcard::from_bytes(&payload.split().unwrap().0).unwrap();
         let body = inbox.take(manifest).map_err(|missing| missing.len())?;
         Ok(body.flat_map(Result::unwrap).collect())

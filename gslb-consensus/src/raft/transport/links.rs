@@ -130,7 +130,7 @@ impl Links {
     pub(super) fn encode(&self) -> Vec<u8> {
         let links = self.by_node.lock();
         let listed = links.iter().filter(|(_, link)| link.theirs.is_some());
-        postcard::to_stdvec(&Contacts::from_iter(listed.map(|(id, link)| (*id, link.contact()))))
+        postcard::to_vec(&Contacts::from_iter(listed.map(|(id, link)| (*id, link.contact()))))
             .unwrap_or_default()
     }
 

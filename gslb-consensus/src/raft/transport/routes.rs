@@ -301,7 +301,7 @@ async fn piece(call: Call) -> Result<(), StatusCode> {
 
 /// Returns the time since this node last received any bytes of log entries, for a leader that commits nothing.
 async fn silence(call: Call) -> Answer {
-    postcard::to_stdvec(&call.core.inbox.silence()).map_err(Refusal::unavailable)
+    postcard::to_vec(&call.core.inbox.silence()).map_err(Refusal::unavailable)
 }
 
 async fn applied(call: Call) -> Answer {

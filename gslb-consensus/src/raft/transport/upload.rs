@@ -8,11 +8,13 @@
 
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, stream};
+use postcard::ser_flavors::Flavor;
 use reqwest::{Method, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, timeout};
@@ -68,16 +70,24 @@ impl From<Vec<u8>> for Payload {
     }
 }
 
-impl io::Write for Payload {
-    fn write(&mut self, slice: &[u8]) -> io::Result<usize> {
+impl Flavor for Payload {
+    type Output = Self;
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
+
+    fn try_extend(&mut self, slice: &[u8]) -> Result<(), Infallible> {
         if slice.len() > LARGE_BYTES {
             self.borders.extend([self.bytes.len(), self.bytes.len() + slice.len()]);
         }
-        self.bytes.write(slice)
+        self.bytes.try_extend(slice)
     }
 
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
+        self.bytes.try_push(byte)
+    }
+
+    fn finalize(self) -> Result<Self, Infallible> {
+        Ok(self)
     }
 }
 
@@ -101,7 +111,7 @@ impl Payload {
                 all.insert(name, piece);
             }
         }
-        Ok((postcard::to_stdvec(&parts).map_err(io::Error::other)?.into(), all))
+        Ok((postcard::to_vec(&parts).map_err(io::Error::other)?.into(), all))
     }
 }
 

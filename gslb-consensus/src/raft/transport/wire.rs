@@ -5,6 +5,7 @@
 
 use gslb_state::ChunkBytes;
 use openraft::EntryPayload;
+use postcard::ser_flavors::Flavor;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,8 +37,8 @@ pub(crate) trait Wire: Sized {
         self.encode_appending(Vec::new())
     }
 
-    fn encode_appending<W: std::io::Write>(&self, bytes: W) -> Result<W, WireError> {
-        postcard::to_io(&self.to_v1(), bytes).map_err(WireError::new)
+    fn encode_appending<F: Flavor>(&self, bytes: F) -> Result<F::Output, WireError> {
+        postcard::serialize_with_flavor(&self.to_v1(), bytes).map_err(WireError::new)
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, WireError> {

@@ -64,7 +64,7 @@ impl From<&Self> for Proposal {
 impl Proposal {
     /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
-        let conditions = match postcard::to_stdvec(&self.details) {
+        let conditions = match postcard::to_vec(&self.details) {
             Ok(_) => Generation::of_kind(self.kind()),
             Err(_) => Feature::ExtensibleFormats.generation(),
         };

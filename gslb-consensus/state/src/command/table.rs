@@ -3,6 +3,7 @@
 
 use super::change::{Change, Rules, Scope};
 use crate::formats::UnknownFormat;
+use crate::formats::released::codec::WriteError;
 use crate::formats::released::commands::InLog;
 use crate::{
     Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
@@ -74,7 +75,7 @@ macro_rules! commands {
             }
 
             /// Appends the body in its released layout. Fails if that layout cannot hold the command.
-            pub(crate) fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+            pub(crate) fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
                 match self {
                     $(Self::$name(change) => change.write(bytes),)+
                 }

@@ -21,6 +21,7 @@ mod tests;
 
 pub(crate) use snapshot::check_generation;
 
+use released::codec::WriteError;
 use serde::{Deserialize, Serialize};
 
 /// Error for data that this version cannot decode. The node must stop applying entries and report the error.
@@ -69,7 +70,7 @@ impl Encoding {
 /// checksums and stored copies stay valid across an upgrade. `released` writes the released layout.
 pub(crate) fn oldest<T: Serialize>(
     value: &T,
-    released: impl FnOnce(&T, &mut Vec<u8>) -> postcard::Result<()>,
+    released: impl FnOnce(&T, &mut Vec<u8>) -> Result<(), WriteError>,
 ) -> Vec<u8> {
     let mut bytes = Vec::new();
     if released(value, &mut bytes).is_err() {

@@ -126,7 +126,7 @@ proptest! {
     #[test]
     fn values_without_structs_are_encoded_as_by_postcard(value: Plain) {
         let bytes = encode(&value);
-        prop_assert_eq!(&bytes, &postcard::to_stdvec(&value).unwrap());
+        prop_assert_eq!(&bytes, &postcard::to_vec(&value).unwrap());
         prop_assert_eq!(extensible::take(&mut bytes.as_slice()), Ok(value));
     }
 

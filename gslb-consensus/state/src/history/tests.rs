@@ -344,7 +344,7 @@ fn history_hash(generation: Generation) -> String {
     bench.done(weigh("iad", Some("web"), 30));
     bench.put(&large(1).replace("r2000 60 A", "r2000 61 A"));
     bench.put(&other_file());
-    let bytes = postcard::to_stdvec(&bench.state.applied).unwrap();
+    let bytes = postcard::to_vec(&bench.state.applied).unwrap();
     assert!((130_000..160_000).contains(&bytes.len()), "{}", bytes.len());
     hex(&sha256(&bytes))
 }

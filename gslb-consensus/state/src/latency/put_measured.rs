@@ -15,7 +15,7 @@ pub struct PutMeasured {
 impl PutMeasured {
     /// Returns the chunks to stage for a table and the command that refers to them.
     pub fn with_chunks(measured: &Measured) -> (Vec<ChunkBytes>, Self) {
-        let bytes = postcard::to_stdvec(measured).unwrap_or_default();
+        let bytes = postcard::to_vec(measured).unwrap_or_default();
         let chunks: Vec<ChunkBytes> = bytes.chunks(CHUNK_BYTES_MAX).map(ChunkBytes::from).collect();
         let names = chunks.iter().map(ChunkBytes::name).collect();
         (chunks, Self { chunks: names })

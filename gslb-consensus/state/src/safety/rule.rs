@@ -185,10 +185,9 @@ impl FromStr for Rule {
 /// Parses a rule about anycast sites, preserving the case of site names. Returns `None` if the text is another kind of
 /// rule.
 fn parse_site_rule(text: &str) -> Option<Result<Rule, String>> {
-    let (head, sites) = match text.to_ascii_lowercase().find(" sites ") {
-        Some(at) => (text.get(..at)?.to_ascii_lowercase(), text.get(at + " sites ".len()..)?),
-        None => return None,
-    };
+    let at = text.to_ascii_lowercase().find(" sites ")?;
+    let head = text.get(..at)?.to_ascii_lowercase();
+    let sites = text.get(at + " sites ".len()..)?;
     let sites: BTreeSet<String> = sites
         .split(',')
         .map(|site| site.trim().to_owned())

@@ -282,7 +282,7 @@ fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_fini
             Err(Reply::Refused { code: RefusalCode::UpgradeUnfinished, .. })
         ));
         let change = accept(Generation::NEWEST).unwrap();
-        assert!(postcard::to_stdvec(&change).is_err(), "the change sets no optional field");
+        assert!(postcard::to_vec(&change).is_err(), "the change sets no optional field");
         assert_eq!(decode_message(&encode_message(&change)), Ok(change));
     }
 }

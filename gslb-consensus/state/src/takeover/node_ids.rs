@@ -22,7 +22,11 @@ pub(super) struct UnassignedIds {
 
 impl UnassignedIds {
     fn ranges(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
-        self.skipped.0.iter().cloned().chain([self.last_node_id.saturating_add(1)..=u64::MAX])
+        self.skipped
+            .0
+            .iter()
+            .cloned()
+            .chain(std::iter::once(self.last_node_id.saturating_add(1)..=u64::MAX))
     }
 
     pub(super) fn contains(&self, id: u64) -> bool {

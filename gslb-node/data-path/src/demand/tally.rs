@@ -153,7 +153,7 @@ impl Tally {
         let unused: Vec<(u64, f64)> = Vec::new();
         let planned: Vec<&Option<Place>> =
             self.lines.iter().map(|line| &line.planned_place).collect();
-        postcard::to_stdvec(&(self, unused, &self.questions, networks, &self.sources, planned))
+        postcard::to_vec(&(self, unused, &self.questions, networks, &self.sources, planned))
             .unwrap_or_default()
     }
 

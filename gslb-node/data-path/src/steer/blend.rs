@@ -42,7 +42,7 @@ pub struct Portion {
 }
 
 /// A list of portions with inline capacity for one per region plus one per failover tier.
-pub(super) type Portions = SmallVec<[Portion; 512]>;
+pub(super) type Portions = SmallVec<Portion, 512>;
 
 /// A share of the answers that still has to be split for ramping regions, which keep only part of their traffic. Each
 /// split gives one share with the region in service and one share without it.

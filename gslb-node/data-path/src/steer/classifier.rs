@@ -8,6 +8,7 @@ use gslb_model::{Client, Config, Filter, PerRegion, Policy, Pool, Region};
 use gslb_state::{Feature, State};
 use smallvec::SmallVec;
 use std::collections::HashMap;
+use std::iter::repeat_n;
 use std::sync::Arc;
 
 /// The ranks that a client class gives to the regions. There is one row for each location-dependent filter, in policy
@@ -31,7 +32,7 @@ impl RankRows for Ranks {
 /// [`Ranks`] stored on the stack, one row after another.
 #[derive(Debug, Default, PartialEq, Eq, Hash)]
 pub struct RankBuffer {
-    ranks: SmallVec<[u8; 8192]>,
+    ranks: SmallVec<u8, 8192>,
     regions: usize,
 }
 
@@ -178,18 +179,18 @@ impl Classifier {
                 ranks_within(&tied, |regions| filter.ranks(regions, client))
             };
             if is_complete {
-                buffer.ranks.extend_from_slice(&ranks);
+                buffer.ranks.extend(&ranks);
             }
             // Later filters always see the merged ranks, so that complete ranks only split the ties of the class.
             merge_last_ranks(filter, &mut ranks);
             if !is_complete {
-                buffer.ranks.extend_from_slice(&ranks);
+                buffer.ranks.extend(&ranks);
             }
             if filters.peek().is_some() {
                 regroup(&mut tied, &ranks);
             }
         }
-        buffer.ranks.extend_from_slice(explored.as_deref().unwrap_or_default());
+        buffer.ranks.extend(explored.as_deref().unwrap_or_default());
     }
 
     /// Builds the table that maps each address to a class, and the ranks of each class. Class 0 is the unknown
@@ -243,7 +244,7 @@ fn ranks_within<R: Copy + Default>(
     tied: &[Tied<'_>],
     ranks: impl Fn(&[&Region]) -> Option<PerRegion<R>>,
 ) -> PerRegion<R> {
-    let mut all = PerRegion::from_elem(R::default(), tied.len());
+    let mut all: PerRegion<_> = repeat_n(R::default(), tied.len()).collect();
     let mut regions: PerRegion<&Region> = PerRegion::new();
     for group in tied.chunk_by(|a, b| a.group == b.group) {
         regions.clear();

@@ -10,6 +10,7 @@ use super::region_set::RegionSet;
 use super::stages::Stages;
 use super::tiers::{Candidate, Tiers, tiers};
 use gslb_model::{PerRegion, Policy, Region};
+use std::iter::repeat_n;
 use std::sync::Arc;
 
 /// The regions of a pool that answer queries of one address family.
@@ -169,7 +170,7 @@ impl Decision<'_> {
     pub fn shares(&self) -> PerRegion<f64> {
         let mut whole = 0;
         self.for_each(|portion| whole += portion.part);
-        let mut shares = PerRegion::from_elem(0.0, self.status.len());
+        let mut shares: PerRegion<_> = repeat_n(0.0, self.status.len()).collect();
         self.for_each(|Portion { selection, part }| {
             for (region, share) in split_by_weight(self.candidates(selection), part, whole) {
                 if let Some(sum) = shares.get_mut(region) {

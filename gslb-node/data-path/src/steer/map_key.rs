@@ -26,7 +26,7 @@ pub struct Digest(u128);
 impl Digest {
     fn compute(value: &impl Serialize) -> Self {
         // Encoding into a vector fails only for sequences of unknown length, which the model does not have.
-        let bytes = postcard::to_allocvec(value).unwrap_or_default();
+        let bytes = postcard::to_vec(value).unwrap_or_default();
         Self(SipHasher13::new().hash(&bytes).as_u128())
     }
 }

@@ -8,7 +8,7 @@ use smallvec::SmallVec;
 use std::cmp::Ordering;
 
 /// A list with inline capacity for the pools of a group and its fallback.
-pub type PerPool<T> = SmallVec<[T; NAME_POOLS_MAX + 1]>;
+pub type PerPool<T> = SmallVec<T, { NAME_POOLS_MAX + 1 }>;
 
 /// The ranks of preference in `docs/concepts.md`, from best to worst. A client gets the first rank that has endpoints.
 ///

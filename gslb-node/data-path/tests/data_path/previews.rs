@@ -169,7 +169,7 @@ proptest! {
         new.apply_to(&mut zone);
         let tally = match Regrouping::between(&before, &zone.state) {
             Some(regrouping) => {
-                let received = postcard::from_bytes(&postcard::to_stdvec(&regrouping).unwrap()).unwrap();
+                let received = postcard::from_bytes(&postcard::to_vec(&regrouping).unwrap()).unwrap();
                 Tally::regrouped(&sample, [&geoip, &zone.geoip], &before, &received)
             }
             None => Tally::by_subnet_rule(&sample, &geoip, &before),

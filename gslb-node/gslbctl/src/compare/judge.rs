@@ -234,7 +234,7 @@ impl Comparison<'_> {
     async fn query_both(&self, network: &Network, subnet: Prefix) -> Result<[Outcome; 2], String> {
         let Question { name, rtype, .. } = self.question;
         let Servers { old, new, .. } = self.comparer.servers;
-        let for_old = Some(subnet).filter(|_| !network.is_here);
+        let for_old = (!network.is_here).then_some(subnet);
         let (old_result, new_result) = tokio::try_join!(
             old.query(name, *rtype, for_old),
             new.query(name, *rtype, Some(subnet))

@@ -78,7 +78,7 @@ impl Finding {
     pub(super) fn with_networks(self, networks: &[&Network]) -> Self {
         let client = |network: &&Network| Client {
             place: network.location.clone(),
-            network: Some(network.prefix).filter(|_| !network.is_here),
+            network: (!network.is_here).then_some(network.prefix),
         };
         Self { from: networks.iter().map(client).collect(), ..self }
     }

@@ -32,7 +32,7 @@ pub(super) fn steered(record: &Record, draft: &mut Draft) -> Steered {
                 format!("{text}: weight {written} is not a whole number up to 65535: 1 is used");
             draft.guess(&record.origin, reason);
         }
-        let monitor = Some(monitor.clone()).filter(|_| status != "up");
+        let monitor = (status != "up").then(|| monitor.clone());
         let label = Label::Free(region.to_owned());
         let endpoint = Endpoint { label, weight, monitor, ..Endpoint::new(region, target) };
         if status == "down" {

@@ -128,7 +128,7 @@ fn set_server_weights(
         let is_weighted = regions.get(row.region.as_str()).is_some_and(|weights| is_mixed(weights));
         row.endpoints.iter().map(move |endpoint| {
             let family = row.endpoints.iter().filter(|other| other.rtype() == endpoint.rtype());
-            Some(row.weight?.div_ceil(family.count() as u64)).filter(|_| is_weighted)
+            is_weighted.then_some(row.weight?.div_ceil(family.count() as u64))
         })
     });
     steered.endpoints.iter_mut().zip(shares).for_each(|(endpoint, share)| endpoint.weight = share);

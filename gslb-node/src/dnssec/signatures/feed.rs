@@ -96,8 +96,8 @@ pub(crate) fn encode_zones(keys: &ZoneKeys) -> Bytes {
     let kept: FeedKeptKeys =
         zones.iter().filter_map(kept).filter(|(_, keys)| !keys.is_empty()).collect();
     let encoded = match kept.is_empty() {
-        true => postcard::to_stdvec(&zones),
-        false => postcard::to_stdvec(&(zones, kept)),
+        true => postcard::to_vec(&zones),
+        false => postcard::to_vec(&(zones, kept)),
     };
     encoded.unwrap_or_default().into()
 }

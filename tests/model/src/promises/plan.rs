@@ -410,7 +410,8 @@ impl Draft<'_> {
             OverrideKind::ForceDown,
             OverrideKind::ForceUp,
         ];
-        let kind = Some(pick(self.random, &kinds)).filter(|_| !self.one_in(5));
+        let kind = pick(self.random, &kinds);
+        let kind = (!self.one_in(5)).then_some(kind);
         match self.random.below(37) {
             0 | 1 => Event::Override(region, kind),
             2 => Event::Override(one, kind),

@@ -90,7 +90,7 @@ pub(super) fn read(path: &Path) -> Vec<Log> {
 
 pub(super) fn write(path: &Path, logs: &[Log]) {
     let plain = path.with_extension("");
-    std::fs::write(&plain, postcard::to_stdvec(logs).unwrap()).unwrap();
+    std::fs::write(&plain, postcard::to_vec(logs).unwrap()).unwrap();
     let status = Command::new("xz").args(["--force", "--extreme", "-3"]).arg(plain).status();
     assert!(status.expect("xz is installed").success());
 }

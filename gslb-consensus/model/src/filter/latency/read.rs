@@ -180,7 +180,7 @@ fn likely_delimiter(text: &str) -> u8 {
         first.map_or(0, |line| line.iter().filter(|byte| *byte == separator).count())
     };
     // Prefer tab and semicolon, because a comma can be a decimal separator in such files.
-    [b'\t', b';'].into_iter().find(|separator| count(separator) > 0).unwrap_or(b',')
+    b"\t;".iter().copied().find(|separator| count(separator) > 0).unwrap_or(b',')
 }
 
 fn row(

@@ -153,7 +153,7 @@ fn encode(key: u16, has_value: bool, octets: &[u8]) -> Result<Vec<u8>, &'static 
             keys.sort_unstable();
             let is_once = keys.is_sorted_by(|a, b| a < b);
             let keys = keys.into_iter().flat_map(u16::to_be_bytes).collect();
-            Some(keys).filter(|_| is_once).ok_or("lists a service parameter twice")
+            if is_once { Ok(keys) } else { Err("lists a service parameter twice") }
         }
         Form::Names => {
             let with_length = |item: &Vec<u8>| {

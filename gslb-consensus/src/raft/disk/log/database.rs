@@ -5,7 +5,10 @@ use std::fs::File;
 use std::path::Path;
 
 use redb::backends::InMemoryBackend;
-use redb::{Builder, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition};
+use redb::{
+    BackendError, Builder, CompactionMode, ReadableDatabase, ReadableTable, StorageBackend,
+    TableDefinition,
+};
 
 use super::data_dir::DataDir;
 use super::log_file::LogFile;
@@ -140,7 +143,7 @@ impl Database {
     pub(in crate::raft) fn read(bytes: &[u8]) -> Result<(Contents, Option<String>), String> {
         check_head(bytes)?;
         let copy = InMemoryBackend::new();
-        let text = |error: std::io::Error| error.to_string();
+        let text = |error: BackendError| error.to_string();
         copy.set_len(bytes.len() as u64).map_err(text)?;
         copy.write(0, bytes).map_err(text)?;
         let db = builder().create_with_backend(copy).map_err(|error| error.to_string())?;
@@ -167,7 +170,7 @@ impl Database {
 
     /// Returns unused pages to the file system. Uses two-phase commit, like every other write.
     pub(in crate::raft) fn compact(&mut self) -> Result<(), redb::Error> {
-        self.0.compact()?;
+        self.0.compact(CompactionMode::Balanced)?;
         Ok(())
     }
 

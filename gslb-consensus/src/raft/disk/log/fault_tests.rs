@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use openraft::EntryPayload;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use super::database::{Change, Contents, Database};
 use crate::raft::disk::tests::{log_id, vote};
@@ -78,33 +78,35 @@ impl State {
 }
 
 impl StorageBackend for Disk {
-    fn len(&self) -> Result<u64, io::Error> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.lock().current.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), io::Error> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let mut state = self.0.lock();
         if state.call() == Some(DiskFault::Dead) {
-            return Err(broken());
+            return Err(broken().into());
         }
         let offset = offset as usize;
-        let stored =
-            state.current.get(offset..offset + out.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let stored = state
+            .current
+            .get(offset..offset + out.len())
+            .ok_or(io::Error::from(io::ErrorKind::UnexpectedEof))?;
         out.copy_from_slice(stored);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> Result<(), io::Error> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut state = self.0.lock();
         match state.call() {
             None => state.current.resize(len as usize, 0),
-            Some(DiskFault::Full) => return Err(io::ErrorKind::StorageFull.into()),
-            Some(_) => return Err(broken()),
+            Some(DiskFault::Full) => return Err(io::Error::from(io::ErrorKind::StorageFull).into()),
+            Some(_) => return Err(broken().into()),
         }
         Ok(())
     }
 
-    fn sync_data(&self) -> Result<(), io::Error> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let mut state = self.0.lock();
         match state.call() {
             None | Some(DiskFault::Full) => {
@@ -112,11 +114,11 @@ impl StorageBackend for Disk {
                 state.unsynced.clear();
                 Ok(())
             }
-            Some(_) => Err(broken()),
+            Some(_) => Err(broken().into()),
         }
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), io::Error> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut state = self.0.lock();
         let offset = offset as usize;
         let fault = state.call();
@@ -129,8 +131,8 @@ impl StorageBackend for Disk {
         state.unsynced.push((offset, arrives.to_vec()));
         match fault {
             None => Ok(()),
-            Some(DiskFault::Full) => Err(io::ErrorKind::StorageFull.into()),
-            Some(_) => Err(broken()),
+            Some(DiskFault::Full) => Err(io::Error::from(io::ErrorKind::StorageFull).into()),
+            Some(_) => Err(broken().into()),
         }
     }
 }

@@ -45,7 +45,7 @@ impl<'b> Writer<'b> {
 macro_rules! as_in_postcard {
     ($($method:ident: $type:ty),+) => {$(
         fn $method(self, value: $type) -> Result {
-            postcard::to_io(&value, self.bytes).map(drop).map_err(Error::new)
+            postcard::serialize_with_flavor(&value, self.bytes).map_err(Error::new)
         }
     )+};
 }

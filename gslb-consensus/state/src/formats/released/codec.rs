@@ -3,6 +3,10 @@
 use crate::UnknownFormat;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::convert::Infallible;
+
+/// The reason why a value has no released layout. Appending to a vector never fails.
+pub(crate) type WriteError = postcard::SerializerError<Infallible, Infallible>;
 
 /// Appends the postcard encoding of `value` to `bytes`. Panics if the value has an optional field that is set.
 pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
@@ -10,12 +14,13 @@ pub(crate) fn append<T: Serialize>(value: &T, bytes: Vec<u8>) -> Vec<u8> {
         clippy::expect_used,
         reason = "postcard fails only on types without a length, which the model has not"
     )]
-    postcard::to_io(value, bytes).expect("every part of the model has a serial form")
+    postcard::serialize_with_flavor(value, bytes)
+        .expect("every part of the model has a serial form")
 }
 
 /// Appends the postcard encoding of `value` to `bytes`. Fails if the value has an optional field that is set.
-pub(crate) fn write<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> postcard::Result<()> {
-    postcard::to_io(value, bytes).map(drop)
+pub(crate) fn write<T: Serialize>(value: &T, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
+    postcard::serialize_with_flavor(value, bytes)
 }
 
 /// Decodes a command body, refusing trailing bytes.

@@ -1,7 +1,7 @@
 //! The released layouts of commands. Some commands have several kind numbers, so that an older version sees an unknown
 //! number if it does not support the content.
 
-use super::codec::{from_bytes, write};
+use super::codec::{WriteError, from_bytes, write};
 use super::layout_1::PutConfigV1;
 use crate::command::{ClearOverride, PutConfig, SetGeneration, SetOverride, SetWeight, TimeLimit};
 use crate::formats::check_generation;
@@ -15,7 +15,7 @@ pub(crate) trait InLog: Serialize + DeserializeOwned {
     fn kind(&self) -> u16;
 
     /// Appends the body to `bytes`. Fails if an optional field is set that the layout lacks.
-    fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+    fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
         write(self, bytes)
     }
 
@@ -61,7 +61,7 @@ impl InLog for PutConfig {
         if PutConfigV1::from_current(self).is_some() { KIND_1 } else { KIND }
     }
 
-    fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+    fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
         match PutConfigV1::from_current(self) {
             Some(old) => write(&old, bytes),
             None => write(self, bytes),
@@ -91,7 +91,7 @@ impl InLog for SetWeight {
         }
     }
 
-    fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+    fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
         let plain = Self { dial: false, limit: None, ..self.clone() };
         match &self.limit {
             Some(limit) => write(&(plain, self.dial, limit), bytes),

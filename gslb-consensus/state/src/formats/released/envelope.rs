@@ -1,6 +1,6 @@
 //! Log entries of formats 1 and 2.
 
-use super::codec::{with_command, write};
+use super::codec::{WriteError, with_command, write};
 use crate::{ApplyDetails, Caller, Command, Envelope, LastChange, Proposal, UnknownFormat};
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +30,7 @@ type CallerHeader = (Header, Caller);
 
 impl Envelope {
     /// Encodes the log entry as format, kind, version, header and body.
-    pub(crate) fn encode_released(&self) -> postcard::Result<Vec<u8>> {
+    pub(crate) fn encode_released(&self) -> Result<Vec<u8>, WriteError> {
         let mut bytes = vec![if self.caller.is_some() { FORMAT } else { FORMAT_1 }];
         bytes.extend(self.proposal.kind().to_le_bytes());
         bytes.extend(BODY_VERSION.to_le_bytes());
@@ -41,8 +41,8 @@ impl Envelope {
             stamp_ms: self.stamp_ms,
         };
         let header = match &self.caller {
-            Some(caller) => postcard::to_stdvec(&(header, caller))?,
-            None => postcard::to_stdvec(&header)?,
+            Some(caller) => postcard::to_vec(&(header, caller))?,
+            None => postcard::to_vec(&header)?,
         };
         bytes.extend(u32::try_from(header.len()).unwrap_or(u32::MAX).to_le_bytes());
         bytes.extend(header);
@@ -66,7 +66,7 @@ impl Envelope {
         }
         let (header, body) =
             rest.split_at_checked(u32::from_le_bytes(*length) as usize).ok_or_else(short)?;
-        let broken = |e: postcard::Error| unknown(format!("a log entry's header: {e}"));
+        let broken = |error| unknown(format!("a log entry's header: {error}"));
         let (header, caller) = if *format == FORMAT_1 {
             (postcard::from_bytes::<Header>(header).map_err(broken)?, None)
         } else {
@@ -100,7 +100,7 @@ impl Proposal {
     /// Appends the encoded proposal, except for its leading kind number. The details, the safety override and the
     /// precondition come first if they are set, each followed by the kind number of the next item. The command body
     /// comes last.
-    fn write(&self, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+    fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
         if !self.details.is_empty() {
             write(&self.details, bytes)?;
             bytes.extend(self.kind_after_details().to_le_bytes());

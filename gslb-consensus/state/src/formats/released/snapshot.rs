@@ -1,6 +1,6 @@
 //! Snapshot formats 4 and 11 to 13. Each format appends one struct to the format before it.
 
-use super::codec::write as append;
+use super::codec::{WriteError, write as append};
 use super::format_3::StateV3;
 use super::take;
 use crate::addresses::{Exclusions, HostHealth};
@@ -36,7 +36,7 @@ use std::sync::Arc;
 
 /// Appends the snapshot in the format of the state's generation, without the data of later generations. Fails if an
 /// optional field is set that no released format has.
-pub(crate) fn write(state: &State, bytes: &mut Vec<u8>) -> postcard::Result<()> {
+pub(crate) fn write(state: &State, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
     let format = state.generation.formats().state;
     if format == 3
         && let Some(v3) = StateV3::from_state(state)

@@ -51,7 +51,7 @@ struct BuiltTable {
 /// table, unless their other pools lead to different rulings.
 type TableKey = (PoolId, Option<PolicyId>, u32, bool);
 
-type Tables = HashMap<TableKey, SmallVec<[BuiltTable; 1]>>;
+type Tables = HashMap<TableKey, SmallVec<BuiltTable, 1>>;
 
 /// The decision tables of per-region records, keyed by name, record type and pool. Each table is stored with the declaration
 /// of the name that it was built from.
