@@ -228,6 +228,7 @@ mod tests {
     use gslb_budget::Limits;
     use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
     use gslb_test_traffic::TrafficFile;
+    use std::assert_matches;
 
     fn traffic_file() -> String {
         let mut file = TrafficFile::default();
@@ -270,7 +271,7 @@ mod tests {
         };
         let run_trial = |state: &ServedState| {
             let trial = gslb_budget::run(Limits::NONE, || compiling.try_next(state, &places));
-            assert!(matches!(trial.result, Ok(Ok(()))));
+            assert_matches!(trial.result, Ok(Ok(())));
             tried_map(state)
         };
 

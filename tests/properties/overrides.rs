@@ -5,6 +5,7 @@ use gslb_state::{
     Command, EndpointState, Generation, OverrideKind, OverrideTarget, Reply, StateSource,
 };
 use gslb_test_model::states::{Fixture, traffic_file};
+use std::assert_matches;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -60,7 +61,7 @@ fn force_down_beats_force_up_beats_probes() {
     let clear = ClearOverride { target: east_1(), reason: String::new() };
     fixture.apply_ok(Command::ClearOverride(clear.clone()));
     assert_eq!(state_of_east_1(&fixture), (EndpointState::Up, StateSource::NoVerdictYet));
-    assert!(matches!(fixture.apply(Command::ClearOverride(clear)), Reply::Refused { .. }));
+    assert_matches!(fixture.apply(Command::ClearOverride(clear)), Reply::Refused { .. });
 }
 
 #[test]
@@ -79,7 +80,7 @@ fn invalid_overrides_are_refused() {
         set(OverrideTarget::Region("north".parse().unwrap()), OverrideKind::Drain, None),
         Command::SetOverride(no_reason),
     ] {
-        assert!(matches!(fixture.apply(refused), Reply::Refused { .. }));
+        assert_matches!(fixture.apply(refused), Reply::Refused { .. });
     }
     assert_eq!(fixture.state.overrides.len(), 1);
 }

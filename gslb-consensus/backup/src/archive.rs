@@ -260,6 +260,7 @@ mod tests {
     use super::*;
     use crate::file::tests::backup;
     use gslb_model::digest::sha256;
+    use std::assert_matches;
     use std::fs;
 
     fn encoded(contents: &[&str]) -> Vec<u8> {
@@ -329,7 +330,7 @@ mod tests {
         let (dir, good) = (tempfile::tempdir().unwrap(), encoded(&["city"]));
         let path = dir.path().join("lab.gslb");
         save(&path, &good).unwrap();
-        assert!(matches!(save(&path, &good[..good.len() - 1]), Err(BackupError::Damaged(_))));
+        assert_matches!(save(&path, &good[..good.len() - 1]), Err(BackupError::Damaged(_)));
         assert_eq!(fs::read(&path).unwrap(), good);
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);

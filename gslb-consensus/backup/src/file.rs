@@ -166,6 +166,7 @@ fn split_part(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use std::assert_matches;
 
     pub(crate) fn backup() -> Backup {
         let about = About {
@@ -208,10 +209,10 @@ pub(crate) mod tests {
     fn newer_format_is_distinguished_from_corruption() {
         let mut later = backup().encode().unwrap();
         later[7] = b'9';
-        assert!(matches!(Backup::decode(&later), Err(BackupError::Damaged(_))));
+        assert_matches!(Backup::decode(&later), Err(BackupError::Damaged(_)));
         later.truncate(later.len() - SHA256_OUTPUT_LEN);
         later.extend(digest(&SHA256, &later).as_ref());
-        assert!(matches!(Backup::decode(&later), Err(BackupError::UnknownFormat(_))));
-        assert!(matches!(Backup::decode(b"no"), Err(BackupError::Damaged(_))));
+        assert_matches!(Backup::decode(&later), Err(BackupError::UnknownFormat(_)));
+        assert_matches!(Backup::decode(b"no"), Err(BackupError::Damaged(_)));
     }
 }

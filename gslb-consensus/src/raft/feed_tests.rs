@@ -1,5 +1,6 @@
 //! Tests the feed between in-process members and observers, over real connections.
 
+use std::assert_matches;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -93,7 +94,7 @@ impl TestCluster {
 
     async fn commit(&self, command: Command) -> Reply {
         let reply = self.one.propose(command, Origin::new("test")).await.unwrap();
-        assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Done { .. });
         reply
     }
 
@@ -194,7 +195,7 @@ async fn feed_reaches_two_hops_but_not_three() {
     // An observer receives neither sessions nor audit records, and refuses writes and linearizable reads.
     assert!(near.state().sessions.cached_reply(1, 1).is_none() && near.state().audit.count == 0);
     let refused = near.propose(Command::RemoveNode(RemoveNode { id: 1 }), Origin::new("x")).await;
-    assert!(matches!(refused, Err(ProposeError::Observer { .. })), "{refused:?}");
+    assert_matches!(refused, Err(ProposeError::Observer { .. }));
     near.linearizable().await.unwrap_err();
 
     // The third observer in a chain of observers is refused, because it is too far from a member. It never receives a

@@ -1,5 +1,6 @@
 //! A test cluster of up to four in-process nodes that communicate over real sockets with mutual TLS.
 
+use std::assert_matches;
 use std::net::{IpAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -129,7 +130,7 @@ impl TestCluster {
         .await;
         for id in [2, 3] {
             let reply = one.add_node(Some(id), self.record(id), Origin::new("test")).await.unwrap();
-            assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+            assert_matches!(reply, Reply::Done { .. });
         }
         for cluster in [&one, &two, &three] {
             until(cluster, "all three vote", |s, _| voters(s) == [1, 2, 3]).await;

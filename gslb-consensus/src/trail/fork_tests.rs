@@ -7,6 +7,7 @@ use gslb_state::audit_retention::Cutoff;
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
 use gslb_state::trail::TrailVerification;
 use gslb_state::{AuditEntry, Generation, NodeRecord, State};
+use std::assert_matches;
 use std::sync::Arc;
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -112,6 +113,6 @@ async fn records_that_the_state_has_evicted_are_fetched_again() {
     // A repair that began before a change of sides must not write into the new chain.
     let rival = taken_over(&taken_over(&common, 2), 3);
     returning.publish(&rival).await;
-    assert!(matches!(returning.trail.fill(gap, page).await, Err(FillError::File(_))));
+    assert_matches!(returning.trail.fill(gap, page).await, Err(FillError::File(_)));
     assert_eq!(returning.publish(&rival).await.records, 7);
 }

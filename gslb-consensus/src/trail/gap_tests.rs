@@ -6,6 +6,7 @@ use super::writer::Writer;
 use super::{FillError, Trail, insert, line, read};
 use gslb_state::audit_retention::Cutoff;
 use gslb_state::{Audit, AuditEntry};
+use std::assert_matches;
 use std::fs;
 use std::path::Path;
 use std::sync::Arc;
@@ -141,7 +142,7 @@ async fn forged_page_is_refused_and_not_written() {
     }
     for garbage in [&b"no record\n"[..], &page[..page.len() / 2], b""] {
         let refused = own.fill(open.clone(), garbage.to_vec()).await;
-        assert!(matches!(refused, Err(FillError::Forged(_))), "{refused:?}");
+        assert_matches!(refused, Err(FillError::Forged(_)));
     }
     assert_eq!(numbers(dir.path()), before);
     assert_eq!(own.fill(open, page).await.unwrap(), None);

@@ -8,6 +8,7 @@
 use gslb_state::command::{PutConfig, SetWeight};
 use gslb_state::{Caller, Command, Envelope, Generation, NodeRecord, Reply, Report, State};
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ fn apply(state: &mut State, command: Command) {
         index,
         &Envelope { client, seq: 1, actor, caller, stamp_ms, proposal: command.into() },
     );
-    assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Done { .. });
 }
 
 fn build(generation: Generation, endpoints: u32) -> State {

@@ -52,6 +52,7 @@ mod tests {
     use super::*;
     use crate::Command;
     use crate::audit_retention::{Limits, SetAuditRetention};
+    use std::assert_matches;
 
     const DAY_MS: u64 = 86_400_000;
     const TODAY_MS: u64 = 20_000 * DAY_MS;
@@ -91,7 +92,7 @@ mod tests {
                     stamp_ms,
                     proposal: command.into(),
                 };
-                assert!(matches!(state.apply(seq, &envelope), Reply::Done { .. }));
+                assert_matches!(state.apply(seq, &envelope), Reply::Done { .. });
             }
             assert_eq!(state.audit.entries.back().unwrap().at_ms, TODAY_MS + ahead_ms);
             assert_eq!(state.audit_cutoff().before_ms, TODAY_MS + ahead_ms - 400 * DAY_MS);

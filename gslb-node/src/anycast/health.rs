@@ -158,6 +158,7 @@ impl OwnHealth {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn config() -> AnycastCheck {
         let [interval, fast_interval] = [1_000, 100].map(Duration::from_millis);
@@ -228,7 +229,7 @@ mod tests {
             health.add(found, now);
             assert_eq!(health.answers(), answers);
         }
-        assert!(matches!(health.condition, Condition::Failing(_)));
+        assert_matches!(health.condition, Condition::Failing(_));
     }
 
     #[test]

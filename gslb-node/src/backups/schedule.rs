@@ -186,7 +186,7 @@ fn list(dir: &Path, cluster: &str) -> io::Result<Vec<PathBuf>> {
         let entry = entry?;
         let name = entry.file_name();
         let Some(name) = name.to_str() else { continue };
-        let middle = name.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix(".gslb"));
+        let middle = name.strip_circumfix(&prefix, ".gslb");
         // Match the exact name pattern, so that unrelated files in the directory are never removed.
         let is_ours = middle.is_some_and(|middle| {
             middle.len() == 31 && middle.bytes().all(|b| b.is_ascii_digit() || b == b'-')

@@ -190,6 +190,7 @@ mod tests {
     use crate::dnssec::warnings::tests::signed;
     use crate::members::alarms::tests::node;
     use gslb_state::dnssec::{KeyPlan, Rollover};
+    use std::assert_matches;
     use std::sync::Arc;
 
     #[test]
@@ -238,10 +239,10 @@ mod tests {
         let keys = vec![key_tag(&state.dnssec[&zone].dnskey())];
         signed_zone_mut(&mut state, &zone).rollover = Some(previous());
         let parents = [(zone, ParentLine { keys, ttl_s: 60, seen_ms: 1, failed: None })].into();
-        assert!(matches!(
+        assert_matches!(
             steps_after_parents(&state, &parents, 0, u64::MAX)[..],
             [Command::ConfirmDs(_)]
-        ));
+        );
         Arc::make_mut(&mut state.takeovers).lost.insert(2);
         assert!(steps_after_parents(&state, &parents, 0, u64::MAX).is_empty());
     }

@@ -59,6 +59,7 @@ pub(super) async fn within<T>(
 mod tests {
     use super::*;
     use futures::poll;
+    use std::assert_matches;
     use tokio::time::{advance, sleep};
 
     /// Runs an exchange of some round trips on a node that runs only once per `stall_ms`.
@@ -83,7 +84,7 @@ mod tests {
         assert_eq!(run(3, 900, 10).await, (true, 2_700));
         assert_eq!(run(3, 1_100, 10).await, (false, 3_000));
         for stall_ms in [300, 1_100, 10_000] {
-            assert!(matches!(run(4, 10, stall_ms).await, (true, ..800)));
+            assert_matches!(run(4, 10, stall_ms).await, (true, ..800));
             assert!(!run(1, 3_600_000, stall_ms).await.0);
         }
     }

@@ -44,7 +44,7 @@ fn fill_chart(browser: &Browser, minutes: usize) {
     if writes_pictures() {
         wait::until_within(Duration::from_secs(600), "the chart to fill", || {
             let filled = browser.texts("#queries .minute").len();
-            (filled >= minutes).then_some(()).ok_or(filled)
+            (filled >= minutes).ok_or(filled)
         });
     }
 }

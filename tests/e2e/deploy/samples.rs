@@ -43,7 +43,7 @@ fn sample_traffic_file_round_trips_through_export() {
 fn agent_reports_free_capacity() {
     let output = Command::new("sh").arg(tree::root().join("deploy/balancers/agent.sh")).output();
     let output = String::from_utf8(output.unwrap().stdout).unwrap();
-    let percent = output.trim().strip_prefix("up ").and_then(|rest| rest.strip_suffix('%'));
+    let percent = output.trim().strip_circumfix("up ", '%');
     assert!(
         percent.is_some_and(|text| (10..=100).contains(&text.parse().unwrap_or(0))),
         "{output}"
@@ -115,7 +115,7 @@ fn settings(text: &str) -> Vec<(String, String, String)> {
     let mut section = String::new();
     let mut found = Vec::new();
     for line in text.lines().filter(|l| !l.is_empty() && !l.starts_with('#')) {
-        if let Some(name) = line.strip_prefix('[').and_then(|l| l.strip_suffix(']')) {
+        if let Some(name) = line.strip_circumfix('[', ']') {
             section = name.to_owned();
         } else {
             let (key, value) = line.split_once('=').unwrap_or_else(|| panic!("no setting: {line}"));

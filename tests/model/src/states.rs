@@ -4,6 +4,7 @@ use gslb_model::{Config, document};
 use gslb_state::command::PutConfig;
 use gslb_state::{Command, Envelope, NodeRecord, Proposal, Reply, State};
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 use std::sync::Arc;
 
 /// The number of region sets that get a class table (docs/limits.md).
@@ -95,7 +96,7 @@ impl Fixture {
 
     pub fn apply_ok(&mut self, command: impl Into<Proposal>) {
         let reply = self.apply(command);
-        assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+        assert_matches!(reply, Reply::Done { .. });
     }
 
     pub fn put_config(&mut self, text: &str) {

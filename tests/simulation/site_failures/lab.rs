@@ -13,6 +13,7 @@ use gslb_model::{Config, document};
 use gslb_state::command::{AddWitness, PutConfig, PutNode};
 use gslb_state::{Command, Generation, Reply};
 use parking_lot::{Mutex, MutexGuard};
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use tempfile::TempDir;
@@ -92,7 +93,7 @@ impl Lab {
 
     pub(super) async fn commit(&self, command: Command) {
         let reply = self.cluster_at(Site::Fra).propose(command, Origin::new("lab")).await;
-        assert!(matches!(reply, Ok(Reply::Done { .. })), "{reply:?}");
+        assert_matches!(reply, Ok(Reply::Done { .. }));
     }
 
     /// Applies the traffic file with this path in its monitor.

@@ -12,7 +12,7 @@ impl FromStr for Dialable {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let (host, port) = text.rsplit_once(':').ok_or("expected HOST:PORT")?;
-        let in_brackets = host.strip_prefix('[').and_then(|h| h.strip_suffix(']'));
+        let in_brackets = host.strip_circumfix('[', ']');
         let host_is_good = match in_brackets {
             Some(inner) => inner.parse::<Ipv6Addr>().is_ok(),
             None => {

@@ -4,6 +4,7 @@ use super::tests::parse;
 use super::write;
 use crate::MonitorId;
 use crate::monitor::{Allowed, BodyMatch, Check, HttpVersion, Monitor, Need, Quorum, QuorumRule};
+use std::assert_matches;
 
 const EVERY_KIND: &str = r#"
 [[monitors]]
@@ -99,7 +100,7 @@ fn monitor_fields_are_parsed() {
     let Check::Http(http) = monitor("http").check else { panic!() };
     assert_eq!(http.headers[1], ("authorization".to_owned(), "Basic YTpi".to_owned()));
     assert_eq!((http.version, http.redirects), (HttpVersion::Http2, 2));
-    assert!(matches!(http.body, Some(BodyMatch::Regex(_))));
+    assert_matches!(http.body, Some(BodyMatch::Regex(_)));
     let https = monitor("https");
     assert_eq!(https.allow.into_iter().collect::<Vec<_>>(), [Allowed::LinkLocal]);
     let rule = QuorumRule::Count(2);

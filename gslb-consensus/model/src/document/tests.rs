@@ -3,6 +3,7 @@
 use super::{read, write};
 use crate::error::Faults;
 use crate::{AllDown, Config, Fallback, Filter, Geo};
+use std::assert_matches;
 
 const GOOD: &str = r#"
 [[zones]]
@@ -79,7 +80,7 @@ fn export_round_trips() {
     assert_eq!(write(&second), text);
     let near = first.policies.values().next().unwrap();
     assert_eq!(near.filters.len(), 3);
-    assert!(matches!(&near.filters[0], Filter::Geo(Geo { rules }) if rules.len() == 4));
+    assert_matches!(&near.filters[0], Filter::Geo(Geo { rules }) if rules.len() == 4);
 }
 
 #[test]

@@ -149,6 +149,7 @@ mod tests {
     use crate::{Config, Filter};
     use geo::Place;
     use gslb_test_traffic::TrafficFile;
+    use std::assert_matches;
 
     /// Reads a policy `p` with one `subnet` filter, for the regions `r0`, `r1` and so on.
     fn read(regions: usize, rules: &str) -> Result<Config, String> {
@@ -195,7 +196,7 @@ mod tests {
     #[test]
     fn filter_without_a_second_choice_keeps_the_released_form() {
         let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1"] }"#).unwrap();
-        assert!(matches!(config.policies["p"].filters[0], Filter::Subnet(_)));
+        assert_matches!(config.policies["p"].filters[0], Filter::Subnet(_));
         assert_eq!(crate::check::required_generation(&config).number(), 14);
         let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1", "r0"] }"#).unwrap();
         let errors =

@@ -1,5 +1,6 @@
 //! Tests the replication of large configurations through real Raft logs.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -148,7 +149,7 @@ async fn config_refused_by_trial_is_not_staged() {
     let command = Command::PutConfig(config(30_000, 1));
     let reply =
         one.propose_within(command, Origin::new("ann"), scaled(STEP_TIMEOUT)).await.unwrap();
-    assert!(matches!(reply, Reply::Refused { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Refused { .. });
     assert_eq!(write(&one).await, before + 1);
     one.shutdown().await;
 }
@@ -181,7 +182,7 @@ async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_stat
     let preparation = prepared.core.view.set_prepared(None).expect("the follower has prepared it");
     let mut expected = prepared.state().as_ref().clone();
     let reply = expected.apply_prepared(expected.index + 1, &envelope, Some(&preparation));
-    assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Done { .. });
     prepared.core.view.set_prepared(Some(preparation));
 
     // Write the command to Raft directly, so that only one follower has precomputed the configuration. `propose` would

@@ -1,5 +1,6 @@
 //! Tests for retried and forwarded commands.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -25,11 +26,11 @@ async fn retry_of_applied_command_returns_original_reply() {
     write(&one).await;
     let (command, origin) = (Command::PassTime(PassTime {}), Origin::new("ann"));
     let first = one.propose(command.clone(), origin.clone()).await.unwrap();
-    assert!(matches!(first, Reply::Done { .. }), "{first:?}");
+    assert_matches!(first, Reply::Done { .. });
     gate_refuses.store(true, Ordering::Relaxed);
     assert_eq!(one.propose(command.clone(), origin).await.unwrap(), first);
     let other = one.propose(command, Origin::new("bob")).await.unwrap();
-    assert!(matches!(other, Reply::Refused { code: RefusalCode::Conflict, .. }), "{other:?}");
+    assert_matches!(other, Reply::Refused { code: RefusalCode::Conflict, .. });
     one.shutdown().await;
 }
 
@@ -79,7 +80,7 @@ async fn leader_applies_the_app_configuration_that_its_gate_compiled() {
     let mut proposal = Proposal::from(Command::PutConfig(PutConfig::new(Arc::new(own))));
     proposal.details.app = Some("shop".parse().unwrap());
     let reply = one.propose(proposal, Origin::new("ann")).await.unwrap();
-    assert!(matches!(reply, Reply::Done { .. }), "{reply:?}");
+    assert_matches!(reply, Reply::Done { .. });
     wait_for_index(&one, write(&one).await).await;
     assert!(Arc::ptr_eq(&checked.try_recv().unwrap(), &one.state().config));
     assert!(one.core.view.set_prepared(None).is_none(), "the preparation was not freed");

@@ -4,6 +4,7 @@ use crate::raft::test_cluster::{TestCluster, shutdown, until, write};
 use crate::raft::*;
 use gslb_backup::{About, Backup};
 use gslb_state::{AuditEntry, Generation, Reply, State};
+use std::assert_matches;
 
 /// Returns a backup of a node's current state.
 fn backup(cluster: &Cluster) -> Backup {
@@ -105,7 +106,7 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
         let added = three.add_node(None, lab.record(4), Origin::new("test")).await.unwrap();
         // The new ID is above any ID that may have been assigned since the backup.
         let fresh = u64::from(history) * 1_000 + 1;
-        assert!(matches!(added, Reply::Done { id: Some(id), .. } if id == fresh), "{added:?}");
+        assert_matches!(added, Reply::Done { id: Some(id), .. } if id == fresh);
         three.shutdown().await;
     }
     // A node from before the restore is started by mistake. That node and the restored node do not accept each other as

@@ -1,5 +1,6 @@
 //! Tests the log, snapshots and state machine together, with openraft's storage suite and with disk corruption.
 
+use std::assert_matches;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -152,7 +153,7 @@ async fn append_with_gap_is_refused() {
 fn data_directory_is_locked_until_closed() {
     let disk = Disk::new();
     let (data_dir, store) = disk.open().unwrap();
-    assert!(matches!(disk.refused(), OpenError::Locked { .. }));
+    assert_matches!(disk.refused(), OpenError::Locked { .. });
     close(data_dir, store);
     disk.open().unwrap();
 }
@@ -167,7 +168,7 @@ fn missing_log_is_refused() {
     assert!(error.to_string().contains("gslbctl node remove"), "{error}");
     // An emptied log file is refused too.
     std::fs::write(disk.data().join("log.redb"), b"").unwrap();
-    assert!(matches!(disk.refused(), OpenError::Missing { .. }));
+    assert_matches!(disk.refused(), OpenError::Missing { .. });
 }
 
 #[tokio::test(flavor = "multi_thread")]

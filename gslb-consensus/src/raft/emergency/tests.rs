@@ -1,5 +1,6 @@
 //! Tests emergency changes between in-process members and observers, over real connections.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -133,7 +134,7 @@ async fn last_node_and_its_observers_serve_a_drain_until_it_is_committed() {
     assert_eq!(deliveries(&receipt)[..4], ["unreachable", "unreachable", "serving", "serving"]);
     assert!(is_drained(&dialed.served_state(), "fra") && !is_drained(&three.state(), "fra"));
     let refused = dialed.submit_emergency(request.clone()).await;
-    assert!(matches!(refused, Err(EmergencyError::Observer { .. })), "{refused:?}");
+    assert_matches!(refused, Err(EmergencyError::Observer { .. }));
     until_view(&polling, "the observer has polled", |view| is_drained(&view.state, "fra")).await;
     let retried = three.submit_emergency(request).await.unwrap();
     assert_eq!(
@@ -288,7 +289,7 @@ async fn unconfirmed_drain_is_listed_and_can_be_cleared_before_a_takeover() {
         let clear = ClearOverride { target: region(id), reason: "typo".to_owned() };
         EmergencyRequest { proposal: Command::ClearOverride(clear).into(), ..drain_request(id, 0) }
     };
-    assert!(matches!(one.plan_emergency(&clear("fra")), Err(EmergencyError::Refused(_))));
+    assert_matches!(one.plan_emergency(&clear("fra")), Err(EmergencyError::Refused(_)));
     let id = one.submit_emergency(clear("iad")).await.unwrap().plan.change.id;
 
     let stays_in_service = |view: &EmergencyView| {

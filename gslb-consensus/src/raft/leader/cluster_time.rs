@@ -268,6 +268,7 @@ fn median_voter(ahead: &BTreeMap<u64, i64>, own: u64) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -341,7 +342,7 @@ mod tests {
         keeper.observe_cluster_time(51_000, later(4));
         assert!(!keeper.is_settled(later(4)));
         assert_eq!(keeper.stamp(51_000, later(5)), 52_000);
-        assert!(matches!(read(-FAR_MS, later(5)), ClockStatus::Skewed(Some(_))));
+        assert_matches!(read(-FAR_MS, later(5)), ClockStatus::Skewed(Some(_)));
         assert_eq!(keeper.skew_s(), BTreeMap::from([(1, FAR_MS / 1_000)]));
         assert_eq!(keeper.stamp(51_000, later(9)), 56_000);
         // Step the clock 400 days back. Cluster time still advances.
@@ -459,7 +460,7 @@ mod tests {
         let later = begin + Duration::from_secs(3);
         wall.store(53_000 + FAR_MS.unsigned_abs(), Ordering::Relaxed);
         let status = keeper.evaluate(1, &(1..=3).collect(), later);
-        assert!(matches!(status, ClockStatus::Skewed(Some(_))), "{status:?}");
+        assert_matches!(status, ClockStatus::Skewed(Some(_)));
         wall.store(53_000, Ordering::Relaxed);
         let status = keeper.evaluate(1, &(1..=3).collect(), later);
         assert_eq!(status, ClockStatus::Agrees(53_000, later));

@@ -1,5 +1,6 @@
 //! Tests of takeovers on in-process clusters. A stopped node stands for a lost site.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -117,7 +118,7 @@ async fn survivor_takes_over_and_lost_nodes_rejoin() {
     one.add_node(Some(4), lab.record(4), admin()).await.unwrap();
     wait_for_index(&three, change(&one, "before").await).await;
     let refused = three.take_over(admin(), "test".to_owned()).await;
-    assert!(matches!(refused, Err(TakeoverError::QuorumReachable { .. })), "{refused:?}");
+    assert_matches!(refused, Err(TakeoverError::QuorumReachable { .. }));
     assert_eq!(choose(&three, "node-3").await, Err(TakeoverError::NoConflict));
     kill([one, two]).await;
 
@@ -125,7 +126,7 @@ async fn survivor_takes_over_and_lost_nodes_rejoin() {
     let plan = three.plan_takeover(admin()).await.unwrap();
     assert_eq!(plan.lost.keys().copied().collect::<Vec<_>>(), [1, 2, 4]);
     let refused = three.take_over(origin(Proof::UserCertificate), "test".to_owned()).await;
-    assert!(matches!(refused, Err(TakeoverError::Refused { code: RefusalCode::Forbidden, .. })));
+    assert_matches!(refused, Err(TakeoverError::Refused { code: RefusalCode::Forbidden, .. }));
     assert_eq!(three.state(), before);
     assert_eq!(three.take_over(admin(), "site lost".to_owned()).await, Ok(plan));
     assert_eq!(three.state().history, before.history + 1);

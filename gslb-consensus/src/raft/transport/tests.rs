@@ -1,6 +1,7 @@
 //! Tests that a slow link, a stalled snapshot or a flood of commands does not block other traffic.
 
 use parking_lot::{Condvar, Mutex};
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -35,7 +36,7 @@ async fn joining(lab: &mut TestCluster, records: usize, pace: Pace) -> ([Cluster
         .propose_within(large(records), Origin::new("test"), scaled(STEP_TIMEOUT))
         .await
         .unwrap();
-    assert!(matches!(put, Reply::Done { .. }), "{put:?}");
+    assert_matches!(put, Reply::Done { .. });
     one.purge_for_test().await;
     let link = SlowLink::to(lab.address(3).parse().unwrap(), pace).await;
     lab.advertise(3, link.address.port());
@@ -134,7 +135,7 @@ async fn small_change_overtakes_a_large_one_on_a_slow_link() {
         wait_for_index(&three, write(&one).await).await;
         overtaking += usize::from(is_under_way && three.state().config.zones.is_empty());
     }
-    assert!(matches!(put.await.unwrap(), Ok(Reply::Done { .. })));
+    assert_matches!(put.await.unwrap(), Ok(Reply::Done { .. }));
     assert!(overtaking > 8, "only {overtaking} changes");
     until(&three, "it has the zone", |_, state| !state.config.zones.is_empty()).await;
     shutdown([one, two, three]).await;
@@ -198,9 +199,9 @@ async fn excess_commands_are_refused_as_busy() {
     held.1.notify_all();
     for answer in waiting.into_iter().chain([own]) {
         let answer = answer.await.unwrap();
-        assert!(matches!(answer, Ok(Reply::Done { .. }) | Err(ProposeError::Busy)), "{answer:?}");
+        assert_matches!(answer, Ok(Reply::Done { .. }) | Err(ProposeError::Busy));
     }
     let after = send(&one, operator).await.unwrap();
-    assert!(matches!(after, Ok(Reply::Done { .. })), "{after:?}");
+    assert_matches!(after, Ok(Reply::Done { .. }));
     one.shutdown().await;
 }

@@ -12,6 +12,7 @@ use crate::{
 };
 use crate::{LastChange, Proposal};
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 
 fn traffic_file() -> String {
     let mut file = TrafficFile::default();
@@ -307,7 +308,7 @@ fn format_1_entries_are_audited_outside_the_chain() {
     let index = bench.state.index + 1;
     let (client, seq, actor, proposal) = (8, 1, "old".to_owned(), weigh("fra", 9).into());
     let envelope = Envelope { client, seq, actor, caller: None, stamp_ms: 1, proposal };
-    assert!(matches!(bench.state.apply(index, &envelope), Reply::Done { .. }));
+    assert_matches!(bench.state.apply(index, &envelope), Reply::Done { .. });
     let last = bench.last_audit_entry();
     assert_eq!((last.number, last.actor.as_str()), (0, "old"));
     assert_eq!((bench.state.audit.count, bench.state.audit.head), (count, head));

@@ -8,6 +8,7 @@ use crate::{
     Role, RuntimeWeight, State, User,
 };
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 use std::sync::Arc;
 
 fn member(id: u64) -> NodeRecord {
@@ -69,35 +70,35 @@ fn full_and_deltas_reproduce_sender_state() {
     assert_eq!(*got.nodes, *three.nodes);
     let beat =
         FeedHeartbeat { mark: Serving::from_state(&three).mark(), ..FeedHeartbeat::default() };
-    assert!(matches!(assembly.take(Frame::Beat(beat)), Ok(FeedEvent::Beat(_))));
+    assert_matches!(assembly.take(Frame::Beat(beat)), Ok(FeedEvent::Beat(_)));
 }
 
 #[test]
 fn feed_errors_are_detected_and_keep_last_state() {
     let (one, two) = (state(1, &[1]), state(2, &[1, 2]));
     let mut assembly = Assembly::default();
-    assert!(matches!(
+    assert_matches!(
         take_all(&mut assembly, delta(&one, &two)),
         Err(FeedError::Gap { ours: None, .. })
-    ));
+    );
     take_all(&mut assembly, full(&one)).unwrap().unwrap();
     let before = assembly.mark();
 
     let mut forged = delta(&one, &two);
     forged[1] = Frame::Objects { gone: Vec::new(), put: vec![Object::Member(2, member(7))] };
-    assert!(matches!(take_all(&mut assembly, forged), Err(FeedError::Differs { .. })));
+    assert_matches!(take_all(&mut assembly, forged), Err(FeedError::Differs { .. }));
     let mut cut = delta(&one, &two);
     cut.remove(1);
-    assert!(matches!(take_all(&mut assembly, cut), Err(FeedError::Differs { .. })));
+    assert_matches!(take_all(&mut assembly, cut), Err(FeedError::Differs { .. }));
     let later = state(5, &[1]);
     let gap = take_all(&mut assembly, delta(&later, &state(6, &[])));
-    assert!(matches!(gap, Err(FeedError::Gap { .. })), "{gap:?}");
+    assert_matches!(gap, Err(FeedError::Gap { .. }));
     let objects = Frame::Objects { gone: Vec::new(), put: Vec::new() };
-    assert!(matches!(assembly.take(objects), Err(FeedError::Order(_))));
+    assert_matches!(assembly.take(objects), Err(FeedError::Order(_)));
     let mark = Serving::from_state(&one).mark();
-    assert!(matches!(assembly.take(Frame::Commit(mark)), Err(FeedError::Order(_))));
+    assert_matches!(assembly.take(Frame::Commit(mark)), Err(FeedError::Order(_)));
     let older = take_all(&mut assembly, full(&state(0, &[1])));
-    assert!(matches!(older, Err(FeedError::Older { .. })), "{older:?}");
+    assert_matches!(older, Err(FeedError::Older { .. }));
     for mark in [Serving::from_state(&later).mark(), Mark { sum: Sum::default(), ..mark }] {
         assembly.take(Frame::Beat(FeedHeartbeat { mark, ..FeedHeartbeat::default() })).unwrap_err();
     }

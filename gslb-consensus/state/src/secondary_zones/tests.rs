@@ -5,6 +5,7 @@ use crate::feed::Serving;
 use crate::{Command, Generation, Grant, Proof, RefusalCode, Role};
 use gslb_model::zone::{read, write};
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 
 pub(super) fn traffic_file() -> String {
     let mut file = TrafficFile::default();
@@ -81,7 +82,7 @@ fn transfer_logs_differences_and_steered_names_override() {
     assert_eq!(serial(&bench), 4_000_000_000);
 
     let next = transfer(&mut bench, "a.example.", 7, &hosts.replace("kept", "other"));
-    assert!(matches!(&next, Command::PutTransfer(put) if put.rest.as_slice().len() < 300));
+    assert_matches!(&next, Command::PutTransfer(put) if put.rest.as_slice().len() < 300);
     bench.done(next);
     assert_eq!(serial(&bench), 7, "RFC 1982");
     assert!(served(&bench.state, "a.example.").contains("\"other\""));

@@ -15,6 +15,7 @@ use crate::{
     Command, EndpointState, Envelope, Generation, OverrideKind, Proof, Proposal, RefusalCode,
     Reply, Revision, State, decode_message, encode_message,
 };
+use std::assert_matches;
 use std::sync::Arc;
 
 const NAME: &str = "www.shop.example";
@@ -277,10 +278,7 @@ fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_fini
             })
         };
         let refused = accept(Generation::SEVENTEENTH);
-        assert!(matches!(
-            refused,
-            Err(Reply::Refused { code: RefusalCode::UpgradeUnfinished, .. })
-        ));
+        assert_matches!(refused, Err(Reply::Refused { code: RefusalCode::UpgradeUnfinished, .. }));
         let change = accept(Generation::NEWEST).unwrap();
         assert!(postcard::to_vec(&change).is_err(), "the change sets no optional field");
         assert_eq!(decode_message(&encode_message(&change)), Ok(change));

@@ -61,6 +61,7 @@ mod tests {
     use crate::bench::{golden, put};
     use crate::{Command, Drill, RefusalCode, Reply, SetLoadShedding};
     use gslb_test_traffic::TrafficFile;
+    use std::assert_matches;
 
     fn traffic_file() -> String {
         let mut file = TrafficFile::default();
@@ -108,7 +109,7 @@ mod tests {
             (("sin", 500), RefusalCode::NotFound),
         ] {
             let refused = state.dry_run(shed(&[kept])).unwrap_err();
-            assert!(matches!(refused, Reply::Refused { code: c, .. } if c == code), "{refused:?}");
+            assert_matches!(refused, Reply::Refused { code: c, .. } if c == code);
         }
     }
 

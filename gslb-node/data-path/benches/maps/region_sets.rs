@@ -18,6 +18,7 @@ use gslb_data_path::wire::records::request;
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, OverrideKind, ServedState, State};
 use gslb_test_traffic::TrafficFile;
+use std::assert_matches;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Instant;
@@ -163,7 +164,7 @@ fn query_ns(published: &Published, set: usize, queries: u32) -> f64 {
             signatures_expired: false,
         };
         let verdict = answer(&mut worker, published, &mut buffer, query.len(), &meta);
-        assert!(matches!(verdict, Disposition::Send(length) if length > query.len()));
+        assert_matches!(verdict, Disposition::Send(length) if length > query.len());
     }
     begin.elapsed().as_secs_f64() * 1e9 / f64::from(queries)
 }

@@ -6,6 +6,7 @@ use gslb_data_path::wire::records::{self, Reader};
 use gslb_model::RecordRef;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
+use std::assert_matches;
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, UdpSocket};
@@ -154,7 +155,7 @@ async fn truncated_answer_is_retried_over_tcp() {
     assert_eq!(look_up(&[first, second]).await, found(1));
     assert_eq!(look_up(&[first, silent]).await, found(1));
     assert_eq!(look_up(&[without_tcp, second]).await, found(2));
-    assert!(matches!(look_up(&[without_tcp]).await, Err(LookupError::OverTcp(_))));
+    assert_matches!(look_up(&[without_tcp]).await, Err(LookupError::OverTcp(_)));
 }
 
 #[tokio::test]

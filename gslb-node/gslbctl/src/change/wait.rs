@@ -159,7 +159,7 @@ mod tests {
         let down_for = |seconds| {
             let back = Instant::now() + Duration::from_secs(seconds);
             let down = || CtlError::Unreachable(vec![("n1".into(), crate::ConnectError::TimedOut)]);
-            move || std::future::ready((Instant::now() >= back).then_some(()).ok_or_else(down))
+            move || std::future::ready((Instant::now() >= back).ok_or_else(down))
         };
         assert!(retry_until(revision, timeout, down_for(10)).await.is_ok());
         let error = retry_until(revision, timeout, down_for(11)).await.unwrap_err();

@@ -397,6 +397,7 @@ fn root_cause(error: &dyn std::error::Error) -> String {
 mod tests {
     use super::*;
     use gslb_api::ConfigParams;
+    use std::assert_matches;
 
     #[test]
     fn later_refusal_does_not_hide_unknown_outcome() {
@@ -411,10 +412,7 @@ mod tests {
 
     #[test]
     fn name_with_a_line_break_is_refused() {
-        assert!(matches!(
-            url("https://h:1", &["v1", "keys", "n\nl"], &[]),
-            Err(CtlError::Usage(_))
-        ));
+        assert_matches!(url("https://h:1", &["v1", "keys", "n\nl"], &[]), Err(CtlError::Usage(_)));
     }
 
     #[test]

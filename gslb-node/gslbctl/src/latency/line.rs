@@ -166,7 +166,7 @@ fn address(word: &str) -> Option<IpAddr> {
 
 fn unquote(field: &str) -> &str {
     let field = field.trim_ascii();
-    field.strip_prefix('"').and_then(|field| field.strip_suffix('"')).unwrap_or(field)
+    field.strip_circumfix('"', '"').unwrap_or(field)
 }
 
 fn split_first_word(text: &str) -> Option<(&str, &str)> {

@@ -205,6 +205,7 @@ impl InputState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::assert_matches;
 
     fn press_keys(board: &mut InputState, keys: &str) -> Action {
         let regions = [("fra".to_owned(), 60), ("iad".to_owned(), 30)];
@@ -224,7 +225,7 @@ mod tests {
     #[test]
     fn drain_is_entered_previewed_and_applied() {
         let mut board = InputState::default();
-        assert!(matches!(press_keys(&mut board, "jjd30m\n\nINC-1\n"), Action::Preview));
+        assert_matches!(press_keys(&mut board, "jjd30m\n\nINC-1\n"), Action::Preview);
         let form = &board.form;
         assert_eq!(
             [&form.region, &form.action, &form.lasts, &form.reason],
@@ -235,7 +236,7 @@ mod tests {
             matches!(press_keys(&mut board, "x"), Action::Nothing),
             "only Enter applies the change"
         );
-        assert!(matches!(press_keys(&mut board, "\n"), Action::Apply));
+        assert_matches!(press_keys(&mut board, "\n"), Action::Apply);
         assert!(
             matches!(press_keys(&mut board, "!"), Action::Nothing)
                 && matches!(board.mode, Mode::Browse)
@@ -245,25 +246,25 @@ mod tests {
     #[test]
     fn invalid_value_is_rejected_and_reason_kept() {
         let mut board = InputState::default();
-        assert!(matches!(press_keys(&mut board, "w9999\n"), Action::Nothing));
+        assert_matches!(press_keys(&mut board, "w9999\n"), Action::Nothing);
         assert!(board.error.is_some() && matches!(board.mode, Mode::Type(Field::Weight)));
-        assert!(matches!(press_keys(&mut board, "<<\nINC-1\n"), Action::Preview));
+        assert_matches!(press_keys(&mut board, "<<\nINC-1\n"), Action::Preview);
         assert_eq!((&*board.form.weight, &*board.form.reason), ("99", "INC-1"));
         // After the cluster refuses the change, the next attempt suggests the reason that the user entered before.
         board.mode = Mode::Read(Topic::Refused, Vec::new());
-        assert!(matches!(press_keys(&mut board, "!jd\n\n"), Action::Preview));
+        assert_matches!(press_keys(&mut board, "!jd\n\n"), Action::Preview);
         assert_eq!((&*board.form.region, &*board.form.reason), ("iad", "INC-1"));
     }
 
     #[test]
     fn weight_is_prefilled_and_text_ignores_shortcuts() {
         let mut board = InputState::default();
-        assert!(matches!(press_keys(&mut board, "w<5\nquit\n"), Action::Preview));
+        assert_matches!(press_keys(&mut board, "w<5\nquit\n"), Action::Preview);
         assert_eq!((&*board.form.weight, &*board.form.reason), ("65", "quit"));
         board.mode = Mode::Browse;
-        assert!(matches!(press_keys(&mut board, "ewww.shop.example\n10.9.0.1\n"), Action::Explain));
+        assert_matches!(press_keys(&mut board, "ewww.shop.example\n10.9.0.1\n"), Action::Explain);
         assert_eq!(board.explain_input, ["www.shop.example", "10.9.0.1"]);
         board.mode = Mode::Browse;
-        assert!(matches!(press_keys(&mut board, "q"), Action::Quit));
+        assert_matches!(press_keys(&mut board, "q"), Action::Quit);
     }
 }

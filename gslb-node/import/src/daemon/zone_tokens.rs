@@ -18,7 +18,7 @@ pub(crate) fn take_tokens<'t>(rest: &mut &'t str) -> Result<Vec<&'t str>, &'stat
 
 /// Returns a token without its surrounding quotes, if it has any.
 pub(crate) fn unquoted(word: &str) -> &str {
-    word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word)
+    word.strip_circumfix('"', '"').unwrap_or(word)
 }
 
 /// Returns the text of a zone file, with a `\DDD` escape for each byte that is not UTF-8.

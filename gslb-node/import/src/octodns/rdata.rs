@@ -97,7 +97,7 @@ pub(super) fn host(text: &str) -> String {
 /// text that is already split.
 fn strings(text: &str) -> String {
     let text = text.replace("\\;", ";");
-    let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(&text);
+    let bare = text.strip_circumfix('"', '"').unwrap_or(&text);
     let whole = bare.replace("\" \"", "");
     let strings: Vec<String> = whole.as_bytes().chunks(255).map(quoted).collect();
     if strings.is_empty() { quoted(b"") } else { strings.join(" ") }

@@ -91,7 +91,7 @@ fn is_header_row(cells: &StringRecord) -> bool {
 
 fn cleaned(cell: &str) -> &str {
     // Spreadsheets use `="..."` or a leading apostrophe to keep a cell from being treated as a number or a formula.
-    let cell = cell.strip_prefix("=\"").and_then(|inner| inner.strip_suffix('"')).unwrap_or(cell);
+    let cell = cell.strip_circumfix("=\"", '"').unwrap_or(cell);
     let cell =
         cell.trim_start_matches('\'').trim_matches(|c: char| c.is_whitespace() || c == '\u{200b}');
     if ["-", "n/a"].iter().any(|empty| cell.eq_ignore_ascii_case(empty)) { "" } else { cell }

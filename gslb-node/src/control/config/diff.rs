@@ -85,7 +85,7 @@ fn qualify_lines(text: &str) -> String {
     let (mut out, mut inner, mut number) = (String::new(), None::<(&str, String)>, 0);
     let mut array = None;
     for line in text.lines() {
-        let heading = line.strip_prefix("[[").and_then(|rest| rest.strip_suffix("]]"));
+        let heading = line.strip_circumfix("[[", "]]");
         if let Some((_, table)) = heading.and_then(|heading| heading.split_once('.')) {
             inner = Some((table, number.to_string()));
             number += 1;

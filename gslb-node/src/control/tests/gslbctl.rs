@@ -21,6 +21,7 @@ use gslbctl::error::CtlError;
 use gslbctl::print::Output;
 use gslbctl::session::Session;
 use parking_lot::Mutex;
+use std::assert_matches;
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
@@ -73,9 +74,7 @@ async fn client_fails_over_and_listener_stops_cleanly() {
     let clear =
         ChangeRequest::Clear(ClearRequest { target: "fra".into(), ..ClearRequest::default() });
     let refused = client.change(&clear).await.unwrap_err();
-    assert!(
-        matches!(&refused, CtlError::Refused { status: 404, body } if body.code == ErrorCode::NotFound)
-    );
+    assert_matches!(&refused, CtlError::Refused { status: 404, body } if body.code == ErrorCode::NotFound);
     stop.send_replace(true);
     serving.await.unwrap();
     let gone = client.get(GetStatus).await.unwrap_err();

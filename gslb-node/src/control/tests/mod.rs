@@ -25,6 +25,7 @@ use gslb_state::command::PutConfig;
 use gslb_state::{Command, NodeRecord, Reply};
 use gslb_test_traffic::TrafficFile;
 use serde_json::{Value, json};
+use std::assert_matches;
 use test_node::{TestNode, declared, text, traffic_file};
 
 /// Returns the keys of a JSON object, sorted and separated by spaces.
@@ -86,7 +87,7 @@ async fn unknown_country_code_rejected_unless_already_committed() {
     // accepted.
     let put = PutConfig::new(declared(&with(&["UK"])).config);
     let done = node.cluster.propose(Command::PutConfig(put), Origin::new("ann")).await.unwrap();
-    assert!(matches!(done, Reply::Done { .. }), "{done:?}");
+    assert_matches!(done, Reply::Done { .. });
     let (status, error) = node.request("PUT", "/v1/config", &with(&["UK", "ZZ"])).await;
     assert_eq!((status, error["faults"].as_array().unwrap().len()), (422, 1), "{error}");
     let applied = node.request_ok("PUT", "/v1/config", &with(&["UK", "GB"])).await;

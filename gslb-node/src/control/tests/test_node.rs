@@ -39,6 +39,7 @@ use gslb_state::command::SetWeight;
 use gslb_state::{Command, Generation, Report, Revision, ServedState, State};
 use gslb_test_traffic::TrafficFile;
 use serde_json::Value;
+use std::assert_matches;
 use std::net::TcpListener;
 use std::path::Path;
 use std::sync::Arc;
@@ -220,7 +221,7 @@ impl TestNode {
             ids.map(|id| (id.clone(), !down.contains(&id.as_str()), "test".into())).collect();
         let report = Report { node: 1, incarnation: 1, seq: state.index, changes };
         let reply = self.cluster.propose(Command::ReportHealth(report), Origin::new("n1")).await;
-        assert!(matches!(reply, Ok(gslb_state::Reply::Done { .. })), "{reply:?}");
+        assert_matches!(reply, Ok(gslb_state::Reply::Done { .. }));
     }
 
     pub(crate) async fn apply(&self) {

@@ -4,6 +4,7 @@ use super::Monitor;
 use super::instance::{DEAD_PORT, HEALTHY_PORT, Haproxy, Response};
 use gslb_node::probe::Evidence;
 use gslb_tests::{programs, wait};
+use std::assert_matches;
 use std::net::{IpAddr, TcpStream};
 
 const WWW_PORT: u16 = 9_000;
@@ -30,7 +31,7 @@ fn idle_clients_count_and_a_disabled_frontend_is_a_planned_stop() {
     let Some(()) = programs::need(&["haproxy"]) else { return };
     let haproxy = Haproxy::start(|address| site(address, HEALTHY_PORT, "300ms"));
     let monitor = Monitor::of_backend(haproxy.address, "web");
-    assert!(matches!(haproxy.request(WWW_PORT, "/"), Response::Served(_)));
+    assert_matches!(haproxy.request(WWW_PORT, "/"), Response::Served(_));
     let _clients: Vec<TcpStream> =
         (0..30).map(|_| TcpStream::connect((haproxy.address, WWW_PORT)).unwrap()).collect();
     let connections = || monitor.probe().load.and_then(|load| load.connections);

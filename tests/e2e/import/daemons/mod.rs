@@ -151,7 +151,7 @@ impl Pair {
                         answer.answers.sort();
                         (answer.rcode, answer.answers)
                     });
-                    (old == new).then_some(()).ok_or(format!("{subnet}: {old:?}, but here {new:?}"))
+                    (old == new).ok_or(format!("{subnet}: {old:?}, but here {new:?}"))
                 })
             });
         }

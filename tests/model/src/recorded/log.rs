@@ -77,7 +77,7 @@ impl Log {
             }
         }
         let is_equal = hash_snapshot(&state) == self.end;
-        is_equal.then_some(()).ok_or_else(|| format!("{name}, by entry {}: the configuration, the audit trail or another history differs", state.index))
+        is_equal.ok_or_else(|| format!("{name}, by entry {}: the configuration, the audit trail or another history differs", state.index))
     }
 }
 

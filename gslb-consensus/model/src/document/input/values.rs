@@ -72,7 +72,7 @@ impl FromStr for Address {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let text = text.trim();
-        let inside = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+        let inside = text.strip_circumfix('[', ']');
         if let Ok(address) = inside.unwrap_or(text).parse() {
             return Ok(Self(address));
         }

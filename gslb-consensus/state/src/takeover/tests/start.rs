@@ -12,6 +12,7 @@ use crate::{
     RestoreDetails, Role, State,
 };
 use gslb_model::limits::REASON_LEN_MAX;
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 #[test]
@@ -27,7 +28,7 @@ fn token_that_expired_during_the_outage_cannot_take_over() {
     };
     assert_eq!(take_over_at(expires_ms - 1), None);
     let refused = take_over_at(expires_ms);
-    assert!(matches!(refused, Some(Reply::Refused { code: RefusalCode::Forbidden, .. })));
+    assert_matches!(refused, Some(Reply::Refused { code: RefusalCode::Forbidden, .. }));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use geo::{PlaceTable, Prefix};
 use gslb_model::latency::{ByClients, Clients, ExtraRtt, Measured, Row};
 use gslb_state::command::SetWeight;
 use gslb_state::{Command, Drill, Generation, OverrideKind, State};
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -286,7 +287,7 @@ fn per_query_ranking_matches_own_table() {
         let ranked = compiler.compile(&as_served(&state), &base).unwrap();
         let name = "www.g.example".parse().unwrap();
         let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
-        assert!(matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]));
+        assert_matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]);
         ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
         let geoip = compiler.patched_geoip(&state, &base).unwrap();
         for network in [1, rng.below(8), rng.below(8)] {

@@ -7,6 +7,7 @@ use gslb_data_path::wire::records::request;
 use gslb_model::record::rtype;
 use gslb_state::{ServedState, State};
 use serde_json::Value;
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -43,6 +44,6 @@ pub(super) fn has_address(state: &State) -> bool {
     let meta = Meta { source, tcp: false, now_s: 0, stale, signatures_expired: false };
     let mut worker = Worker::new(Arc::default());
     let sent = answer(&mut worker, &compile(state), &mut message, length, &meta);
-    assert!(matches!(sent, Disposition::Send(_)), "{sent:?}");
+    assert_matches!(sent, Disposition::Send(_));
     message[6..8] != [0, 0]
 }

@@ -176,7 +176,7 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
 }
 
 fn require_software(is_installed: bool) -> Result<(), &'static str> {
-    is_installed.then_some(()).ok_or("no test has run")
+    is_installed.ok_or("no test has run")
 }
 
 fn run_selected(runner: &mut Runner, steps: &[steps::Step]) {
