@@ -74,8 +74,8 @@ impl From<CtlError> for Failure {
         };
 
         let body = error.body();
-        let message = describe_findings(&body.findings)
-            .unwrap_or_else(|| describe(body.code.as_str(), &body.message).to_owned());
+        let message =
+            describe_findings(describe(body.code.as_str(), &body.message), &body.findings);
         Self {
             status: status.unwrap_or(StatusCode::BAD_GATEWAY),
             details: body.faults.iter().map(ToString::to_string).collect(),
@@ -89,14 +89,23 @@ pub(super) fn predicted_refusal(
     refused: Option<&str>,
     findings: &[SafetyFinding],
 ) -> Option<String> {
-    let message = refused?;
-    Some(describe_findings(findings).unwrap_or_else(|| message.to_owned()))
+    refused.map(|message| describe_findings(message, findings))
 }
 
-/// Lists the findings of a refusal. The refusal's own message also advises flags, which the console does not have.
-fn describe_findings(findings: &[SafetyFinding]) -> Option<String> {
-    let lines = findings.iter().map(|finding| describe(&finding.code, &finding.message));
-    (!findings.is_empty()).then(|| Vec::from_iter(lines).join("\n"))
+/// Returns the message of a refusal without its advice about flags, which the console does not have.
+fn describe_findings(message: &str, findings: &[SafetyFinding]) -> String {
+    // If every finding can be accepted, the last line explains how.
+    let has_advice =
+        !findings.is_empty() && findings.iter().all(|finding| finding.accept.is_some());
+    let mut text = match message.rsplit_once('\n') {
+        Some((reasons, _)) if has_advice => reasons.to_owned(),
+        _ => message.to_owned(),
+    };
+
+    for SafetyFinding { code, message, .. } in findings {
+        text = text.replace(message, describe(code, message));
+    }
+    text
 }
 
 /// Returns the message of an error, or the console's own text where that message advises `--emergency`.
