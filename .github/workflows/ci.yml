@@ -41,6 +41,9 @@ jobs:
           rustup component add clippy rustfmt
           apt-get update
           apt-get install -y --no-install-recommends dbus procps systemd systemd-sysv
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run
 
   # `.ci/run` omits this test, because Debian 12 does not package mdBook.

@@ -2,7 +2,7 @@
 
 use crate::board::Board;
 use crate::plan::{NodeFault, Plan};
-use crate::stage::{NAMES, NODES, Stage};
+use crate::stage::{NAMES, Stage};
 use gslb_tests::client::Query;
 use gslb_tests::cluster::Cluster;
 use gslb_tests::wait;
@@ -70,12 +70,12 @@ fn end(cluster: &mut Cluster, stage: &Stage, board: &Board, node: usize, node_fa
 }
 
 fn wait_for_quorum_contact(stage: &Stage, board: &Board) {
-    for node in 0..NODES {
+    for api in &stage.apis {
         wait::until("every node to be in contact with a quorum", || {
             if board.is_over() {
                 return Ok(());
             }
-            let report = stage.apis[node].get("/v1/node")?;
+            let report = api.get("/v1/node")?;
             match report["quorum_age_ms"].as_u64() {
                 Some(age_ms) if age_ms < QUORUM_AGE_MS_MAX => Ok(()),
                 _ => Err(report.to_string()),

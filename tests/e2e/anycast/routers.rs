@@ -225,8 +225,8 @@ pub(crate) fn three_sites() -> (Cluster, Arc<Hosts>, Process) {
     let mut cluster = Cluster::form(&Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
     cluster.apply(&traffic::file(&[]));
     let bird = bird(&cluster);
-    for index in 0..3 {
-        announce(&mut cluster.nodes[index], &hosts, index, &[router(179, "")]);
+    for (index, node) in cluster.nodes.iter_mut().enumerate() {
+        announce(node, &hosts, index, &[router(179, "")]);
     }
     wait_for_routes(&cluster, &["n1 announced", "n2 announced", "n3 announced"]);
     (cluster, hosts, bird)

@@ -239,7 +239,7 @@ fn scheduled_backups_keep_the_newest() {
     wait::until_matches("older backups to be deleted", list_backups, |backups| backups.len() == 2);
     backups_are_listed_and_fetched(&dir, seen.last().unwrap());
     let (_, metrics) = cluster.nodes[0].get("/metrics");
-    assert!(metrics.contains("gslb_backup_failed{} 0.0"), "{metrics}");
+    assert!(metrics.contains("gslb_backup_failed 0.0"), "{metrics}");
 }
 
 /// Fetches a backup as `kubectl exec` does, through standard output.

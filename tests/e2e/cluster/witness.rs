@@ -71,7 +71,7 @@ fn assert_witness_only_votes(cluster: &Cluster) {
     assert!(UdpSocket::bind(witness.dns()).is_ok() && TcpListener::bind(witness.dns()).is_ok());
     assert!(witness.get("/readyz").1.contains("[+]witness ok"));
     let metrics = witness.get("/metrics").1;
-    assert!(metrics.contains("gslb_raft_witness{} 1"), "{metrics}");
+    assert!(metrics.contains("gslb_raft_witness 1"), "{metrics}");
     assert!(!metrics.contains("gslb_probe_up{") && !metrics.contains("gslb_dns"), "{metrics}");
     assert!(output(operator, "node list", &[]).contains("voter, witness"));
     let doctor = output(operator, "doctor --no-delegation", &[]);

@@ -39,7 +39,7 @@ fn empty_catalog_is_held_until_the_seen_version_is_accepted() {
         assert!(check.out.contains(text), "{check:?}");
     }
     let (_, metrics) = cluster.nodes[0].get("/metrics");
-    assert!(metrics.contains("gslb_transfers_held{} 1"), "{metrics}");
+    assert!(metrics.contains("gslb_transfers_held 1"), "{metrics}");
     cluster.operator.wait_for("audit --json", "transfer of zone catalog.invalid. is held");
 
     cluster.nodes[0].kill();

@@ -55,7 +55,7 @@ fn dnsdist_clients_are_steered_by_own_address() {
     let zone = dig(&format!("-k {} shop.example AXFR", cluster.write("reads.key", key)));
     assert!(zone.contains("192.0.2.80") && zone.contains("XFR size"), "{zone}");
     let metrics = cluster.nodes[0].get("/metrics").1;
-    assert!(metrics.contains("gslb_dns_bad_proxy_headers_total{} 0\n"), "{metrics}");
+    assert!(metrics.contains("gslb_dns_bad_proxy_headers_total 0\n"), "{metrics}");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn accept_backs_off_without_file_descriptors() {
     traffic::www().tcp().until(dns, traffic::steers_to(0));
     let metrics = cluster.nodes[0].get("/metrics").1;
     let failed =
-        metrics.lines().find_map(|line| line.strip_prefix("gslb_dns_tcp_accepts_failed_total{} "));
+        metrics.lines().find_map(|line| line.strip_prefix("gslb_dns_tcp_accepts_failed_total "));
     let failed: u128 = failed.unwrap().parse().unwrap();
     // The number of failed accepts must be bounded by the elapsed time, because the listener sleeps for 50 ms after
     // each one.

@@ -103,7 +103,7 @@ fn full_disk_degrades_in_steps_but_dns_continues() {
         node["report"]["role"] == "stopped" && warned(warnings, &name, "the disk is full")
     });
     let (_, metrics) = cluster.nodes[leader].get("/metrics");
-    assert!(metrics.contains("gslb_data_space_level{} 3.0"), "{metrics}");
+    assert!(metrics.contains("gslb_data_space_level 3.0"), "{metrics}");
     cluster.operator.run("set-weight iad 8", &[]);
 
     remove_file(cluster.nodes[leader].disk().join("ballast")).unwrap();

@@ -93,9 +93,6 @@ impl Missing {
         if python && !succeeds(Command::new("python3").args(["-c", "import ensurepip"])) {
             debian.insert("python3-venv", "the programs from PyPI");
         }
-        if npm && lacks("npm") {
-            debian.insert("npm", "axe-core and oidc-provider");
-        }
         Self { debian, python, npm }
     }
 
@@ -128,6 +125,9 @@ impl Missing {
             println!(
                 "  axe-core, oidc-provider (npm, into {target}/): the accessibility of the console, and sign-ins"
             );
+        }
+        if self.npm && programs::find("npm").is_none() {
+            println!("install Node.js 26 with npm first, because Debian's version is too old");
         }
         if !self.debian.is_empty() && !may_install() {
             println!("only root can install the Debian packages:");
