@@ -66,7 +66,7 @@ fn section_4_certificate_authenticates_node_and_reloads() {
     wait::until_true("the new certificate", || answers(&second_trusted));
     let metrics = || cluster.nodes[0].get("/metrics").1;
     let metrics = wait::until_matches("the metrics to show the reload", metrics, |text| {
-        text.contains("certificate_stuck{} 0")
+        text.contains("certificate_stuck 0")
     });
     for part in ["left_seconds{of=\"dns\"}", "{type=\"A\",transport=\"tls\"} 3"] {
         assert!(metrics.contains(part), "{part}: {metrics}");

@@ -51,6 +51,7 @@ async fn new_cluster_starts_from_backup_with_higher_history() {
     let old = TestCluster::new();
     let [one, two, three] = old.start_three().await;
     let index = write(&one).await;
+    until(&one, "it has applied the write", |_, state| state.index >= index).await;
     let saved = backup(&one);
     shutdown([one, two, three]).await;
     let lab = TestCluster::new();
