@@ -92,20 +92,13 @@ pub(super) fn predicted_refusal(
     refused.map(|message| describe_findings(message, findings))
 }
 
-/// Returns the message of a refusal without its advice about flags, which the console does not have.
+/// Describes a refusal by its findings, if it has any. Its own message also advises flags, which the console lacks.
 fn describe_findings(message: &str, findings: &[SafetyFinding]) -> String {
-    // If every finding can be accepted, the last line explains how.
-    let has_advice =
-        !findings.is_empty() && findings.iter().all(|finding| finding.accept.is_some());
-    let mut text = match message.rsplit_once('\n') {
-        Some((reasons, _)) if has_advice => reasons.to_owned(),
-        _ => message.to_owned(),
-    };
-
-    for SafetyFinding { code, message, .. } in findings {
-        text = text.replace(message, describe(code, message));
+    if findings.is_empty() {
+        return message.to_owned();
     }
-    text
+    let lines = findings.iter().map(|finding| describe(&finding.code, &finding.message));
+    Vec::from_iter(lines).join("\n")
 }
 
 /// Returns the message of an error, or the console's own text where that message advises `--emergency`.

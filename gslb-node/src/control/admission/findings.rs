@@ -3,7 +3,7 @@
 use super::Case;
 use crate::context::finding::Finding;
 use crate::context::{ApiError, Result};
-use gslb_api::{ACCEPT_HEADER, Accepted, SafetyFinding};
+use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode, SafetyFinding};
 use gslb_state::safety::{Risk, Rule};
 use gslb_state::{Feature, Role, SafetyRule};
 use std::collections::BTreeSet;
@@ -133,12 +133,23 @@ impl Case {
         let Some(first) = self.findings.iter().find(|finding| is_decisive(finding)) else {
             return Ok(());
         };
+        let mut findings = self.findings();
+        // The reply to a file has the missing rights among its notes.
+        if let Some(message) = &self.forbidden
+            && self.put().is_none()
+        {
+            findings.push(SafetyFinding {
+                code: ErrorCode::Forbidden.as_str().to_owned(),
+                message: message.clone(),
+                accept: None,
+                needs_admin: false,
+            });
+        }
+
+        let lines = findings.iter().map(|finding| finding.message.clone());
         let mut error = first.error.clone();
-        let lines = self.findings().into_iter().map(|finding| finding.message);
-        // The reply to a file has this among its notes.
-        let lines = lines.chain(self.forbidden.clone().filter(|_| self.put().is_none()));
         error.body.message = Vec::from_iter(lines.chain(self.advice())).join("\n");
-        error.body.findings = self.findings();
+        error.body.findings = findings;
         Err(error)
     }
 
