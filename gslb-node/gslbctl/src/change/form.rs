@@ -54,9 +54,9 @@ pub(crate) struct ChangeForm {
     /// The "emergency change" checkbox, which is offered while there is no quorum.
     #[serde(default)]
     pub(crate) emergency: Option<String>,
-    /// The label of the button that submitted the form. It comes from the last preview that the page has received.
+    /// The [`Self::fingerprint`] of the last preview that the page has received. The submit button sends it.
     #[serde(default)]
-    pub(crate) button: Option<String>,
+    pub(crate) previewed: Option<String>,
 }
 
 /// The action that shifts a pool of a name instead of changing a region.
@@ -300,6 +300,15 @@ impl ChangeForm {
         Self { reason: reason.to_owned(), ..self.clone() }.request()
     }
 
+    /// Returns a text that is equal for two forms only if they request the same change. It omits the reason and the
+    /// checkboxes, which users fill in after they have read the preview. It is empty if the form is invalid.
+    pub(crate) fn fingerprint(&self) -> String {
+        let bare =
+            Self { reason: String::new(), override_safety: None, emergency: None, ..self.clone() };
+        let Ok(request) = bare.request() else { return String::new() };
+        serde_json::to_string(&request).unwrap_or_default()
+    }
+
     /// Returns the label of the submit button.
     pub(crate) fn title(&self) -> String {
         let action = ACTIONS.iter().find(|(word, _)| *word == self.action);
@@ -502,6 +511,29 @@ mod tests {
             assert_eq!(weight.lasts.as_deref(), lasts);
             assert_eq!(form.command().contains(" --for 2h "), lasts.is_some());
         }
+    }
+
+    #[test]
+    fn fingerprint_follows_the_change_but_not_its_reason_or_checkboxes() {
+        let previewed = form("drill").fingerprint();
+        for changed in [
+            ChangeForm { region: "iad".into(), ..form("drill") },
+            ChangeForm { lasts: "4h".into(), ..form("drill") },
+            ChangeForm { ramp: "5m".into(), ..form("drill") },
+            ChangeForm { abort_if: "share(iad)>60%".into(), ..form("drill") },
+        ] {
+            assert_ne!(changed.fingerprint(), previewed, "{changed:?}");
+        }
+
+        let completed = ChangeForm {
+            reason: "INC-7".into(),
+            override_safety: Some("yes".into()),
+            emergency: Some("yes".into()),
+            // A drain has no weight, but the browser also submits hidden fields.
+            weight: "70".into(),
+            ..form("drain")
+        };
+        assert_eq!(completed.fingerprint(), form("drain").fingerprint());
     }
 
     #[test]

@@ -258,7 +258,9 @@ async fn send(visit: &Visit, form: &Submitted<ChangeForm>) -> Result<Applied, Ct
         return Err(CtlError::Usage(message.to_owned()));
     }
     // On a slow link, the fields can be ahead of the preview, and can still have the values of another region.
-    if form.fields.button.as_ref().is_some_and(|label| *label != form.fields.title()) {
+    if let Some(previewed) = &form.fields.previewed
+        && *previewed != form.fields.fingerprint()
+    {
         let message =
             "the form was changed after its preview: check the new preview, and submit it again";
         return Err(CtlError::Usage(message.to_owned()));
