@@ -4,6 +4,7 @@
 //! keeps what it finds in memory.
 
 use super::Capacity;
+use crate::context::record_changes::RecordChanges;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::compare::{Destination, has_records, new_dead_ends, still_lost};
 use gslb_data_path::demand::QueryRates;
@@ -52,18 +53,9 @@ impl Capacity {
 
     /// Compares the dynamic records after each change, until the node stops.
     pub(crate) async fn watch_aliases(self: Arc<Self>) {
-        let mut states = self.context.cluster.watch();
-        let mut known = Arc::clone(&states.borrow_and_update().dynamic_records);
-        while states.changed().await.is_ok() {
-            let new = Arc::clone(&states.borrow_and_update());
-            if Arc::ptr_eq(&known, &new.dynamic_records) {
-                continue;
-            }
-
-            // With only the records of the earlier state, applies and failures count for nothing here.
-            let old = Arc::new(State { dynamic_records: known, ..State::clone(&new) });
-            known = Arc::clone(&new.dynamic_records);
-            if let Err(error) = self.compare_records(old, new).await {
+        let mut changes = RecordChanges::new(&self.context.cluster);
+        while let Some(change) = changes.next().await {
+            if let Err(error) = self.compare_records(change.before, change.after).await {
                 tracing::warn!(%error, "cannot check whether a change of records broke a name");
             }
             sleep(PAUSE).await;

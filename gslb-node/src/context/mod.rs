@@ -20,6 +20,7 @@ mod lenient_json;
 pub(crate) mod peers;
 mod proposals;
 pub(crate) mod reads;
+pub(crate) mod record_changes;
 pub(crate) mod reports;
 pub(crate) mod text;
 
