@@ -5,12 +5,13 @@ use crate::traffic;
 use futures::{StreamExt as _, stream};
 use gslb_identity::AdminIdentity;
 use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::node::Node;
 use gslb_tests::operator::find;
 use gslb_tests::wait;
 use serde_json::Value;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
+use std::os::unix::fs::FileExt as _;
 
 /// Number of changes to make. The replicated state holds only the most recent audit records, and this number exceeds
 /// that limit.
@@ -60,17 +61,15 @@ fn purge_at_start(cluster: &mut Cluster, node: usize) {
     wait::until_matches("the log to be compacted", || node.log(), is_compacted);
 }
 
-/// Tampers with the reason of one record in a node's audit file.
-fn forge(dir: &Path, number: u64) {
-    let path = dir.join("data/audit/00000001.jsonl");
+/// Overwrites the reason of one record in a node's audit file. It writes in place, because the node may be appending.
+fn overwrite_reason(node: &Node, number: u64, reason: &[u8; 3]) {
+    const KEY: &str = "\"reason\":\"";
+    let path = node.directory.join("data/audit/00000001.jsonl");
     let text = fs::read_to_string(&path).unwrap();
-    let begin = text.find(&format!("{{\"number\":{number},")).unwrap();
-    let (before, from) = text.split_at(begin);
-    fs::write(
-        &path,
-        before.to_owned() + &from.replacen("\"reason\":\"CHG\"", "\"reason\":\"FOO\"", 1),
-    )
-    .unwrap();
+    let record = text.find(&format!("{{\"number\":{number},")).unwrap();
+    let offset = record + text[record..].find(KEY).unwrap() + KEY.len();
+    let file = fs::File::options().write(true).open(&path).unwrap();
+    file.write_all_at(reason, offset as u64).unwrap();
 }
 
 /// Returns the result of `audit verify` for the named node.
@@ -93,10 +92,15 @@ fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     }
     // Both nodes have restarted, so retry until one of them is a stable leader.
     cluster.operator.retry("set-weight iad 8", &[]);
-    // Tamper with a record on the follower, which the returning node queries first.
-    let forger = 1 - cluster.leader();
-    forge(&cluster.nodes[forger].directory, 100);
+    // The order in which the returning node queries its peers depends on elections, so both have the forgery at first.
+    for node in &cluster.nodes[..2] {
+        overwrite_reason(node, 100, b"FOO");
+    }
     cluster.nodes[2].start();
+    let has_rejected = |log: &String| log.contains("rejected audit records from a node");
+    wait::until_matches("n3 to reject the forgery", || cluster.nodes[2].log(), has_rejected);
+    overwrite_reason(&cluster.nodes[1], 100, b"CHG");
+
     let third = || verify_result(&cluster, "n3");
     let whole = wait::until_matches("the audit trail of n3 to be complete", third, |verdict| {
         let is_whole = verdict["broken"].is_null() && verdict["missing"].is_null();
@@ -104,16 +108,13 @@ fn returning_node_fetches_audit_trail_and_rejects_forgery() {
     });
     assert_eq!(whole["first"], 1, "{whole}");
     assert_eq!(whole["records"], whole["last"], "{whole}");
-    let refused = cluster.nodes[2].log();
-    assert!(refused.contains("rejected audit records from a node"), "{refused}");
     let own =
         fs::read_to_string(cluster.nodes[2].directory.join("data/audit/00000001.jsonl")).unwrap();
     assert!(!own.contains("\"number\":100,"), "n3 must not have its own copy of record 100: {own}");
     let status = cluster.operator.run("status --wide", &[]).out;
     assert!(!status.contains("lacks part of the audit trail"), "{status}");
-    let name = cluster.nodes[forger].name.clone();
     assert_eq!(
-        verify_result(&cluster, &name)["broken"]["number"],
+        verify_result(&cluster, "n1")["broken"]["number"],
         100,
         "the forged record must be reported"
     );
