@@ -188,6 +188,9 @@ fn run_selected(runner: &mut Runner, steps: &[steps::Step]) {
 
 fn run_full(runner: &mut Runner, arguments: &Arguments) -> Result<(), &'static str> {
     (runner.forbids_skipping, runner.retries) = (true, arguments.retry && runner.only.is_none());
+    if !arguments.no_setup && runner.only.is_none() {
+        packages::require_node_js()?;
+    }
     require_software(nextest::set_up(!arguments.no_setup))?;
     let missing = Missing::find();
     let setup = missing.announce(!arguments.no_setup);

@@ -126,9 +126,6 @@ impl Missing {
                 "  axe-core, oidc-provider (npm, into {target}/): the accessibility of the console, and sign-ins"
             );
         }
-        if self.npm && programs::find("npm").is_none() {
-            println!("install Node.js 26 with npm first, because Debian's version is too old");
-        }
         if !self.debian.is_empty() && !may_install() {
             println!("only root can install the Debian packages:");
             println!("  apt-get install {}", self.debian_packages().join(" "));
@@ -168,6 +165,14 @@ impl Missing {
             succeeds(npm.arg("--prefix").arg(programs::npm_directory()));
         }
     }
+}
+
+/// Fails unless Node.js 26 or later is installed with npm. Debian's version is too old, so no setup installs it.
+pub(crate) fn require_node_js() -> Result<(), &'static str> {
+    const HAS_VERSION: &str = "process.exit(parseInt(process.versions.node) >= 26 ? 0 : 1)";
+    let is_current = succeeds(Command::new("node").args(["--eval", HAS_VERSION]));
+    (is_current && programs::find("npm").is_some())
+        .ok_or("install Node.js 26 or later with npm; to run the other tests, add --no-setup")
 }
 
 /// Prompts for the installation on a terminal, and returns whether the user declines it.
