@@ -1,5 +1,8 @@
 //! Detects forward jumps of cluster time. Caches do not expire sooner because of a jump, so each wait for them starts
 //! again.
+//!
+//! A scheduled rollover starts only once the new time has lasted for a minute (`SCHEDULE_CHECK_INTERVAL` in
+//! `leader.rs`), so that a clock error that is corrected at once starts none.
 
 use super::Dnssec;
 use gslb_model::limits::CACHED_MS_MAX;

@@ -50,6 +50,9 @@ pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sende
 }
 
 /// Runs a task that records this node's history. It waits while a readmission may still replace that history.
+///
+/// A new cluster therefore writes no audit files until it has a configuration or all its initial members. Until then,
+/// its audit records are only in the replicated state.
 pub(super) async fn once_accepted(cluster: Cluster, task: impl Future<Output = ()>) {
     while cluster.may_be_replaced() {
         sleep(POLL_INTERVAL / 10).await;

@@ -150,6 +150,7 @@ impl State {
         votes: impl Iterator<Item = (u64, &'v Vote)> + Clone,
     ) -> Option<Path> {
         votes.clone().find(|(_, it)| !it.is_healthy())?;
+        // The votes of a node that has lost contact with the cluster may be outdated, so they break no path.
         let votes = votes.filter(|(node, it)| {
             self.continents.get(node) == Some(&key.0) && !it.is_old && !it.abstains()
         });

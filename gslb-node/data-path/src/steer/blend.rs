@@ -1,5 +1,5 @@
 //! Handles ramping regions, which keep only part of their traffic. The remainder is steered as if the region were out
-//! of service.
+//! of service. Drills, load shedding and slow start remove their share in this way before weights apply.
 //!
 //! ```text
 //! all --[a chosen region keeps 300 of 1,000]--> 300: chosen with the region in service

@@ -1,7 +1,7 @@
 //! Limits the number of TCP connections, in total and per source.
 //!
 //! At a limit, the connection that has been idle longest is closed to make room, so that silent connections cannot lock
-//! out other clients.
+//! out other clients. The idle time of a new connection starts when it is accepted.
 
 use crate::config::TcpLimits;
 use crate::cut_networks::network_of;

@@ -2,6 +2,9 @@
 //!
 //! No load balancer has a counter for these requests, so they are the difference between other counters. Such a
 //! difference can fall, and must therefore never decide whether a process has restarted.
+//!
+//! An aborted download does not count. Without `option abortonclose`, HAProxy keeps a request waiting after its client
+//! has closed the connection. That request ends with the response of the server, or as an error at `timeout server`.
 
 use gslb_api::AbandonedRequests;
 
