@@ -6,8 +6,8 @@ use crate::context::text::{first_and_more, format_span, node_name};
 use gslb_api::{NodeStatus, Uplink, WarningCode};
 use gslb_model::moment::utc;
 use gslb_model::{Config, Monitor, PoolId, Region, RegionId};
-use gslb_state::State;
 use gslb_state::sites::{Site, SiteLossObstacle, Unprobed};
+use gslb_state::{Feature, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long `status` reports a failover that the majority has reversed.
@@ -85,6 +85,25 @@ pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<Finding> {
         .extend(config.monitors.values().filter_map(|monitor| prober_note(state, monitor, &sites)));
     notes.extend(state.site_loss_obstacles(config).into_iter().map(obstacle_note));
     notes
+}
+
+/// Returns a note if `config` relies on a fallback, but no node can confirm a timeout.
+pub(crate) fn fallback_note(state: &State, config: &Config) -> Option<Finding> {
+    // Older format generations do not record which nodes have reached their references.
+    if !state.has(Feature::Uplinks) || !state.uplinks.is_empty() {
+        return None;
+    }
+    let pools = config.pools_with_brake_and_fallback();
+    if pools.is_empty() {
+        return None;
+    }
+
+    let problem = format!(
+        "no node has reached any `references`, so the clients of pool {} may get no fallback if all regions time out \
+         at once",
+        first_and_more(&pools)
+    );
+    Some(Finding::reply(problem).advice("Set `references` in each node.toml"))
 }
 
 /// Returns a note if the `uplink` of a region has no effect, or probably names the wrong site.
@@ -247,5 +266,42 @@ impl Split<'_> {
         } else {
             format!("until {}", utc(self.until_ms))
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::tests::test_node::declared;
+    use gslb_state::Generation;
+    use gslb_test_traffic::TrafficFile;
+    use std::sync::Arc;
+
+    fn state_with(all_down: &str) -> State {
+        let mut file = TrafficFile::default();
+        file.zone("a.example")
+            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "tcp").port(80);
+        file.pool("web").monitor("m");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        file.endpoint("i1", "iad").address("192.0.2.2");
+        file.policy("p").value("all_down", all_down);
+        file.name("www.a.example", "web").policy("p");
+        State { generation: Generation::NEWEST, ..declared(&file.finish()) }
+    }
+
+    #[test]
+    fn fallback_has_a_note_until_a_node_reaches_a_reference() {
+        let note = |state: &State| fallback_note(state, &state.config).map(|note| note.text());
+        assert_eq!(note(&state_with("\"last_good\"")), None);
+
+        let mut state = state_with("\"fallback\"\nfallback = [\"192.0.2.9\"]");
+        let text = note(&state).unwrap();
+        assert!(text.contains("the clients of pool web may get no fallback"), "{text}");
+
+        Arc::make_mut(&mut state.uplinks).insert(1, true);
+        assert_eq!(note(&state), None);
     }
 }

@@ -2,21 +2,16 @@
 
 use crate::config::Config;
 use crate::error::Fault;
-use crate::traffic::share::Share;
 
 /// Returns a warning for each pool where the mass-failure brake can keep clients from getting the fallback when all
 /// regions fail at once. The warning lists the kinds of failure for which that happens.
 pub(super) fn warnings(config: &Config) -> Vec<Fault> {
-    let can_be_held = config.pools.values().filter(|pool| {
-        pool.monitor.is_some()
-            && pool.brake < Share::WHOLE
-            && pool.regions().len() > 1
-            && config.has_fallback(&pool.id)
-    });
-    let message = "if every region fails at once, clients get the fallback after refused or reset connections, HTTP 5xx replies, \
-                and timeouts of nodes that reach their references; after HTTP 403 or 429, bad certificates and other \
-                failures the brake holds until gslbctl unfreeze, unless the pool has brake = \"off\"";
-    can_be_held.map(|pool| Fault::new(format!("pools[{}]", pool.id), message)).collect()
+    let message = "if every region fails at once, clients get the fallback after refused or reset connections and \
+                   HTTP 5xx replies. A timeout counts only if node.toml has `references`. After other failures, such \
+                   as HTTP 403 or a bad certificate, the brake holds until gslbctl unfreeze, unless the pool has \
+                   brake = \"off\"";
+    let pools = config.pools_with_brake_and_fallback().into_iter();
+    pools.map(|pool| Fault::new(format!("pools[{pool}]"), message)).collect()
 }
 
 #[cfg(test)]

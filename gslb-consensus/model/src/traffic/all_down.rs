@@ -1,6 +1,7 @@
 //! The answer to give when no region of a pool is up.
 
 use super::pool::Families;
+use super::share::Share;
 use crate::config::Config;
 use crate::id::PoolId;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,17 @@ impl Config {
     pub fn has_fallback(&self, pool: &PoolId) -> bool {
         let mut policies = self.names.index().for_pool(pool).filter_map(|id| self.policies.get(id));
         policies.any(|policy| matches!(policy.all_down, AllDown::Fallback(_)))
+    }
+
+    /// Returns the pools whose mass-failure brake can keep clients from the fallback if all regions fail at once.
+    pub fn pools_with_brake_and_fallback(&self) -> Vec<&PoolId> {
+        let pools = self.pools.values().filter(|pool| {
+            pool.monitor.is_some()
+                && pool.brake < Share::WHOLE
+                && pool.regions().len() > 1
+                && self.has_fallback(&pool.id)
+        });
+        pools.map(|pool| &pool.id).collect()
     }
 }
 

@@ -24,7 +24,7 @@ use crate::control::changes::{Changes, node_names, plan};
 use crate::control::warnings::staying::staying_notes;
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
-use crate::health::site_warnings::site_loss_notes;
+use crate::health::site_warnings::{fallback_note, site_loss_notes};
 use crate::probe_first::untested::untested_notes;
 use crate::trial::witnesses::memory_notes;
 use crate::tsig;
@@ -277,6 +277,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             lines(&risks(&state.config, next)),
             lines(&aliases_to_sources(&state.config, next)),
             texts(&site_loss_notes(&state, next)),
+            texts(fallback_note(&state, next).as_slice()),
             texts(&memory_notes(&state, next)),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
