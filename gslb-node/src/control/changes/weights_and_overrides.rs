@@ -151,6 +151,34 @@ pub(crate) fn override_notes(
     notes
 }
 
+/// Returns a note if a command replaces a drain with a shorter `force down`, or the reverse. The replaced override does
+/// not return, so a short drill would end a maintenance early.
+pub(super) fn early_return_note(
+    state: &State,
+    after: &State,
+    command: &Command,
+) -> Option<Finding> {
+    if command.clears_overrides() {
+        return None;
+    }
+
+    let ends_ms = |set: &Override| set.expires_ms.unwrap_or(u64::MAX);
+    for target in command.override_targets(state) {
+        let Some(old) = state.overrides.get(&target) else { continue };
+        let Some(new) = after.overrides.get(&target) else { continue };
+        let both_take_out = old.kind != OverrideKind::ForceUp && new.kind != OverrideKind::ForceUp;
+        if both_take_out && old.kind != new.kind && ends_ms(new) < ends_ms(old) {
+            let problem = format!(
+                "clients return when the {} ends, which is earlier than the {} would have ended",
+                new.kind, old.kind
+            );
+            let advice = format!("To keep them away, repeat the {}", old.kind);
+            return Some(Finding::reply(problem).advice(advice));
+        }
+    }
+    None
+}
+
 /// Returns notes that list the pools of an app, the overrides that end or remain, and a drain of the whole region.
 fn app_notes(
     state: &State,
@@ -301,7 +329,8 @@ fn wider_override(state: &State, target: &OverrideTarget) -> Option<Finding> {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::declared;
-    use gslb_state::Health;
+    use gslb_state::command::SetOverride;
+    use gslb_state::{Generation, Health};
     use gslb_test_traffic::TrafficFile;
 
     fn traffic_file(all_down: &str) -> String {
@@ -318,6 +347,32 @@ mod tests {
         file.filter("weighted");
         file.name("www.a.example", "web").policy("p");
         file.finish()
+    }
+
+    #[test]
+    fn short_drill_reports_that_it_ends_the_authors_drain_early() {
+        use OverrideKind::{Drain, ForceDown, ForceUp};
+
+        let set = |kind, minutes: u64| {
+            let target = OverrideTarget::Region("fra".parse().unwrap());
+            let for_ms = Some(minutes * 60_000);
+            Command::SetOverride(SetOverride { target, kind, reason: "CHG-1".into(), for_ms })
+        };
+        let state = State { generation: Generation::NEWEST, ..declared(&traffic_file("all")) };
+        let drained = state.dry_run_as("ann", set(Drain, 120)).unwrap();
+        let note = |author: &str, command: Command| {
+            let after = drained.dry_run_as(author, command.clone()).unwrap();
+            early_return_note(&drained, &after, &command).map(|note| note.text())
+        };
+
+        let text = note("ann", set(ForceDown, 10)).unwrap();
+        assert!(text.ends_with("To keep them away, repeat the drain"), "{text}");
+
+        // The drain of another author stays, and the other changes do what their author intends.
+        assert_eq!(note("bob", set(ForceDown, 10)), None);
+        assert_eq!(note("ann", set(ForceDown, 180)), None);
+        assert_eq!(note("ann", set(Drain, 10)), None);
+        assert_eq!(note("ann", set(ForceUp, 10)), None);
     }
 
     #[test]
