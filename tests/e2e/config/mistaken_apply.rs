@@ -213,7 +213,7 @@ fn name_in_use_that_loses_its_cname_target_is_reported() {
     let status = || operator.attempt("status --check", &[]);
     let check = wait::until_matches("the alarm", status, |check| check.code == 2);
     let problem = "busy.mail.example is a CNAME to host-1.mail.example, which has no address";
-    assert!(check.out.contains(problem) && !check.out.contains("1 more"), "{check:?}");
+    assert!(check.out.contains(problem) && !check.out.contains("; also"), "{check:?}");
     assert!(node.get("/metrics").1.contains("gslb_unconfirmed_losses{revision=\"\"} 1"));
 
     operator.run("record set host-1.mail.example A 192.0.2.1 --wait", &[]);

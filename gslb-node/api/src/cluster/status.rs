@@ -166,6 +166,11 @@ string_enum! {
 }
 
 impl WarningCode {
+    /// The warnings that take the summary even from an incident, most urgent first. They report damage that the
+    /// outcomes of the names do not show, or do not explain.
+    pub const ALARMS: [Self; 3] =
+        [Self::InvalidSignatures, Self::UnconfirmedLoss, Self::UplinkDown];
+
     /// Returns the usual severity of a warning with this code.
     pub fn severity(&self) -> FindingSeverity {
         match self {

@@ -3,8 +3,7 @@
 
 use crate::capacity::broken_aliases::BrokenAlias;
 use crate::context::finding::Finding;
-use crate::context::text::format_span;
-use crate::control::status::affected_names::format_names;
+use crate::context::text::{format_list, format_span, without_dot};
 use crate::telemetry::{Exposition, by};
 use gslb_api::WarningCode;
 use gslb_data_path::compare::still_lost;
@@ -72,19 +71,18 @@ pub(crate) fn findings(state: &State, now_ms: u64) -> Vec<Finding> {
 
 /// Returns the warning about the names in use whose CNAME targets a change of dynamic records has removed.
 pub(crate) fn alias_finding(broken: &[BrokenAlias]) -> Option<Finding> {
-    let BrokenAlias { answer, target, since, .. } = broken.first()?;
+    let (BrokenAlias { answer, target, since, .. }, others) = broken.split_first()?;
     let ago = format_span(since.elapsed().as_secs());
-    let name = format_names(&[&answer.name]);
-    let target = format_names(&[target]);
-    let more = match broken.len() - 1 {
-        0 => String::new(),
-        others => format!(", and {others} more"),
-    };
-
-    let problem = format!(
-        "a change of dynamic records broke names in use {ago} ago: {name} is a CNAME to {target}, which has no \
-         address{more}"
+    let name = without_dot(&answer.name);
+    let target = without_dot(target);
+    let mut problem = format!(
+        "a change of dynamic records broke names in use {ago} ago: {name} is a CNAME to {target}, which has no address"
     );
+    if !others.is_empty() {
+        let names = Vec::from_iter(others.iter().map(|alias| without_dot(&alias.answer.name)));
+        problem += &format!("; also {}", format_list(&names, "and", "names"));
+    }
+
     let finding = Finding::warning(WarningCode::UnconfirmedLoss, "alias_broken", problem);
     Some(finding.object(name).command("Restore the records. To find the change", "gslbctl audit"))
 }

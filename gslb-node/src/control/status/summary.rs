@@ -116,13 +116,14 @@ impl SummaryInputs<'_> {
         }
     }
 
-    /// Describes the damage that the outcomes of the names do not show, or do not explain.
+    /// Describes the most urgent of the [`WarningCode::ALARMS`].
     fn alarm(&self) -> Option<String> {
+        let finding = WarningCode::ALARMS.iter().find_map(|code| self.warning(code))?;
         // The advice for lost answers is the command that restores them, which is too urgent to leave out.
-        let loss = self.warning(&WarningCode::UnconfirmedLoss);
-        self.sentence(&WarningCode::InvalidSignatures)
-            .or_else(|| loss.map(|finding| capitalize(finding.text())))
-            .or_else(|| self.sentence(&WarningCode::UplinkDown))
+        if finding.code == WarningCode::UnconfirmedLoss {
+            return Some(capitalize(finding.text()));
+        }
+        self.sentence(&finding.code)
     }
 
     /// Names the incidents that follow the worst one, whose effect the summary describes.
@@ -484,6 +485,30 @@ mod tests {
         let summary = summary_of(&state.dry_run_as("ann", set_weight("syd", 0)).unwrap(), &[]);
         let expected =
             "Clients of api.g.example and 1 more name get sin or iad instead of syd and fra";
+        assert!(summary.starts_with(expected), "{summary}");
+    }
+
+    #[test]
+    fn summary_names_no_replacement_if_two_regions_swap_clients() {
+        let mut file = TrafficFile::extending(traffic_file());
+        file.pool("api");
+        file.endpoint("api-fra", "fra").address("192.0.2.8");
+        file.endpoint("api-iad", "iad").address("192.0.2.9");
+        file.name("api.g.example", "api");
+
+        let mut state = declared(&file.finish());
+        for endpoint in ["web-fra-1", "api-iad"] {
+            let drain = SetOverride {
+                target: state.override_target(endpoint).unwrap(),
+                kind: OverrideKind::Drain,
+                reason: "CHG-1".into(),
+                for_ms: Some(600 * MINUTE),
+            };
+            state = state.dry_run_as("ann", Command::SetOverride(drain)).unwrap();
+        }
+
+        let summary = summary_of(&state, &[]);
+        let expected = "Clients of api.g.example and 1 more name have left a region: ";
         assert!(summary.starts_with(expected), "{summary}");
     }
 

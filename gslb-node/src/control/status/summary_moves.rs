@@ -35,17 +35,18 @@ impl SummaryInputs<'_> {
                 instead.push(region);
             }
         }
-        let gets = match instead.as_slice() {
-            [] => "fewer regions".to_owned(),
-            some => format_list(some, "or", "regions"),
-        };
 
         let is_partial = moved.iter().all(|entry| self.keeps_some_clients(entry));
         let clients = if is_partial { "Some clients" } else { "Clients" };
         let names = format_names(&names);
-        let away = format_list(&away, "and", "regions");
         let reasons = self.reasons(&moved);
-        Some(format!("{clients} of {names} get {gets} instead of {away}: {reasons}."))
+        if instead.is_empty() {
+            return Some(format!("{clients} of {names} have left a region: {reasons}."));
+        }
+
+        let instead = format_list(&instead, "or", "regions");
+        let away = format_list(&away, "and", "regions");
+        Some(format!("{clients} of {names} get {instead} instead of {away}: {reasons}."))
     }
 
     /// Returns whether a region only sheds a part of its clients, because of its load or of failing requests.

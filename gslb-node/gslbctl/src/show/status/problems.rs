@@ -6,7 +6,7 @@ use crate::runbook;
 use crate::traffic::{describe_override, target};
 use gslb_api::{
     CriticalSite, DownEndpoint, FindingSeverity, IncidentLine, NextStep, OverrideScope,
-    StatusFinding, StatusReply,
+    StatusFinding, StatusReply, WarningCode,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -53,24 +53,18 @@ impl Printer<'_> {
         entries.get(..max).unwrap_or(entries)
     }
 
-    /// Prints the next step of the worst incident, or else the advice of the worst warning.
+    /// Prints the advice for the problem that the summary describes.
     fn first_step(&mut self) {
         let reply = self.reply;
-        if let Some(incident) = reply.incidents.first() {
-            if let Some(step) = &incident.next_step {
-                self.next_step("", step);
-            }
-            return;
-        }
-
-        let findings = reply.findings.iter();
-        let warnings = findings.filter(|finding| finding.severity != FindingSeverity::Note);
-        let worst = warnings.min_by_key(|finding| finding.severity != FindingSeverity::Critical);
-        if let Some(finding) = worst
+        if let Some(finding) = leading_warning(reply)
             && let Some(advice) = &finding.advice
         {
             self.sentence(Tone::Plain, "", &format!("Next: {advice}"), finding.command.as_deref());
             self.advised = Some(&finding.id);
+        } else if let Some(incident) = reply.incidents.first()
+            && let Some(step) = &incident.next_step
+        {
+            self.next_step("", step);
         }
     }
 
@@ -112,9 +106,8 @@ impl Printer<'_> {
             }
 
             self.warnings(Some(&incident.id), INDENT, LISTED_MAX);
-            if position > 0
-                && let Some(step) = &incident.next_step
-            {
+            let follows_summary = position == 0 && self.advised.is_none();
+            if !follows_summary && let Some(step) = &incident.next_step {
                 self.next_step(INDENT, step);
             }
         }
@@ -236,6 +229,22 @@ impl Printer<'_> {
             self.o.paragraph(Tone::Plain, &format!("Note: {note}"));
         }
     }
+}
+
+/// Returns the warning that the summary describes, or `None` if an incident comes first.
+fn leading_warning(reply: &StatusReply) -> Option<&StatusFinding> {
+    let findings = reply.findings.iter();
+    let warnings = findings.filter(|finding| finding.severity != FindingSeverity::Note);
+    if reply.incidents.is_empty() {
+        return warnings.min_by_key(|finding| finding.severity != FindingSeverity::Critical);
+    }
+
+    // Without a quorum, the summary has no alarm.
+    if !reply.has_quorum() {
+        return None;
+    }
+    let mut alarms = WarningCode::ALARMS.into_iter();
+    alarms.find_map(|code| warnings.clone().find(|finding| finding.code == code))
 }
 
 /// Returns the notes about the cluster's setup, which are not findings.

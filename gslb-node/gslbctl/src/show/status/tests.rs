@@ -193,6 +193,20 @@ fn advice_of_the_worst_warning_follows_the_summary() {
 }
 
 #[test]
+fn advice_of_an_alarm_follows_the_summary_during_an_incident() {
+    let advice = json!({ "severity": "critical", "advice": "Restore the records" });
+    let alarm = warning("unconfirmed_loss/alias_broken", "a change broke names in use", &advice);
+    let mut reply = dead_site(3, false);
+    reply.findings.insert(0, serde_json::from_value(alarm).unwrap());
+    reply.verdict.as_mut().unwrap().has_quorum = true;
+
+    let text = in_pipe(&reply);
+    let steps: Vec<&str> = text.lines().filter(|line| line.contains("Next: ")).collect();
+    let of_incident = "  Next: No action needed here: the clients return after the repair.";
+    assert_eq!(steps, ["Next: Restore the records.", of_incident], "{text}");
+}
+
+#[test]
 fn sentences_of_an_old_node_are_printed_as_they_are() {
     let sentences =
         ["node fra-1 is drained: gslbctl node clear fra-1", "node fra-1: its disk is slow"];
