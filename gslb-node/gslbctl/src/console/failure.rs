@@ -148,3 +148,28 @@ pub(super) async fn add_navigation(
     }
     response
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn refusal_has_every_finding_and_no_advice() {
+        let finding = |code: &str, message: &str| SafetyFinding {
+            code: code.to_owned(),
+            message: message.to_owned(),
+            accept: None,
+            needs_admin: false,
+        };
+        let findings = [
+            finding("freeze", "changes are frozen"),
+            finding("no_quorum", "add --emergency"),
+            finding("forbidden", "you cannot make this change"),
+        ];
+        let expected = "changes are frozen\n\
+                        there is no quorum, so only emergency changes are possible\n\
+                        you cannot make this change";
+        assert_eq!(describe_findings("If this is intended, add --accept", &findings), expected);
+        assert_eq!(describe_findings("there is no region x", &[]), "there is no region x");
+    }
+}
