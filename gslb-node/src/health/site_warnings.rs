@@ -272,23 +272,17 @@ impl Split<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::tests::test_node::{declared, traffic_file};
     use gslb_state::Generation;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
     fn state_with(all_down: &str) -> State {
-        let mut file = TrafficFile::default();
-        file.zone("a.example")
-            .records("@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\n");
-        file.region("fra");
-        file.region("iad");
-        file.monitor("m", "tcp").port(80);
-        file.pool("web").monitor("m");
-        file.endpoint("f1", "fra").address("192.0.2.1");
-        file.endpoint("i1", "iad").address("192.0.2.2");
-        file.policy("p").value("all_down", all_down);
-        file.name("www.a.example", "web").policy("p");
+        let probed = traffic_file().replace("id = \"web\"\n", "id = \"web\"\nmonitor = \"m\"\n");
+        let mut file = TrafficFile::extending(probed);
+        file.monitor("m", "icmp");
+        file.policy("sorry").value("all_down", all_down);
+        file.name("api.g.example", "web").policy("sorry");
         State { generation: Generation::NEWEST, ..declared(&file.finish()) }
     }
 

@@ -368,7 +368,7 @@ mod tests {
         let text = note("ann", set(ForceDown, 10)).unwrap();
         assert!(text.ends_with("To keep them away, repeat the drain"), "{text}");
 
-        // The drain of another author stays, and the other changes do what their author intends.
+        // Another author's drain stays. A longer override, a shorter drain and a `force up` are no surprise.
         assert_eq!(note("bob", set(ForceDown, 10)), None);
         assert_eq!(note("ann", set(ForceDown, 180)), None);
         assert_eq!(note("ann", set(Drain, 10)), None);
