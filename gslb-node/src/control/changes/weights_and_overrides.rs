@@ -158,7 +158,8 @@ pub(super) fn early_return_note(
     after: &State,
     command: &Command,
 ) -> Option<Finding> {
-    if command.clears_overrides() {
+    // A `clear` or an undo is meant to end the override.
+    if command.clears_overrides() || matches!(command, Command::RestoreOverrides(_)) {
         return None;
     }
 
