@@ -28,6 +28,8 @@ pub(super) struct Excerpt {
     /// The parts of the period for which the records are complete.
     pub(super) recorded: Spans,
     borrowed: Vec<Record>,
+    /// The periods that the borrowed records cover.
+    borrowed_spans: Spans,
 }
 
 impl Excerpt {
@@ -38,12 +40,14 @@ impl Excerpt {
             node: node.to_owned(),
             recorded: history.recorded().within(period),
             borrowed: Vec::new(),
+            borrowed_spans: Spans::default(),
         }
     }
 
     /// Adds the records of another member.
     pub(super) fn add(&mut self, page: Page) {
         self.recorded.add(page.span);
+        self.borrowed_spans.add(page.span);
         self.borrowed.extend(page.records);
     }
 
@@ -71,6 +75,9 @@ impl Excerpt {
         let first_day = (from_ms.max(self.history.floor_ms()) / DAY_MS).saturating_sub(1);
         for day in first_day..=to_ms / DAY_MS {
             let mut records = self.history.day(day)?;
+            // `fill` may have stored a borrowed period meanwhile. No other member has the records of a lone node.
+            records.retain(|record| record.alone || !self.borrowed_spans.contains(record.at_ms));
+
             let borrowed = self.borrowed.iter().filter(|record| record.at_ms / DAY_MS == day);
             records.extend(borrowed.cloned());
             records.sort_by_key(|record| record.at_ms);

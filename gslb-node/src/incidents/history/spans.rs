@@ -36,6 +36,11 @@ impl Spans {
         Self(self.0.iter().filter_map(|span| span.overlap(period)).collect())
     }
 
+    pub(super) fn contains(&self, at_ms: u64) -> bool {
+        let position = self.0.partition_point(|span| span.1 <= at_ms);
+        self.0.get(position).is_some_and(|span| span.contains(at_ms))
+    }
+
     pub(super) fn count(&self) -> u64 {
         self.0.len() as u64
     }

@@ -618,6 +618,12 @@ fn member_that_cannot_write_reports_the_records_of_another_member() {
 
     let all = Selection::default();
     assert_eq!(report(&excerpt, &all).unwrap(), healthy.report(&scene));
-    let events = |excerpt| timeline(excerpt, &all, 100).unwrap().0.events;
-    assert_eq!(events(&excerpt), events(&healthy.excerpt(&scene)));
+    let events = |excerpt: &Excerpt| timeline(excerpt, &all, 100).unwrap().0.events;
+    let expected = events(&healthy.excerpt(&scene));
+    assert_eq!(events(&excerpt), expected);
+
+    // The member can write again, and stores the same records while the request is running.
+    let page = healthy.history.page(gap).unwrap().unwrap();
+    sick.history.append(&page.records, Some(page.span)).unwrap();
+    assert_eq!(events(&excerpt), expected);
 }
