@@ -87,8 +87,8 @@ async fn large_config_is_chunked_and_then_sent_as_delta() {
     for node in &nodes {
         until(node, "the node has the next configuration", |_, state| state.index >= again).await;
         assert_eq!(node.state().config, next.config);
-        node.shutdown().await;
     }
+    shutdown(nodes).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,11 +129,11 @@ async fn concurrent_large_configs_are_serialized() {
     let (first, second) = (config(30_000, 1), config(30_000, 2));
     let (a, b) = tokio::join!(put(&two, &first), put(&three, &second));
     let last = if a > b { first } else { second };
-    for node in [one, two, three] {
-        until(&node, "it has both", |_, state| state.index >= a.max(b)).await;
+    for node in [&one, &two, &three] {
+        until(node, "it has both", |_, state| state.index >= a.max(b)).await;
         assert_eq!(node.state().config, last.config);
-        node.shutdown().await;
     }
+    shutdown([one, two, three]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
