@@ -80,7 +80,7 @@ spec:
       # matching one, so the node has access only to its own keys.
       initContainers:
         - name: folder
-          image: registry.example.com/gslb:0.9.0
+          image: registry.example.com/gslb:0.10.0
           args: [copy, /secrets/$(POD), /var/lib/gslb]
           env:
             - { name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
@@ -95,7 +95,7 @@ spec:
             - { name: data, mountPath: /var/lib/gslb }
       containers:
         - name: node
-          image: registry.example.com/gslb:0.9.0
+          image: registry.example.com/gslb:0.10.0
           args: [--config, /var/lib/gslb/node.toml]
           ports:
             - { name: dns-udp, containerPort: 53, protocol: UDP }

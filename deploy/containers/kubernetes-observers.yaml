@@ -27,7 +27,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: node
-          image: registry.example.com/gslb:0.9.0
+          image: registry.example.com/gslb:0.10.0
           args: [--config, /var/lib/gslb/node.toml]
           ports:
             - { name: dns-udp, containerPort: 53, protocol: UDP }

@@ -27,7 +27,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       containers:
         - name: apply
-          image: registry.example.com/gslb:0.9.0
+          image: registry.example.com/gslb:0.10.0
           command: [gslbctl, --context, /gslb/ctl.toml, apply, --app, store, -f, /gslb/store.toml, --wait]
           securityContext:
             readOnlyRootFilesystem: true

@@ -192,11 +192,12 @@ generations! {
         MeasuredDrills: "The report of a drill has the answers that the nodes counted.",
         GeoIpRollbacks: "The audit trail distinguishes the rollback of GeoIP data from a rollout.",
     ]
+    TWENTY_FIRST = 21 { release: "0.10", first_kind: 301, state: 14, feed: 12, backup: 4 } []
 }
 
 impl Generation {
     /// The newest generation that this version supports.
-    pub const NEWEST: Self = Self::TWENTIETH;
+    pub const NEWEST: Self = Self::TWENTY_FIRST;
     /// The newest generation that an upgraded cluster reaches without `gslbctl cluster finish-upgrade`.
     pub const LAST_AUTOMATIC: Self = Self::FIFTEENTH;
 
@@ -254,7 +255,7 @@ mod tests {
 
     #[test]
     fn generations_keep_their_format_versions() {
-        let versions = [1, 2, 13, 14, 15, 16, 17, 18, 19, 20].map(|number| {
+        let versions = [1, 2, 13, 14, 15, 16, 17, 18, 19, 20, 21].map(|number| {
             let Formats { state, feed, backup, .. } = Generation(number).formats();
             (state, feed, backup)
         });
@@ -270,7 +271,8 @@ mod tests {
                 (14, 8, 4),
                 (14, 9, 4),
                 (14, 10, 4),
-                (14, 11, 4)
+                (14, 11, 4),
+                (14, 12, 4)
             ]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);

@@ -212,7 +212,7 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
-    upgrade_and_downgrade([RELEASED[7]; 2], "0.8", Generation::NINETEENTH);
+    upgrade_and_downgrade([RELEASED[8]; 2], "0.9", Generation::TWENTIETH);
 }
 
 /// Tests that only `cargo verify --released` runs.
@@ -221,12 +221,12 @@ mod older_releases {
 
     #[test]
     fn unfinished_upgrade_from_fourth_release_is_continued() {
-        upgrade_and_downgrade([RELEASED[3], RELEASED[7]], "0.8", Generation::FIFTEENTH);
+        upgrade_and_downgrade([RELEASED[3], RELEASED[8]], "0.9", Generation::FIFTEENTH);
     }
 
     #[test]
-    fn unfinished_upgrade_from_seventh_release_is_continued() {
-        upgrade_and_downgrade([RELEASED[6], RELEASED[7]], "0.8", Generation::EIGHTEENTH);
+    fn unfinished_upgrade_from_eighth_release_is_continued() {
+        upgrade_and_downgrade([RELEASED[7], RELEASED[8]], "0.9", Generation::NINETEENTH);
     }
 }
 

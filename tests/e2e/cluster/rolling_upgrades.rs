@@ -168,7 +168,7 @@ impl MixedCluster {
 
 #[test]
 fn rolling_upgrade_from_last_release() {
-    upgrade_from(RELEASED[7], "0.8.0");
+    upgrade_from(RELEASED[8], "0.9.0");
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod generation_16;
 mod generation_17;
 mod generation_18;
 mod generation_19;
+mod generation_20;
 mod strict_files;
 
 use generation_14::Reopened;
@@ -57,7 +58,7 @@ struct Release {
     outage: Option<generation_15::Outage>,
 }
 
-const RELEASES: [Release; 8] = [
+const RELEASES: [Release; 9] = [
     Release {
         commit: "cefa029",
         snapshot: "00000000000000000271-00000000000000000001-1.snp",
@@ -78,27 +79,36 @@ const RELEASES: [Release; 8] = [
     FIFTH,
     SIXTH,
     SEVENTH,
+    EIGHTH,
     Release {
-        commit: "611c6ee",
-        snapshot: "00000000000000000480-00000000000000000001-1.snp",
-        rules: &[
-            "a-site",
-            "century",
-            "max-removal",
-            "names",
-            "not-both",
-            "regions",
-            "sites",
-            "slowly",
-            "slowly-here",
-            "two-left",
-            "weekend",
-        ],
-        check_new_content: Some(generation_19::check),
-        outage: Some(generation_19::OUTAGE),
-        ..SEVENTH
+        commit: "340e122",
+        snapshot: "00000000000000000602-00000000000000000001-1.snp",
+        check_new_content: Some(generation_20::check),
+        outage: Some(generation_20::OUTAGE),
+        ..EIGHTH
     },
 ];
+
+const EIGHTH: Release = Release {
+    commit: "611c6ee",
+    snapshot: "00000000000000000480-00000000000000000001-1.snp",
+    rules: &[
+        "a-site",
+        "century",
+        "max-removal",
+        "names",
+        "not-both",
+        "regions",
+        "sites",
+        "slowly",
+        "slowly-here",
+        "two-left",
+        "weekend",
+    ],
+    check_new_content: Some(generation_19::check),
+    outage: Some(generation_19::OUTAGE),
+    ..SEVENTH
+};
 
 const SEVENTH: Release = Release {
     commit: "0f349b6",

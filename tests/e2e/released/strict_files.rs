@@ -92,7 +92,7 @@ fn files_that_the_previous_release_passes_still_pass() {
 /// Tests that only `cargo verify --released` runs.
 mod older_releases {
     #[test]
-    fn files_that_the_fifth_to_seventh_release_pass_still_pass() {
-        super::RELEASED[4..7].iter().for_each(|commit| super::compare_with(commit));
+    fn files_that_the_fifth_to_eighth_release_pass_still_pass() {
+        super::RELEASED[4..8].iter().for_each(|commit| super::compare_with(commit));
     }
 }

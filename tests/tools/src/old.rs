@@ -4,8 +4,10 @@ use crate::programs::{self, Programs};
 use std::path::PathBuf;
 
 /// The commits of all releases, oldest first.
-pub const RELEASED: [&str; 8] =
-    ["cefa029", "f06c8e3", "b4a7068", "3329b84", "0266496", "9eee5bf", "0f349b6", "611c6ee"];
+pub const RELEASED: [&str; 9] = [
+    "cefa029", "f06c8e3", "b4a7068", "3329b84", "0266496", "9eee5bf", "0f349b6", "611c6ee",
+    "340e122",
+];
 
 /// Returns the directory in which `cargo verify` caches the binaries of a release.
 pub fn directory(commit: &str) -> PathBuf {

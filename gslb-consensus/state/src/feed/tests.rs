@@ -291,12 +291,12 @@ fn previous_release_follows_until_the_upgrade_is_finished() {
         let state = State { generation, ..State::default() };
         Versions::for_state(&state).negotiate(theirs.parse().unwrap()).ok()
     };
-    for generation in [Generation::FIRST, Generation::NINETEENTH] {
-        assert_eq!(negotiate(generation, "1-10"), Some(10));
-        assert_eq!(negotiate(generation, "1-9"), None);
+    for generation in [Generation::FIRST, Generation::TWENTIETH] {
+        assert_eq!(negotiate(generation, "10-11"), Some(11));
+        assert_eq!(negotiate(generation, "1-10"), None);
     }
-    assert_eq!(negotiate(Generation::NEWEST, "1-10"), None);
-    assert_eq!(negotiate(Generation::NEWEST, "10-11"), Some(11));
+    assert_eq!(negotiate(Generation::NEWEST, "10-11"), None);
+    assert_eq!(negotiate(Generation::NEWEST, "11-12"), Some(12));
 }
 
 #[test]

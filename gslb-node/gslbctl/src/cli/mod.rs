@@ -302,7 +302,8 @@ mod tests {
             include_str!("released-0.5.txt"),
             include_str!("released-0.6.txt"),
             include_str!("released-0.7.txt"),
-            include_str!("released-0.8.txt")
+            include_str!("released-0.8.txt"),
+            include_str!("released-0.9.txt")
         );
         let lines = released.lines().filter(|line| !line.starts_with('#'));
         let mut root = command();
