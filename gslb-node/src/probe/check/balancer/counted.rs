@@ -30,6 +30,21 @@ pub(super) struct Delivered {
     pub(super) errors: u64,
 }
 
+impl Delivered {
+    fn since(self, earlier: Self) -> Option<Self> {
+        Some(Self {
+            responses: self.responses.checked_sub(earlier.responses)?,
+            errors: self.errors.checked_sub(earlier.errors)?,
+        })
+    }
+
+    /// Returns whether the responses can include those of `attempts`. Far fewer responses than successful attempts
+    /// show that the application's clients are not among them.
+    fn covers(self, attempts: BalancerCounters) -> bool {
+        self.responses > attempts.requests.saturating_sub(attempts.errors) / 2
+    }
+}
+
 impl BalancerCounters {
     #[cfg(test)]
     pub(in crate::probe) fn new(requests: u64, errors: u64) -> Self {
@@ -38,10 +53,8 @@ impl BalancerCounters {
 
     /// Returns the increase since an earlier sample, or `None` if a counter has fallen.
     pub(super) fn since(self, earlier: Self) -> Option<Self> {
-        let delivered = self.delivered.zip(earlier.delivered).and_then(|(now, earlier)| {
-            let responses = now.responses.checked_sub(earlier.responses)?;
-            Some(Delivered { responses, errors: now.errors.checked_sub(earlier.errors)? })
-        });
+        let delivered =
+            self.delivered.zip(earlier.delivered).and_then(|(now, earlier)| now.since(earlier));
         let unanswered = self.unanswered.zip(earlier.unanswered);
         Some(Self {
             requests: self.requests.checked_sub(earlier.requests)?,
@@ -52,12 +65,20 @@ impl BalancerCounters {
         })
     }
 
+    /// Returns the increase of counters that have restarted since an earlier sample. The responses to clients have
+    /// counters of their own, which may have continued.
+    pub(super) fn since_restart(self, earlier: Self) -> Self {
+        let continued =
+            self.delivered.zip(earlier.delivered).and_then(|(now, earlier)| now.since(earlier));
+        let continued = continued.filter(|delivered| delivered.covers(self));
+        Self { delivered: continued.or(self.delivered), ..self }
+    }
+
     /// Adds an increase, without the failed attempts that no client saw.
     fn add(&mut self, added: Self) {
         let errors = added.errors.min(added.requests);
-        // Far fewer responses than successful attempts show that the application's clients are not among them.
-        let delivered = added.delivered.filter(|it| it.responses > (added.requests - errors) / 2);
-        let rescued = delivered.map_or(0, |it| errors.saturating_sub(it.errors));
+        let delivered = added.delivered.filter(|delivered| delivered.covers(added));
+        let rescued = delivered.map_or(0, |delivered| errors.saturating_sub(delivered.errors));
         self.requests = self.requests.saturating_add(added.requests - rescued);
         self.errors = self.errors.saturating_add(errors - rescued);
         self.time_ms = self.time_ms.saturating_add(added.time_ms);
@@ -89,6 +110,10 @@ pub(in crate::probe) struct CounterHistory {
 impl CounterHistory {
     pub(super) fn shows_replicas(&self, now: Instant) -> bool {
         self.readings.shows_replicas(now)
+    }
+
+    pub(super) fn needs_age(&self, counters: BalancerCounters) -> bool {
+        self.readings.needs_age(counters)
     }
 
     /// Records the counters of a process of the given age, and fills in the request rate, error rate, response time
@@ -171,7 +196,8 @@ mod tests {
         let mut history = CounterHistory::default();
         let mut load = BalancerLoad::default();
         let start = Instant::now();
-        for (second, uptime_s) in [(0, 3), (10, 4), (20, 1), (30, 2)] {
+        for (second, uptime_s) in [(0, 50), (10, 60), (20, 70), (30, 3), (40, 4), (50, 1), (60, 2)]
+        {
             let counters = BalancerCounters::new(uptime_s * 100, uptime_s * 30);
             let age = Some(Age::exact(uptime_s));
             history.update_rates(start + Duration::from_secs(second), counters, age, &mut load);
@@ -197,6 +223,24 @@ mod tests {
             }
             assert_eq!(load.errors_permille, Some(expected), "{responses} responses");
         }
+    }
+
+    #[test]
+    fn past_errors_of_server_zones_do_not_count_after_a_reload() {
+        let mut history = CounterHistory::default();
+        let mut load = BalancerLoad::default();
+        let start = Instant::now();
+        for (second, uptime_s) in [(0, 50), (10, 60), (20, 70), (30, 3), (40, 6), (50, 2)] {
+            // Retries rescue all 40 failed attempts of each second.
+            let counters = BalancerCounters {
+                delivered: Some(Delivered { responses: 900_000 + second * 60, errors: 5_000 }),
+                ..BalancerCounters::new(uptime_s * 100, uptime_s * 40)
+            };
+            let age = Some(Age::exact(uptime_s));
+            history.update_rates(start + Duration::from_secs(second), counters, age, &mut load);
+        }
+        let total = load.latest_errors.unwrap().total;
+        assert_eq!((total.requests, total.errors), ((10 + 3 + 6 + 2) * 60, 0));
     }
 
     #[test]

@@ -7,6 +7,8 @@ mod haproxy;
 mod nginx;
 pub(in crate::probe) mod readings;
 mod stats;
+#[cfg(test)]
+mod tests;
 mod unanswered;
 mod upstreams;
 
@@ -15,7 +17,7 @@ use gslb_clock as clock;
 use gslb_model::monitor::{BalancerCheck, BalancerKind};
 use parking_lot::Mutex;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::http::{Fetched, HttpProbe};
 use crate::probe::failure::Failure;
@@ -24,6 +26,7 @@ use crate::probe::target::{LegacyFigures, Target};
 use crate::probe::tls::TlsSettings;
 use counted::CounterHistory;
 use haproxy::FailedServers;
+use readings::Age;
 pub(super) use stats::out_of_service;
 
 const REPLICAS: &str = "the counters jump, as if replicas shared this address: give each one an endpoint with its own \
@@ -43,6 +46,7 @@ pub(super) struct BalancerProbe {
     path: String,
     /// The paths of further pages with data that the first page lacks.
     supplements: Vec<String>,
+    /// The time after the start of a probe at which it stops waiting for further pages.
     supplement_timeout: Duration,
 }
 
@@ -80,7 +84,9 @@ impl BalancerProbe {
     }
 
     pub(super) async fn check(&self) -> Result<Passed, Failure> {
-        let supplements = join_all(self.supplements.iter().map(|path| self.fetch_supplement(path)));
+        let deadline = Instant::now() + self.supplement_timeout;
+        let supplements =
+            join_all(self.supplements.iter().map(|path| self.fetch_supplement(path, deadline)));
         let (fetched, supplements) = tokio::join!(self.fetch(&self.path), supplements);
         let Fetched { status, page, warning, .. } = fetched?;
         let page = String::from_utf8_lossy(&page);
@@ -94,7 +100,14 @@ impl BalancerProbe {
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
             BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
-        let (mut history, now) = (self.history.lock(), clock::now());
+
+        let now = clock::now();
+        let needs_age = self.history.lock().needs_age(stats.counters);
+        if needs_age && let Some(age) = self.fetch_age(deadline).await {
+            stats.age = Some(age);
+        }
+
+        let mut history = self.history.lock();
         // A page without connections, such as Envoy's `/ready`, has no counters either.
         if stats.load.connections.is_some() {
             history.update_rates(now, stats.counters, stats.age, &mut stats.load);
@@ -119,9 +132,24 @@ impl BalancerProbe {
         }
     }
 
+    /// Fetches the age of the process, if a further page has it.
+    async fn fetch_age(&self, deadline: Instant) -> Option<Age> {
+        match self.program {
+            BalancerKind::Haproxy => None,
+            BalancerKind::Nginx => {
+                let path = nginx::age_path(&self.path)?;
+                nginx::parse_age(&self.fetch_supplement(&path, deadline).await?)
+            }
+            BalancerKind::Envoy => {
+                let path = envoy::age_path(&self.path)?;
+                envoy::parse_age(&self.fetch_supplement(&path, deadline).await?)
+            }
+        }
+    }
+
     /// Fetches a further page. A failure is ignored, because a proxy may expose only the page in `path`.
-    async fn fetch_supplement(&self, path: &str) -> Option<String> {
-        let fetched = timeout(self.supplement_timeout, self.fetch(path)).await;
+    async fn fetch_supplement(&self, path: &str, deadline: Instant) -> Option<String> {
+        let fetched = timeout_at(deadline, self.fetch(path)).await;
         String::from_utf8(fetched.ok()?.ok()?.page).ok()
     }
 }

@@ -1,9 +1,11 @@
 //! Reads the `stub_status` page of nginx, and the upstreams in the API of NGINX Plus (`ngx_http_api_module`).
 
 use gslb_api::BalancerLoad;
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::counted::{BalancerCounters, Delivered};
+use super::readings::Age;
 use super::stats::Stats;
 use super::upstreams::{Backups, ServerState, Servers, Tally, total};
 use crate::probe::failure::Failure;
@@ -17,6 +19,19 @@ pub(super) fn supplements(path: &str, legacy: LegacyFigures) -> Vec<String> {
     let zones =
         http.filter(|_| !legacy.counts_attempts).map(|(api, _)| format!("{api}/http/server_zones"));
     connections.into_iter().chain(zones).collect()
+}
+
+/// Returns the path of the page for [`parse_age`], if `path` is a page of HTTP upstreams.
+pub(super) fn age_path(path: &str) -> Option<String> {
+    path.split_once("/http/upstreams").map(|(api, _)| format!("{api}/nginx"))
+}
+
+/// Returns the time since the last reload, by the clock of NGINX alone.
+pub(super) fn parse_age(page: &str) -> Option<Age> {
+    let instance: Value = serde_json::from_str(page).ok()?;
+    let now: Timestamp = instance.get("timestamp")?.as_str()?.parse().ok()?;
+    let loaded: Timestamp = instance.get("load_timestamp")?.as_str()?.parse().ok()?;
+    now.duration_since(loaded).try_into().ok().map(Age)
 }
 
 /// Evaluates a page of nginx. `others` are the pages of [`supplements`] that could be fetched.
@@ -229,6 +244,21 @@ mod tests {
         assert_eq!(supplements("/api/9/http/upstreams", NEW), expected);
         assert_eq!(supplements("/api/9/stream/upstreams/db", NEW), expected[..1]);
         assert!(supplements("/nginx_status", NEW).is_empty());
+    }
+
+    #[test]
+    fn age_is_the_time_since_the_last_reload() {
+        let mut page = json!({ "generation": 4, "load_timestamp": "2026-03-01T11:59:58.250Z" });
+        assert_eq!(parse_age(&page.to_string()), None);
+        page["timestamp"] = "2026-03-01T12:00:01.250Z".into();
+        assert_eq!(parse_age(&page.to_string()), Some(Age::exact(3)));
+        page["timestamp"] = "2026-03-01T11:00:00.000Z".into();
+        assert_eq!(parse_age(&page.to_string()), None, "the clock was set back");
+        assert_eq!(parse_age("<html>"), None);
+
+        assert_eq!(age_path("/api/9/http/upstreams/web").as_deref(), Some("/api/9/nginx"));
+        assert_eq!(age_path("/api/9/stream/upstreams"), None);
+        assert_eq!(age_path("/nginx_status"), None);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 use super::super::counted::BalancerCounters;
+use super::super::readings::Age;
 use super::super::unanswered::{Unanswered, signed};
 use super::super::upstreams::{ServerState, Servers};
 use super::{Cluster, Page, STATES, State, items};
@@ -27,11 +28,15 @@ pub(super) const CLUSTER_STATISTICS: [&str; 14] = [
     "upstream_internal_redirect_succeeded_total",
 ];
 
+/// The default of `stats_flush_interval`. Envoy updates the gauge `server.uptime` only this often.
+const FLUSH_INTERVAL_S: u64 = 5;
+
 #[derive(Default)]
 struct Metrics {
     state: Option<u64>,
     live: Option<u64>,
     hot_restart_epoch: u64,
+    uptime_s: Option<u64>,
     stopped_listeners: u64,
     active_listeners: u64,
     total_connections: Option<u64>,
@@ -133,6 +138,7 @@ impl Metrics {
             "state" => self.state = Some(value),
             "live" => self.live = Some(value),
             "hot_restart_epoch" => self.hot_restart_epoch = value,
+            "uptime" => self.uptime_s = Some(value),
             "listener_stopped" => self.stopped_listeners = value,
             "total_listeners_active" => self.active_listeners = value,
             "total_connections" => self.total_connections = Some(value),
@@ -167,6 +173,7 @@ impl Metrics {
             is_drained: self.hot_restart_epoch == 0
                 && (1..=self.stopped_listeners).contains(&self.active_listeners),
             client_connections: self.total_connections.or(self.listener_connections),
+            age: self.uptime_s.map(|seconds| Age::exact(seconds.saturating_add(FLUSH_INTERVAL_S))),
             clusters: scopes.filter_map(|(name, scope)| Some((name, scope.cluster()?))).collect(),
         }
     }

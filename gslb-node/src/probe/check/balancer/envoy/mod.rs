@@ -18,12 +18,13 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 use super::counted::BalancerCounters;
+use super::readings::Age;
 use super::stats::{Stats, out_of_service};
 use super::unanswered::Unanswered;
 use super::upstreams::{Backups, Servers, Tally, total};
 use crate::probe::failure::Failure;
 use crate::probe::target::LegacyFigures;
-pub(super) use requests::paths;
+pub(super) use requests::{age_path, paths};
 
 /// The status of `/ready` in every state but `LIVE`.
 pub(super) const NOT_READY: u16 = 503;
@@ -51,6 +52,8 @@ struct Page {
     /// Whether `/drain_listeners` has stopped all listeners. The state stays `LIVE` meanwhile.
     is_drained: bool,
     client_connections: Option<u64>,
+    /// An upper bound of the age of the process.
+    age: Option<Age>,
     clusters: BTreeMap<String, Cluster>,
 }
 
@@ -120,10 +123,18 @@ pub(super) fn parse<'s>(
         }
         _ => evaluate_clusters(&page, backend, legacy)?,
     };
+    stats.age = pages().find_map(|page| page.age);
     if let Some(clients) = page.client_connections.filter(|_| !legacy.backend_connections) {
         (stats.load.connections, stats.load.shared_connections) = (Some(clients), Some(clients));
     }
     Ok(stats)
+}
+
+/// Returns the age of the process from `/server_info`. Only this page shows a hot restart, which resets the counters.
+pub(super) fn parse_age(text: &str) -> Option<Age> {
+    let info: Value = serde_json::from_str(text).ok()?;
+    let seconds = info.get("uptime_current_epoch")?.as_str()?.strip_suffix('s')?;
+    seconds.parse().ok().map(Age::exact)
 }
 
 /// Parses `/ready` or `/server_info`.

@@ -6,8 +6,9 @@ use super::metrics::CLUSTER_STATISTICS;
 use crate::probe::target::LegacyFigures;
 
 const MUST_ENCODE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'.');
-/// Matches the statistics that show whether Envoy accepts clients. In every format, a filter sees the dotted names.
-const STATE: &str = "server.(state|live|hot_restart_epoch)|listener_manager.(listener_stopped|total_listeners_active)";
+/// Matches the statistics that show whether Envoy accepts clients, and since when it runs. In every format, a filter
+/// sees the dotted names.
+const STATE: &str = "server.(state|live|hot_restart_epoch|uptime)|listener_manager.(listener_stopped|total_listeners_active)";
 const CONNECTIONS: &str = "server.total_connections|listener.*downstream_cx_active";
 /// Matches the counters of final responses and of requests without one. `/clusters` counts attempts instead, and misses
 /// the requests that a circuit breaker rejects.
@@ -31,7 +32,7 @@ pub(in super::super) fn paths(
     let filter = |names: &str| {
         format!("filter={}", utf8_percent_encode(&format!("^({names})$"), MUST_ENCODE))
     };
-    let (root, name) = page.trim_end_matches("/prometheus").rsplit_once('/').unwrap_or_default();
+    let (root, name) = split_page(page);
     let state = (!legacy.partial_pages).then(|| format!("{root}/stats?{}", filter(STATE)));
     let has_filter = query.split('&').any(|parameter| parameter.starts_with("filter="));
     match name {
@@ -52,6 +53,18 @@ pub(in super::super) fn paths(
         "ready" | "server_info" => (path.into(), Vec::from_iter(state)),
         _ => (path.into(), Vec::new()),
     }
+}
+
+/// Returns the path of `/server_info`, if the monitor's `path` is an admin page with counters.
+pub(in super::super) fn age_path(path: &str) -> Option<String> {
+    let (page, _) = path.split_once('?').unwrap_or((path, ""));
+    let (root, name) = split_page(page);
+    matches!(name, "stats" | "clusters").then(|| format!("{root}/server_info"))
+}
+
+/// Splits a path without a query into the root of the admin interface and the name of the page.
+fn split_page(page: &str) -> (&str, &str) {
+    page.trim_end_matches("/prometheus").rsplit_once('/').unwrap_or_default()
 }
 
 /// Returns a pattern for some statistics of one cluster, or of all clusters. The pattern is loose, because

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::super::stats::testing::{describe, load_of};
 use super::super::unanswered::testing::abandoned_between;
-use super::{not_ready, parse, paths};
+use super::{Age, age_path, not_ready, parse, parse_age, paths};
 use crate::probe::failure::Evidence;
 use crate::probe::target::LegacyFigures;
 
@@ -152,6 +152,7 @@ fn only_the_needed_statistics_are_requested() {
     assert!(one.starts_with("/stats?format=json&filter=") && ready == "/ready", "{one}");
     for (name, expected) in [
         ("server.live", [true, true, true]),
+        ("server.uptime", [true, true, true]),
         ("server.hot_restart_epoch", [true, true, true]),
         ("listener_manager.listener_stopped", [true, true, true]),
         ("listener_manager.total_listeners_active", [true, true, true]),
@@ -172,6 +173,23 @@ fn only_the_needed_statistics_are_requested() {
     }
     assert_eq!(paths("/admin/clusters?format=json", None, OLD).1, ["/admin/ready"]);
     assert!(paths("/admin/clusters", None, NEW).1[1].starts_with("/admin/stats?filter="));
+}
+
+#[test]
+fn age_is_that_of_the_current_process() {
+    // Envoy 1.40 reports this two seconds after a hot restart.
+    let info = json!({ "state": "LIVE", "uptime_current_epoch": "2s", "uptime_all_epochs": "15s" });
+    assert_eq!(parse_age(&info.to_string()), Some(Age::exact(2)));
+    assert_eq!(parse_age("<html>"), None);
+
+    for path in ["/admin/stats/prometheus", "/admin/stats?filter=a/b", "/admin/clusters"] {
+        assert_eq!(age_path(path).as_deref(), Some("/admin/server_info"), "{path}");
+    }
+    assert_eq!(age_path("/ready"), None);
+
+    for page in statistics(&[("uptime", 10)], &[("web", [1, 0, 0, 0])]) {
+        assert_eq!(parse(&page, None, None, NEW).ok().unwrap().age, Some(Age::exact(15)));
+    }
 }
 
 #[test]

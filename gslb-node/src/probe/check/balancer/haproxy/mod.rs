@@ -15,7 +15,6 @@ mod tests;
 use gslb_api::BalancerLoad;
 
 use super::counted::BalancerCounters;
-use super::readings::Age;
 use super::stats::{Stats, out_of_service};
 use super::unanswered::{Unanswered, signed};
 use crate::probe::failure::Failure;
@@ -74,7 +73,7 @@ pub(super) fn parse(
         warning,
         load,
         counters,
-        age: proxies.iter().filter_map(|proxy| proxy.backend.as_ref()?.age).reduce(Age::combine),
+        age: proxies.iter().filter_map(|proxy| proxy.backend.as_ref()?.age).max(),
         counts_errors: selected
             .iter()
             .any(|it| it.backend.as_ref().is_some_and(|it| it.errors.is_some())),

@@ -2,7 +2,6 @@
 
 use csv::StringRecord;
 use std::collections::HashMap;
-use std::time::Duration;
 
 use crate::probe::check::balancer::readings::Age;
 use crate::probe::failure::Failure;
@@ -69,7 +68,7 @@ pub(super) struct Backend {
     /// The requests that clients have closed, before or during the response.
     pub(super) client_aborts: u64,
     pub(super) response_ms: u64,
-    /// The age of the process, according to this backend's timers.
+    /// The age of the process, according to this backend's timers. It is too low after an outage of the backend.
     pub(super) age: Option<Age>,
 }
 
@@ -207,10 +206,7 @@ impl Row<'_> {
 
     fn backend(&self) -> Backend {
         let classes = ["hrsp_1xx", "hrsp_2xx", "hrsp_3xx", "hrsp_4xx", "hrsp_5xx", "hrsp_other"];
-        let age = self.optional("lastchg").map(|since_change_s| Age {
-            at_least: Duration::from_secs(since_change_s.saturating_add(self.number("downtime"))),
-            outages: self.number("chkdown"),
-        });
+        let age_s = self.optional("lastchg").map(|seconds| seconds + self.number("downtime"));
         Backend {
             is_unpublished: self.text("status").contains("(UNPUB)"),
             weight: self.number("weight"),
@@ -222,7 +218,7 @@ impl Row<'_> {
             client_errors: self.sum(&CLIENT_ERRORS).saturating_sub(self.number("dreq")),
             client_aborts: self.number("cli_abrt"),
             response_ms: self.number("rtime"),
-            age,
+            age: age_s.map(Age::exact),
         }
     }
 
