@@ -1,19 +1,26 @@
 # Prometheus alerting rules. Each `runbook` annotation names the relevant page of the manual (docs/). The rules separate
 # clusters by job and by the `cluster` label of their targets (see prometheus.yml), so that a healthy cluster cannot
 # hide a failing cluster.
+#
+# Without `honor_labels`, a target's own `region` or `node` label renames that of a metric to `exported_region` or
+# `exported_node`. The rules that page restore these two labels with `label_replace`.
 groups:
   - name: gslb
     rules:
+      - record: instance_node:gslb_node_info
+        expr: 'group by (job, cluster, instance, node) (label_replace(gslb_node_info, "node", "$1", "exported_node", "(.+)"))'
+      - record: node:gslb_node_drained
+        expr: 'group by (job, cluster, node, api) (label_replace(gslb_node_drained, "node", "$1", "exported_node", "(.+)"))'
       # The drained nodes, according to the nodes that have a quorum. A node that is down exports nothing, so its
       # `instance` is found as its API address, as its name, or from its own metrics of the last week.
       - record: instance:gslb_node_drained
         expr: >-
           group by (job, cluster, instance) (
-            label_replace(max by (job, cluster, node, api) (gslb_node_drained), "instance", "$1", "api", "(.+)")
+            label_replace(node:gslb_node_drained, "instance", "$1", "api", "(.+)")
           ) or group by (job, cluster, instance) (
-            label_replace(max by (job, cluster, node, api) (gslb_node_drained), "instance", "$1", "node", "(.+)")
+            label_replace(node:gslb_node_drained, "instance", "$1", "node", "(.+)")
           ) or group by (job, cluster, instance) (
-            last_over_time(gslb_node_info[7d]) and on (job, cluster, node) gslb_node_drained
+            last_over_time(instance_node:gslb_node_info[7d]) and on (job, cluster, node) node:gslb_node_drained
           )
       - alert: GslbEmergencyChange
         expr: "max by (job, cluster) (gslb_emergency_changes{state=\"active\"}) > 0"
@@ -66,11 +73,11 @@ groups:
           description: "Based on the answers of node {{ $labels.instance }}. `gslbctl status` shows the affected names and the reason."
           runbook: docs/incidents.md
       - alert: GslbNameFailsRequests
-        # The second term keeps a few errors among few requests from paging. To exempt a noisy name or app, write
-        # gslb_name_failed_requests_ratio{name!="beta.example.com",app!="batch"}. To raise its threshold instead, also copy
-        # the rule with {app="batch"} and another number in the place of 0.05.
-        expr: "max by (job, cluster, name, app) ((gslb_name_failed_requests_ratio > 0.05 + 8 / gslb_name_counted_requests) unless on (job, cluster, instance) (gslb_stale == 1))"
-        for: 1m
+        # The harm lasts for 30 s after the last error, so the alert must wait longer than that. To exempt a noisy name
+        # or app, add name!="beta.example.com" or app!="batch" beside the cause. To raise its threshold instead, also
+        # copy the rule with app="batch" and another number in the place of 0.05.
+        expr: "max by (job, cluster, name, app) (gslb_name_harmed_ratio{cause=\"failing_requests\"} > 0.05 unless on (job, cluster, instance) (gslb_stale == 1))"
+        for: 45s
         labels:
           severity: critical
         annotations:
@@ -88,7 +95,16 @@ groups:
           runbook: docs/incidents.md
       - alert: GslbRegionDown
         # Ignore stale nodes, because a node that is cut off from the cluster reports outdated health.
-        expr: "min by (job, cluster, pool, region) (gslb_region_up unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance) == 0"
+        expr: >-
+          min by (job, cluster, pool, region) (label_replace(
+            gslb_region_up unless ignoring (endpoints) gslb_region_maintenance
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) == 0 or max by (job, cluster, pool, region) (label_replace(
+            gslb_endpoint_up unless ignoring (endpoints, endpoint, exported_endpoint) gslb_region_maintenance
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) == 0
         for: 1m
         labels:
           severity: critical
@@ -97,7 +113,16 @@ groups:
           description: "Too few of the pool's endpoints in this region pass their health checks. The region's clients are sent to other regions."
           runbook: docs/runbooks/region-down.md
       - alert: GslbDrainedRegionDown
-        expr: "min by (job, cluster, pool, region) (gslb_region_up and on (job, cluster, instance, pool, region) gslb_region_maintenance unless on (job, cluster, instance) (gslb_stale == 1)) == 0 or max by (job, cluster, pool, region) (gslb_endpoint_up and on (job, cluster, instance, pool, region) gslb_region_maintenance unless on (job, cluster, instance) (gslb_stale == 1)) == 0"
+        expr: >-
+          min by (job, cluster, pool, region) (label_replace(
+            gslb_region_up and ignoring (endpoints) gslb_region_maintenance
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) == 0 or max by (job, cluster, pool, region) (label_replace(
+            gslb_endpoint_up and ignoring (endpoints, endpoint, exported_endpoint) gslb_region_maintenance
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) == 0
         for: 1m
         labels:
           severity: warning
@@ -107,7 +132,12 @@ groups:
           runbook: docs/runbooks/site-maintenance.md
       - alert: GslbRegionFlapping
         # The nodes have already counted several failures, each of which may be too short for GslbRegionDown.
-        expr: "max by (job, cluster, pool, region) (gslb_region_flapping unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance{endpoints=\"all\"}) == 1"
+        expr: >-
+          max by (job, cluster, pool, region) (label_replace(
+            gslb_region_flapping unless ignoring (endpoints) gslb_region_maintenance{endpoints="all"}
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) == 1
         labels:
           severity: critical
         annotations:
@@ -115,10 +145,15 @@ groups:
           description: "Each failure costs requests until the clients have moved. `gslbctl events --since 1h` lists the failures, and `gslbctl status` has the next step."
           runbook: docs/runbooks/region-down.md
       - alert: GslbRequestsFail
-        # This region fails more requests than usual, even if most clients have left. GslbNameFailsRequests covers the
+        # The clients that stay in this region have got errors for 30 s. GslbNameFailsRequests covers the
         # errors that clients cannot escape.
-        expr: "min by (job, cluster, pool, region) (gslb_pool_kept_ratio{cause=\"errors\"} unless on (job, cluster, instance) (gslb_stale == 1) unless on (job, cluster, instance, pool, region) gslb_region_maintenance{endpoints=\"all\"}) < 1"
-        for: 2m
+        expr: >-
+          min by (job, cluster, pool, region) (label_replace(
+            gslb_pool_kept_ratio{cause="errors"} and ignoring (cause) gslb_pool_failing_requests_ratio
+            unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) < 1
+        for: 90s
         labels:
           severity: critical
         annotations:
@@ -154,7 +189,11 @@ groups:
           description: "The clients of that continent get other regions where possible. Check the network between the sites."
           runbook: docs/degradation-rules.md
       - alert: GslbMoveUndone
-        expr: "max by (job, cluster, pool, region) (gslb_move_undone unless on (job, cluster, instance) (gslb_stale == 1)) > 0"
+        expr: >-
+          max by (job, cluster, pool, region) (label_replace(
+            gslb_move_undone unless on (job, cluster, instance) (gslb_stale == 1),
+            "region", "$1", "exported_region", "(.+)"
+          )) > 0
         for: 1m
         labels:
           severity: critical
@@ -189,8 +228,14 @@ groups:
           description: "The cluster has fewer voters, and DNSSEC key rollovers are paused. Start the lost nodes, or remove them with `gslbctl node remove`."
           runbook: docs/two-sites.md
       - alert: GslbNodeDown
-        # A drain does not end this alert, so a node that failed before its drain still pages.
-        expr: "up{job=\"gslb\"} == 0 unless on (job, cluster, instance) (instance:gslb_node_drained unless on (job, cluster, instance) ALERTS{alertname=\"GslbNodeDown\",alertstate=\"firing\"})"
+        # A drain does not end this alert, so a node that failed before its drain still pages. In a job with another
+        # name, a node is recognized by its metrics of the last week.
+        expr: >-
+          (up{job="gslb"} or up and on (job, cluster, instance) last_over_time(gslb_build[7d])) == 0
+          unless on (job, cluster, instance) (
+            instance:gslb_node_drained
+            unless on (job, cluster, instance) ALERTS{alertname="GslbNodeDown",alertstate="firing"}
+          )
         for: 1m
         labels:
           severity: critical

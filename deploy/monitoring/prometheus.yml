@@ -12,6 +12,8 @@ alerting:
         - targets: ["127.0.0.1:9093"]
 scrape_configs:
   - job_name: gslb
+    # Keeps the metrics' own labels, such as `region`, if a target has a label with the same name.
+    honor_labels: true
     scheme: https
     authorization:
       credentials_file: gslb/token

@@ -13,6 +13,9 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 
+/// Labels of the target. Most have the name of a label of the metrics.
+const TARGET_LABELS: &str = "region pool name app node zone cause state endpoint get kind team az";
+
 pub(super) struct Prometheus {
     _process: Process,
     address: String,
@@ -20,7 +23,7 @@ pub(super) struct Prometheus {
 
 impl Prometheus {
     /// Starts Prometheus with the sample configuration, but with another interval and without alert delays. It scrapes
-    /// the first node.
+    /// the first node, whose target has the [`TARGET_LABELS`].
     pub(super) fn start(cluster: &Cluster, interval: &str) -> Self {
         let dir = cluster.directory();
         let sample =
@@ -30,6 +33,9 @@ impl Prometheus {
         let targets = r#""10.0.0.1:8053", "10.0.0.2:8053", "10.0.0.3:8053""#;
         assert!(sample.contains(targets), "{sample}");
         let config = sample.replace(targets, &format!("{:?}", cluster.nodes[0].api()));
+        let labels = TARGET_LABELS.split(' ').map(|label| format!("\n          {label}: own"));
+        let labels = format!("cluster: prod{}", labels.collect::<String>());
+        let config = config.replace("cluster: prod", &labels);
         let address = format!("{}:9090", loopback::fresh());
         let config = config.replace("127.0.0.1:9093", &alertmanager_address(&address));
         cluster.write("prometheus.yml", config.replace("15s", interval));

@@ -10,6 +10,7 @@
 mod promtool;
 mod recording;
 mod situations;
+mod target_labels;
 mod timelines;
 
 use crate::failures::disk::mount_error;

@@ -15,6 +15,12 @@ const FRA_DOWN: (&str, &str) = (r#"gslb_region_up{pool="web",region="fra"}"#, "1
 const FRA_FLAPS: (&str, &str) = (r#"gslb_region_flapping{pool="web",region="fra"}"#, "1x70");
 const FRA_SHEDS: (&str, &str) =
     (r#"gslb_pool_kept_ratio{pool="web",region="fra",cause="errors"}"#, "0.4x70");
+const FRA_FAILS: (&str, &str) =
+    (r#"gslb_pool_failing_requests_ratio{pool="web",region="fra"}"#, "0.3x70");
+const FRA_ENDPOINT_DOWN: (&str, &str) =
+    (r#"gslb_endpoint_up{endpoint="a",pool="web",region="fra"}"#, "0x70");
+const SIN_ENDPOINT_UP: (&str, &str) =
+    (r#"gslb_endpoint_up{endpoint="b",pool="web",region="sin"}"#, "1x70");
 const ALL_DRAINED: &str = r#"gslb_region_maintenance{pool="web",region="fra",endpoints="all"}"#;
 const SOME_DRAINED: &str = r#"gslb_region_maintenance{pool="web",region="fra",endpoints="some"}"#;
 
@@ -65,13 +71,45 @@ pub(super) const TIMELINES: &[Timeline] = &[
     },
     Timeline {
         name: "trouble beside a drained endpoint",
-        series: &[FRA_FLAPS, FRA_SHEDS, (SOME_DRAINED, "1x70")],
+        series: &[FRA_FLAPS, FRA_SHEDS, FRA_FAILS, (SOME_DRAINED, "1x70")],
         firing: &["GslbRegionFlapping", "GslbRequestsFail"],
     },
     Timeline {
         name: "trouble in a drained region",
         series: &[FRA_DOWN, FRA_FLAPS, FRA_SHEDS, (ALL_DRAINED, "1x70")],
         firing: &["GslbDrainedRegionDown"],
+    },
+    Timeline {
+        name: "trouble beside a drained region",
+        series: &[
+            FRA_DOWN,
+            FRA_FLAPS,
+            FRA_SHEDS,
+            FRA_FAILS,
+            (r#"gslb_move_undone{pool="web",region="fra"}"#, "1x70"),
+            (r#"gslb_region_maintenance{pool="web",region="sin",endpoints="all"}"#, "1x70"),
+            (r#"gslb_region_maintenance{pool="api",region="fra",endpoints="all"}"#, "1x70"),
+        ],
+        firing: &["GslbRegionDown", "GslbRegionFlapping", "GslbRequestsFail", "GslbMoveUndone"],
+    },
+    Timeline {
+        name: "failed endpoints beside a healthy region",
+        series: &[FRA_ENDPOINT_DOWN, SIN_ENDPOINT_UP],
+        firing: &["GslbRegionDown"],
+    },
+    Timeline {
+        name: "failed endpoints of a drained region",
+        series: &[FRA_ENDPOINT_DOWN, SIN_ENDPOINT_UP, (ALL_DRAINED, "1x70")],
+        firing: &["GslbDrainedRegionDown"],
+    },
+    Timeline {
+        name: "node that fails beside a drained node",
+        series: &[
+            (r#"up{instance="iad:8053"}"#, "1x9 0x60"),
+            (r#"gslb_node_info{instance="iad:8053",node="iad-1"}"#, "1x9"),
+            (NODE_DRAINED, "1x70"),
+        ],
+        firing: &["GslbNodeDown"],
     },
     Timeline {
         name: "expired drain",
@@ -110,7 +148,7 @@ pub(super) const TIMELINES: &[Timeline] = &[
 ];
 
 impl Timeline {
-    fn input_series(&self) -> Vec<Value> {
+    pub(super) fn input_series(&self) -> Vec<Value> {
         let mut input = Vec::new();
         for (series, values) in self.series {
             let instance = if series.contains("instance=") { "" } else { "instance=\"iad:8053\"," };
@@ -120,7 +158,7 @@ impl Timeline {
         input
     }
 
-    fn check(&self) -> Value {
+    pub(super) fn check(&self) -> Value {
         let name = self.name;
         let expr =
             format!("group by (alertname) (ALERTS{{alertstate=\"firing\",cluster={name:?}}})");
