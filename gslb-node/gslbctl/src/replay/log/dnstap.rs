@@ -1,9 +1,11 @@
 //! Reads dnstap files: protocol buffers in Frame Streams. The field numbers are from `dnstap.proto`.
 
-use super::{Direction, LoggedQuery, Sink, next_head, parse_message, read_entry};
+use super::{Direction, LoggedQuery, Sink, damaged, next_head, parse_message, read_entry};
 use gslb_data_path::protobuf::{Field, fields};
 use std::io::{self, BufRead};
 use std::net::IpAddr;
+
+const CONTROL_TYPE_BYTES: usize = 4;
 
 const MESSAGE: u64 = 14;
 /// The field numbers of the dnstap `Message` type.
@@ -21,10 +23,13 @@ pub(super) fn read(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Result<
         if length == 0 {
             // Skip a control frame. Concatenated files also have control frames in the middle.
             let length = next_head(source)?.ok_or(io::ErrorKind::UnexpectedEof)?;
-            read_entry(source, u32::from_be_bytes(length), &mut frame)?;
+            read_entry(source, &[], u32::from_be_bytes(length) as usize, &mut frame)?;
+            if frame.len() < CONTROL_TYPE_BYTES {
+                return Err(damaged(format!("frame {number} is a control frame without a type")));
+            }
             continue;
         }
-        read_entry(source, length, &mut frame)?;
+        read_entry(source, &[], length as usize, &mut frame)?;
         match parse_frame(&frame) {
             Some((logged, direction)) => sink.take(logged, direction),
             None => sink.skip(number, "not a client query, or the client address is missing"),

@@ -29,6 +29,7 @@ use gslb_data_path::wire::header;
 use gslb_data_path::wire::records::Reader;
 use gslb_data_path::wire::subnet::ClientSubnet;
 use gslb_model::DnsName;
+use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 use std::net::IpAddr;
@@ -172,12 +173,27 @@ fn next_head<const N: usize>(source: &mut dyn BufRead) -> io::Result<Option<[u8;
     Ok(Some(head))
 }
 
-fn read_entry(source: &mut dyn BufRead, length: u32, entry: &mut Vec<u8>) -> io::Result<()> {
-    if length as usize > ENTRY_BYTES_MAX {
-        return Err(io::Error::other(format!("it is damaged: an entry claims {length} bytes")));
+/// Fills `entry` with `head`, followed by the next `length` bytes.
+fn read_entry(
+    source: &mut dyn BufRead,
+    head: &[u8],
+    length: usize,
+    entry: &mut Vec<u8>,
+) -> io::Result<()> {
+    if length > ENTRY_BYTES_MAX {
+        return Err(damaged(format!("an entry claims {length} bytes")));
     }
-    entry.resize(length as usize, 0);
-    source.read_exact(entry)
+
+    entry.clear();
+    entry.extend(head);
+    if source.take(length as u64).read_to_end(entry)? < length {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
+    Ok(())
+}
+
+fn damaged(reason: impl Display) -> io::Error {
+    io::Error::other(format!("it is damaged: {reason}"))
 }
 
 fn is_response(message: &[u8]) -> bool {

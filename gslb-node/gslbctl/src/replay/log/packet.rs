@@ -2,7 +2,7 @@
 //! 53.
 
 use etherparse::{IpNumber, LaxIpSlice, LaxNetSlice, LaxSlicedPacket, TcpSlice, UdpSlice};
-use pcap_file::DataLink;
+use pcap_parser::Linktype;
 use std::net::IpAddr;
 
 pub(super) struct Datagram<'f> {
@@ -13,7 +13,7 @@ pub(super) struct Datagram<'f> {
 }
 
 /// Parses a frame down to its UDP or TCP payload, which the capture may have truncated.
-pub(super) fn datagram(link: DataLink, frame: &[u8]) -> Option<Datagram<'_>> {
+pub(super) fn datagram(link: Linktype, frame: &[u8]) -> Option<Datagram<'_>> {
     let ip = ip_packet(link, frame)?;
     // The first fragment of a large response still has the question.
     let is_start = ip.ipv4().is_some_and(|ip| ip.header().fragments_offset().value() == 0);
@@ -30,17 +30,15 @@ pub(super) fn datagram(link: DataLink, frame: &[u8]) -> Option<Datagram<'_>> {
     Some(Datagram { source: ip.source_addr(), destination: ip.destination_addr(), is_tcp, payload })
 }
 
-fn ip_packet(link: DataLink, frame: &[u8]) -> Option<LaxIpSlice<'_>> {
+fn ip_packet(link: Linktype, frame: &[u8]) -> Option<LaxIpSlice<'_>> {
     let after_header = |length: usize| LaxSlicedPacket::from_ip(frame.get(length..)?).ok();
     let packet = match link {
-        DataLink::ETHERNET => LaxSlicedPacket::from_ethernet(frame).ok(),
-        DataLink::NULL | DataLink::LOOP => after_header(4),
+        Linktype::ETHERNET => LaxSlicedPacket::from_ethernet(frame).ok(),
+        Linktype::NULL | Linktype::LOOP => after_header(4),
         // Older systems write 12 or 14 for raw IP.
-        DataLink::RAW | DataLink::IPV4 | DataLink::IPV6 | DataLink::Unknown(12 | 14) => {
-            after_header(0)
-        }
-        DataLink::LINUX_SLL => after_header(16),
-        DataLink::LINUX_SLL2 => after_header(20),
+        Linktype::RAW | Linktype::IPV4 | Linktype::IPV6 | Linktype(12 | 14) => after_header(0),
+        Linktype::LINUX_SLL => after_header(16),
+        Linktype::LINUX_SLL2 => after_header(20),
         _ => None,
     };
     match packet?.net? {

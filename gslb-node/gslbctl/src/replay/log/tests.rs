@@ -151,22 +151,36 @@ fn pcap(link: u32, frames: &[Vec<u8>]) -> Vec<u8> {
     head.into_iter().chain(frames.iter().flat_map(record)).collect()
 }
 
-/// Builds a pcapng file with nanosecond timestamps.
-fn pcapng(frame: &[u8]) -> Vec<u8> {
-    let block = |kind: u32, mut body: Vec<u8>| {
-        body.resize(body.len().next_multiple_of(4), 0);
-        let length = body.len() as u32 + 12;
-        [words(&[kind, length]), body, words(&[length])].concat()
-    };
-    let (ticks, length) = (u64::from(NOON) * 1_000_000_000, frame.len() as u32);
-    let packet = words(&[0, (ticks >> 32) as u32, ticks as u32, length, length]);
+fn block(kind: u32, mut body: Vec<u8>) -> Vec<u8> {
+    body.resize(body.len().next_multiple_of(4), 0);
+    let length = body.len() as u32 + 12;
+    [words(&[kind, length]), body, words(&[length])].concat()
+}
+
+/// Builds a pcapng file with one packet. The `options` of the interface set the unit of `ticks`, and each block also
+/// has the options in `descriptions`.
+fn pcapng_with(frame: &[u8], options: &[u32], ticks: u64, descriptions: &[u32]) -> Vec<u8> {
+    let length = frame.len() as u32;
+    let mut packet = words(&[0, (ticks >> 32) as u32, ticks as u32, length, length]);
+    packet.extend(frame);
+    packet.resize(packet.len().next_multiple_of(4), 0);
+
+    let end = [words(descriptions), words(&[0])].concat();
     [
-        block(0x0a0d_0d0a, words(&[0x1a2b_3c4d, 0x1_0000, u32::MAX, u32::MAX])),
-        block(1, words(&[101 << 16, 0, 0x2_0002, 0x6c6f_0000, 0x9_0001, 9 << 24, 0])),
+        block(
+            0x0a0d_0d0a,
+            [&words(&[0x1a2b_3c4d, 0x1_0000, u32::MAX, u32::MAX])[..], &end].concat(),
+        ),
+        block(1, [&words(&[101 << 16, 0])[..], &words(options), &end].concat()),
         block(5, words(&[0, 0, 0])),
-        block(6, [&packet, frame].concat()),
+        block(6, [packet, end].concat()),
     ]
     .concat()
+}
+
+/// Builds a pcapng file with nanosecond timestamps.
+fn pcapng(frame: &[u8]) -> Vec<u8> {
+    pcapng_with(frame, &[0x9_0001, 9 << 24], u64::from(NOON) * 1_000_000_000, &[])
 }
 
 fn dnstap() -> Vec<u8> {
@@ -208,6 +222,60 @@ fn captures_and_dnstap_give_the_same_query_once() {
     for (number, log) in binary_logs().iter().enumerate() {
         assert_eq!(read_log(log).unwrap(), (vec![EXPECTED_QUERY.to_owned()], vec![]), "{number}");
     }
+}
+
+#[test]
+fn malformed_descriptions_are_ignored() {
+    let latin_1 = u32::from_be_bytes(*b"r\xe9se");
+    // A comment and a description in Latin-1, an option of the wrong size, and one that is longer than its block.
+    for descriptions in
+        [[0x1_0004, latin_1], [0x3_0004, latin_1], [0x6_0001, 0], [0x2_0fff, latin_1]]
+    {
+        let log = pcapng_with(&ip(17, &message()), &[], u64::from(NOON) * 1_000_000, &descriptions);
+        assert_eq!(read_log(&log).unwrap(), (vec![EXPECTED_QUERY.to_owned()], vec![]));
+    }
+}
+
+#[test]
+fn timestamps_have_the_resolution_and_offset_of_their_interface() {
+    let options = [0x9_0001, (0x80 | 10) << 24, 0xe_0008, 0, NOON - 3];
+    let log = pcapng_with(&ip(17, &message()), &options, 3 << 10, &[]);
+    assert_eq!(read_log(&log).unwrap().0, [EXPECTED_QUERY]);
+}
+
+#[test]
+fn damaged_length_is_not_taken_for_a_truncated_file() {
+    let udp = ip(17, &message());
+    let with_record = |length| [pcap(101, &[]), words(&[NOON, 0, length, length, 0])].concat();
+    let (_, warnings) = read_log(&with_record(ENTRY_BYTES_MAX as u32)).unwrap();
+    assert_eq!(warnings, ["log ends in the middle of an entry"]);
+
+    for log in [
+        with_record(ENTRY_BYTES_MAX as u32 + 1),
+        [pcapng(&udp), words(&[6, 1 << 30, 0])].concat(),
+        [pcapng(&udp), words(&[6, 16, 0, 20])].concat(),
+    ] {
+        let error = read_log(&log).unwrap_err().to_string();
+        assert!(error.starts_with("it is damaged"), "{error}");
+    }
+}
+
+#[test]
+fn zeros_end_the_reading() {
+    for start in [Vec::new(), dnstap(), pcapng(&ip(17, &message()))] {
+        let error = read_log(&[start, vec![0; 64]].concat()).unwrap_err().to_string();
+        assert!(error.starts_with("it is damaged"), "{error}");
+    }
+}
+
+#[test]
+fn damaged_packet_is_skipped() {
+    let udp = ip(17, &message());
+    let longer_than_its_block = block(6, words(&[0, 0, 0, 99, 99]));
+    let log = [pcapng(&udp), longer_than_its_block].concat();
+    let (lines, warnings) = read_log(&log).unwrap();
+    assert_eq!(lines, [EXPECTED_QUERY]);
+    assert_eq!(warnings, ["entries that are not queries: 1, such as log:2: the packet is damaged"]);
 }
 
 #[test]
