@@ -182,12 +182,16 @@ impl Announcer {
     /// router.
     fn is_fully_announced(&self, family: Family) -> bool {
         let (own, levels) = (self.0.own.borrow().clone(), self.levels());
-        let mut sessions = self.0.sessions.iter();
-        sessions.any(|(router, state)| router.families.contains(&family) && state.borrow().is_up)
+        self.has_session(family)
             && own.families.get(family).condition == Condition::Well
             && *levels.families.get(family) == Level::Announced
             && own.absent.iter().all(|ip| Family::from_address(*ip) != family)
             && self.reported_condition() == Condition::Well
+    }
+
+    fn has_session(&self, family: Family) -> bool {
+        let mut sessions = self.0.sessions.iter();
+        sessions.any(|(router, state)| router.families.contains(&family) && state.borrow().is_up)
     }
 
     pub(super) fn is_leaving(&self) -> bool {
@@ -297,7 +301,8 @@ impl Announcer {
         let families = Family::ALL.into_iter().filter_map(|family| {
             let is_absent = own.absent.iter().any(|ip| Family::from_address(*ip) == family);
             let fails = is_absent || own.families.get(family).condition != Condition::Well;
-            let route = self.route_state(&levels, family)?;
+            let wanted = self.route_state(&levels, family)?;
+            let route = if self.has_session(family) { wanted } else { RouteState::Gone };
             Some(FamilyLine { family: family.as_str().into(), route, fails })
         });
         AnycastReport {

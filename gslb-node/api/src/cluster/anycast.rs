@@ -91,7 +91,7 @@ pub struct AnycastReport {
 pub struct FamilyLine {
     /// The address family: `ipv4` or `ipv6`.
     pub family: AddressFamily,
-    /// The route state: `announced`, `draining` or `withdrawn`.
+    /// The route state: `announced`, `draining` or `withdrawn`, or `gone` if no BGP session for this family is up.
     pub route: RouteState,
     /// Whether the node fails to answer queries over this address family.
     pub fails: bool,

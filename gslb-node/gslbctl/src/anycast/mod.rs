@@ -4,7 +4,7 @@ mod min_sites;
 mod route;
 mod status;
 
-pub(crate) use status::describe_routes;
+pub(crate) use status::describe_unknown;
 
 commands! {
     /// Show, drain and withdraw the sites that announce anycast addresses.

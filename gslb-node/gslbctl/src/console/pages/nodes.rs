@@ -1,6 +1,6 @@
 //! The nodes page: the role and health of each node.
 
-use crate::anycast::describe_routes;
+use crate::anycast::describe_unknown;
 use crate::console::frame::{Frame, Page, Visit, render};
 use crate::console::widgets::figures::rate;
 use crate::console::widgets::mark::Mark;
@@ -78,7 +78,7 @@ fn route(site: &SiteLine) -> (Mark, &str) {
 /// Formats a node with its BGP routers and any session problems.
 fn routers(node: &SiteNode) -> String {
     let Some(report) = &node.report else {
-        return format!("{}: {}", node.node, describe_routes(node));
+        return format!("{}: {}", node.node, describe_unknown(node));
     };
     let routers = report.routers.iter().map(|router| match (&router.problem, router.is_up) {
         (None, true) => router.address.clone(),
