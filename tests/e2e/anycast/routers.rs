@@ -406,6 +406,7 @@ fn routes_via_local_daemon_end_with_node_or_host() {
     peer_with_local_daemon(&mut cluster, "bird-on-node.conf");
     let bird = ["bird", "-f", "-c", "own.conf", "-s", "own.ctl"];
     let _own = daemon(cluster.directory(), Some(hosts.name(0)), &bird);
+    assert_path_length(&mut cluster, DRAINING, 4);
     cluster.nodes[0].start();
     client.wait_for("n1");
 
@@ -433,15 +434,18 @@ fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     });
 }
 
-/// Configures the first node as a spare site by adding `line` to its configuration. Asserts that the router then sees a
-/// longer AS path to that node.
-fn assert_spare_site_has_longer_path(cluster: &mut Cluster, line: &str) {
+/// Settings of `node.toml` that give a route the attributes of a drain, for as long as the node runs.
+const DRAINING: &str = "local_pref = 0\ncommunities = [\"65535:0\"]";
+
+/// Starts the first node with `line` added to its configuration. Asserts that the router then sees an AS path of
+/// `length` entries to that node.
+fn assert_path_length(cluster: &mut Cluster, line: &str, length: usize) {
     let ctl = cluster.directory().join("bird.ctl");
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));
     cluster.nodes[0].start();
     let routes = || run(&format!("birdc -s {} show route all 192.0.2.53/32", ctl.display()));
-    let is_longer = |routes: &String| routes.contains("65010 65010 65010");
-    wait::until_matches("the router to get a longer path", routes, is_longer);
+    let path = format!("as_path:{}\n", " 65010".repeat(length));
+    wait::until_matches("the router to get a longer path", routes, |routes| routes.contains(&path));
     cluster.nodes[0].kill();
     cluster.nodes[0].edit_config(|text| text.replace(line, ""));
 }
@@ -466,7 +470,8 @@ fn routes_pass_through_local_frr_and_gobgp() {
         peer_with_local_daemon(&mut cluster, sample);
         let start = |words: &&[&str]| daemon(cluster.directory(), Some(hosts.name(0)), words);
         let own: Vec<Process> = programs.iter().map(start).collect();
-        assert_spare_site_has_longer_path(&mut cluster, spare);
+        assert_path_length(&mut cluster, spare, 3);
+        assert_path_length(&mut cluster, DRAINING, 4);
         cluster.nodes[0].start();
         client.wait_for("n1");
         let killed = kill_and_restart(&mut cluster.nodes[0], &client);
