@@ -170,6 +170,9 @@ impl Machines {
                         && world.writer_of(row) != Some(address);
                     let listener = self.listeners.entry(address).or_insert_with(start);
                     listener.answer_with(if is_standby { 503 } else { 200 });
+                    if matches!(row.service, Service::ElectedLeader | Service::Readers) {
+                        listener.answer_as_patroni(true);
+                    }
                     if row.service == Service::Readers {
                         listener.serve_only(READ_PATH);
                     }

@@ -2,13 +2,13 @@
 
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
+use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::list;
 use gslb_tests::{tree, wait};
 
-/// Returns the recipe's traffic file, with the addresses of `servers` and short timers.
-fn recipe(servers: &[gslb_tests::endpoint::Endpoint]) -> String {
-    let page =
-        std::fs::read_to_string(tree::root().join("docs/recipes/elected-leader.md")).unwrap();
+/// Returns a recipe's traffic file, with the addresses of `servers` and short timers.
+fn recipe(page: &str, servers: &[Endpoint]) -> String {
+    let page = std::fs::read_to_string(tree::root().join("docs/recipes").join(page)).unwrap();
     let file = page.split("```").nth(1).unwrap().trim_start_matches("toml");
     let timers = "interval = \"1s\"\nrecheck = \"200ms\"\ntimeout = \"2s\"";
     let mut file = file.replace("port = 8008", &format!("port = 8008\n{timers}"));
@@ -19,13 +19,33 @@ fn recipe(servers: &[gslb_tests::endpoint::Endpoint]) -> String {
     file
 }
 
+fn patroni_servers() -> Vec<Endpoint> {
+    let servers = Vec::from(crate::traffic::servers());
+    for server in &servers {
+        server.answer_as_patroni(true);
+    }
+    servers
+}
+
+#[test]
+fn readers_leave_a_lock_holder_whose_postgresql_is_down() {
+    let servers = patroni_servers();
+    let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    cluster.apply(&recipe("read-replicas.md", &servers));
+    let query = Query::new("read.gslb.example.com.", "A").subnet("194.25.0.0/24");
+    cluster.wait_for_answer(&[0], &query, |answer| answer.data() == ["192.0.2.10"]);
+
+    servers[0].answer_as_patroni(false);
+    cluster.wait_for_answer(&[0], &query, |answer| answer.data() == ["198.51.100.10"]);
+}
+
 #[test]
 fn name_follows_the_leader_and_status_warns_only_about_lost_servers() {
-    let mut servers = Vec::from(crate::traffic::servers());
+    let mut servers = patroni_servers();
     servers[1].answer_with(503);
     servers[2].answer_with(429);
     let cluster = Cluster::form(&Setup::default());
-    cluster.apply(&recipe(&servers));
+    cluster.apply(&recipe("elected-leader.md", &servers));
     let query = Query::new("db.gslb.example.com.", "A");
     let expect =
         |address: &str| cluster.wait_for_answer(&[0, 1, 2], &query, |it| it.data() == [address]);

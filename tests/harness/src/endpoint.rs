@@ -22,6 +22,7 @@ struct Shared {
     alternates: AtomicBool,
     /// The only path that exists. `None` if every path exists.
     path: Mutex<Option<&'static str>>,
+    body: Mutex<&'static str>,
     delay: Mutex<Duration>,
     requests: AtomicU64,
     failed: Mutex<Vec<Instant>>,
@@ -41,6 +42,7 @@ impl Endpoint {
             status: AtomicU16::new(200),
             alternates: AtomicBool::new(false),
             path: Mutex::default(),
+            body: Mutex::default(),
             delay: Mutex::default(),
             requests: AtomicU64::new(0),
             failed: Mutex::default(),
@@ -66,6 +68,12 @@ impl Endpoint {
     /// Sets the status of all later responses. With 0, the server closes connections without responding.
     pub fn answer_with(&self, status: u16) {
         self.shared.status.store(status, Ordering::Relaxed);
+    }
+
+    /// Sets the body of all later responses to that of Patroni's REST API, with the state of PostgreSQL.
+    pub fn answer_as_patroni(&self, is_running: bool) {
+        let body = if is_running { r#"{"state": "running"}"# } else { r#"{"state": "crashed"}"# };
+        *self.shared.body.lock() = body;
     }
 
     pub fn answer_after(&self, delay: Duration) {
@@ -112,9 +120,10 @@ impl Shared {
         let delay = *self.delay.lock();
         crate::wait::let_time_pass(delay);
         if status != 0 {
-            let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: 0\r\n");
-            let _ =
-                (&mut &*stream).write_all(format!("{head}connection: close\r\n\r\n").as_bytes());
+            let body = *self.body.lock();
+            let head = format!("HTTP/1.1 {status} Test\r\ncontent-length: {}\r\n", body.len());
+            let _ = (&mut &*stream)
+                .write_all(format!("{head}connection: close\r\n\r\n{body}").as_bytes());
         } else {
             self.failed.lock().push(Instant::now());
         }
