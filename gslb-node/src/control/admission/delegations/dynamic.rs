@@ -7,16 +7,18 @@ use super::{Changes, examine};
 use crate::context::record_changes::{RecordChange, RecordChanges};
 use gslb_consensus::background::{Priority, on_thread};
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-/// The pause after each check. It bounds the work that a stream of DNS updates causes.
-const PAUSE: Duration = Duration::from_secs(5);
+/// The time without changes after which the check runs. One change can take several DNS updates, such as one that
+/// removes the old NS records and one that adds the new ones.
+const QUIET: Duration = Duration::from_secs(5);
+/// The longest time for which a stream of DNS updates postpones the check.
+const DELAY_MAX: Duration = Duration::from_secs(60);
 
 pub(crate) async fn watch(changes: &Changes) {
     let mut records = RecordChanges::new(&changes.context.cluster);
-    while let Some(change) = records.next().await {
+    while let Some(change) = records.next_settled(QUIET, DELAY_MAX).await {
         check(changes, change).await;
-        sleep(PAUSE).await;
     }
 }
 
