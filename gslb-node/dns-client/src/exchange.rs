@@ -5,7 +5,6 @@ use gslb_data_path::wire::opt::SELF_CHECK_PAYLOAD;
 use gslb_data_path::wire::{header, records::Reader};
 use gslb_identity::crypto::random;
 use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
-use hickory_proto::rr::rdata::opt::{EdnsCode, EdnsOption};
 use hickory_proto::rr::{Name, RecordType};
 use std::io;
 use std::net::SocketAddr;
@@ -38,20 +37,7 @@ pub async fn lookup(
     exchange(server, &query(name, rtype, mode)).await
 }
 
-/// Returns the NSID of a server of `zone` (RFC 5001), or `None` if the server sends none.
-pub async fn nsid(server: SocketAddr, zone: &Name) -> Result<Option<Vec<u8>>, QueryError> {
-    let mut query = query(zone, RecordType::SOA, QueryMode::Authoritative);
-    let request = EdnsOption::Unknown(EdnsCode::NSID.into(), Vec::new());
-    query.edns.get_or_insert_default().options_mut().insert(request);
-
-    let answer = exchange(server, &query).await?;
-    match answer.edns.as_ref().and_then(|edns| edns.options().get(EdnsCode::NSID)) {
-        Some(EdnsOption::NSID(id)) => Ok(Some(id.as_ref().to_vec())),
-        _ => Ok(None),
-    }
-}
-
-async fn exchange(server: SocketAddr, query: &Message) -> Result<Message, QueryError> {
+pub(crate) async fn exchange(server: SocketAddr, query: &Message) -> Result<Message, QueryError> {
     let answer = match exchange_udp(server, query).await {
         Ok(answer) if answer.metadata.truncation => exchange_tcp(server, query).await,
         answer => answer,

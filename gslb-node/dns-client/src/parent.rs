@@ -2,7 +2,7 @@
 
 use crate::QueryError;
 use crate::exchange::{QueryMode, error_rcode, lookup};
-use crate::keys::{Ds, rdata_of};
+use crate::keys::{Dnskey, Ds, Validation, rdata_of, validate};
 use crate::stub::ResolvConf;
 use futures::future::join_all;
 use gslb_model::DnsName;
@@ -35,15 +35,50 @@ impl ParentView {
     }
 }
 
-/// Returns the key tags of the zone's DS records at the parent, and their TTL in seconds. If `parents` is empty, finds
-/// the parent's servers through the system resolver.
+/// The DS records of a zone at all servers of its parent. The servers may differ while a change spreads.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ParentDs {
+    /// The distinct RRsets. A resolver gets one of them.
+    pub rrsets: BTreeSet<Vec<Ds>>,
+    /// The longest TTL.
+    pub ttl_s: u32,
+}
+
+impl ParentDs {
+    pub fn new<'v>(views: impl IntoIterator<Item = &'v ParentView>) -> Self {
+        let mut merged = Self::default();
+        for view in views {
+            merged.rrsets.insert(view.ds.clone());
+            merged.ttl_s = merged.ttl_s.max(view.ds_ttl);
+        }
+        merged
+    }
+
+    /// Returns the key tags of all records, including those that resolvers ignore.
+    pub fn tags(&self) -> BTreeSet<u16> {
+        self.rrsets.iter().flatten().map(Ds::tag).collect()
+    }
+
+    /// Validates the keys of the zone with each RRset. The zone is bogus if any RRset makes it so.
+    pub fn validate(&self, zone: &DnsName, keys: &[Dnskey]) -> Validation {
+        let mut valid = BTreeSet::new();
+        for rrset in &self.rrsets {
+            match validate(zone, rrset, keys) {
+                Validation::Insecure => {}
+                Validation::Secure(tags) => valid.extend(tags),
+                Validation::Bogus => return Validation::Bogus,
+            }
+        }
+        if valid.is_empty() { Validation::Insecure } else { Validation::Secure(valid) }
+    }
+}
+
+/// Looks up the zone's DS records at the parent. If `parents` is empty, finds the parent's servers through the system
+/// resolver.
 ///
 /// # Errors
 /// Fails if the parent's servers cannot be found, or if any of them gives no usable answer.
-pub async fn ds_at_parent(
-    zone: &str,
-    parents: &[SocketAddr],
-) -> Result<(BTreeSet<u16>, u32), String> {
+pub async fn ds_at_parent(zone: &str, parents: &[SocketAddr]) -> Result<ParentDs, String> {
     let apex: DnsName = zone.parse().map_err(|error| format!("{zone}: {error}"))?;
     let zone = Name::from_ascii(apex.to_string()).map_err(|error| error.to_string())?;
     let servers = if parents.is_empty() {
@@ -51,14 +86,10 @@ pub async fn ds_at_parent(
     } else {
         parents.to_vec()
     };
-    let (mut tags, mut ttl) = (BTreeSet::new(), 0);
-    // Merge the answers of all servers. They may differ for a while, so a DS record is gone only when no server has it.
-    for result in join_all(servers.iter().map(|server| view(*server, &zone))).await {
-        let view = result.map_err(|error| error.message)?;
-        tags.extend(view.ds_tags());
-        ttl = ttl.max(view.ds_ttl);
-    }
-    Ok((tags, ttl))
+
+    let results = join_all(servers.iter().map(|server| view(*server, &zone))).await;
+    let views: Result<Vec<ParentView>, QueryError> = results.into_iter().collect();
+    Ok(ParentDs::new(&views.map_err(|error| error.message)?))
 }
 
 /// Finds the parent zone of `zone` and the addresses of its servers, using the system resolver.

@@ -3,7 +3,7 @@
 use crate::probe::workload::sockets_max;
 use parking_lot::{Mutex, MutexGuard};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::thread::available_parallelism;
 
 use super::answer_rates::Rates;
@@ -13,6 +13,7 @@ use crate::context::budget::own_budget;
 use crate::query_log::QueryLogs;
 use gslb_api::{CutNetworkLine, ServfailLine};
 use gslb_data_path::answer::{Counters, DryRun, Identity, QuestionRing, SampleRing};
+use gslb_identity::crypto::unique_number;
 use gslb_serve::{
     LimitedNetwork, Operations, Proxies, Publication, RateLimit, Running, ServeConfig, ServeError,
     StreamCounters, TcpLimits, Tls, Xdp, XdpMode,
@@ -31,6 +32,13 @@ pub(crate) struct Dns {
     config: ServeConfig,
     publication: Arc<Publication>,
     running: Mutex<Option<Running>>,
+}
+
+/// Returns the random ID of this process. It links the node's DNS responses to its report, whereas two clusters can
+/// have the same names, certificates and state.
+pub(crate) fn instance_id() -> &'static str {
+    static ID: LazyLock<String> = LazyLock::new(|| format!("{:016x}", unique_number()));
+    &ID
 }
 
 impl Dns {
@@ -78,7 +86,7 @@ impl Dns {
                 .flat_map(|anycast| &anycast.addresses)
                 .map(SocketAddr::ip)
                 .collect(),
-            identity: Identity::new(Some(name), None),
+            identity: Identity::new(Some(name), None).with_instance(instance_id()),
             operations: Some(operations),
             ..ServeConfig::new(config.listen.clone())
         };

@@ -115,7 +115,10 @@ mod tests {
         let (zone, mut state) = signed(true);
         let line = |keys: &[u16], ttl_s, failed: Option<&str>| {
             let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
-            BTreeMap::from([(zone.clone(), ParentLine { keys, ttl_s, seen_ms: 9, failed })])
+            BTreeMap::from([(
+                zone.clone(),
+                ParentLine { keys, ttl_s, seen_ms: 9, failed, ..ParentLine::default() },
+            )])
         };
         let (gone, present) = (line(&[], 3_600, None), line(&[7], 3_600, None));
         let mut due = |until_ms: Option<Option<u64>>, parents: &BTreeMap<_, _>| {

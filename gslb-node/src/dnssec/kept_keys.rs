@@ -51,7 +51,8 @@ mod tests {
             Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().kept_keys = vec![key.clone()];
             let failed_lookup = failed.is_some();
             let (keys, failed) = (tags.to_vec(), failed.map(str::to_owned));
-            let parent = ParentLine { keys, ttl_s: 60, seen_ms: 1, failed };
+            let parent =
+                ParentLine { keys, ttl_s: 60, seen_ms: 1, failed, ..ParentLine::default() };
             let parents = [(zone.clone(), parent)].into();
             assert!(failed_lookup || releases(&state, &parents, now_ms, 59_999).is_empty());
             match releases(&state, &parents, now_ms, u64::MAX).pop()? {

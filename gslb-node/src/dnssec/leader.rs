@@ -44,10 +44,11 @@ fn ds_confirmations(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> V
         let at_parent = parents.get(zone)?;
         let new = key_tag(&signed.dnskey());
         let old = key_tag(&old.dnskey());
-        let has = |tag| at_parent.keys.contains(&tag);
         // Keep waiting if the parent has no DS record, because the operator may be about to add one, possibly for the
         // old key. In that case only `gslbctl dnssec roll` ends the wait.
-        let is_done = at_parent.failed.is_none() && has(new) && !has(old);
+        let is_done = at_parent.failed.is_none()
+            && at_parent.valid_keys.contains(&new)
+            && !at_parent.keys.contains(&old);
         let ds_ttl_ms = u64::from(at_parent.ttl_s) * 1_000;
         let reason = "the parent has the new DS record".to_owned();
         is_done.then(|| Command::ConfirmDs(ConfirmDs { zone: zone.clone(), ds_ttl_ms, reason }))
@@ -187,8 +188,10 @@ fn can_decrypt_keys(node: &NodeStatus) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::dnssec::parent_watch::tests::{line, mistyped_ds, right_ds};
     use crate::dnssec::warnings::tests::signed;
     use crate::members::alarms::tests::node;
+    use gslb_dns_client::keys::Ds;
     use gslb_state::dnssec::{KeyPlan, Rollover};
     use std::assert_matches;
     use std::sync::Arc;
@@ -236,9 +239,9 @@ mod tests {
     #[test]
     fn ds_is_not_confirmed_while_a_node_is_lost() {
         let (zone, mut state) = planned(true);
-        let keys = vec![key_tag(&state.dnssec[&zone].dnskey())];
+        let records = [right_ds(&zone, &state.dnssec[&zone].dnskey())];
         signed_zone_mut(&mut state, &zone).rollover = Some(previous());
-        let parents = [(zone, ParentLine { keys, ttl_s: 60, seen_ms: 1, failed: None })].into();
+        let parents = [(zone.clone(), line(&state, &zone, &records))].into();
         assert_matches!(
             steps_after_parents(&state, &parents, 0, u64::MAX)[..],
             [Command::ConfirmDs(_)]
@@ -250,20 +253,23 @@ mod tests {
     #[test]
     fn ds_confirmed_when_parent_has_only_new_key() {
         let (zone, mut state) = planned(true);
-        let (new, old) = (key_tag(&state.dnssec[&zone].dnskey()), key_tag(&previous().dnskey()));
+        let dnskey = state.dnssec[&zone].dnskey();
+        let new = || right_ds(&zone, &dnskey);
+        let old = || right_ds(&zone, &previous().dnskey());
         signed_zone_mut(&mut state, &zone).rollover = Some(previous());
-        let ttl_ms = |keys: &[u16], failed: Option<&str>| {
-            let (keys, failed) = (keys.to_vec(), failed.map(str::to_owned));
-            let seen = ParentLine { keys, ttl_s: 60, seen_ms: 1, failed };
+        let ttl_ms = |records: &[Ds], failed: Option<&str>| {
+            let failed = failed.map(str::to_owned);
+            let seen = ParentLine { failed, ..line(&state, &zone, records) };
             let confirmed = ds_confirmations(&state, &[(zone.clone(), seen)].into()).pop();
             confirmed.map(|command| match command {
                 Command::ConfirmDs(confirm) => confirm.ds_ttl_ms,
                 other => panic!("{other:?}"),
             })
         };
-        assert_eq!(ttl_ms(&[new], None), Some(60_000));
+        assert_eq!(ttl_ms(&[new()], None), Some(60_000));
         assert_eq!(ttl_ms(&[], None), None, "the old DS record may be added again");
-        assert_eq!(ttl_ms(&[new], Some("timed out")), None);
-        assert_eq!((ttl_ms(&[old], None), ttl_ms(&[new, old], None)), (None, None));
+        assert_eq!(ttl_ms(&[new()], Some("timed out")), None);
+        assert_eq!((ttl_ms(&[old()], None), ttl_ms(&[new(), old()], None)), (None, None));
+        assert_eq!(ttl_ms(&[mistyped_ds(&zone, &dnskey)], None), None);
     }
 }

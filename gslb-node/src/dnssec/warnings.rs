@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use crate::context::text::format_list;
-use gslb_api::{NodeStatus, ParentLine, SigningReport, WarningCode};
+use gslb_api::{DsValidation, NodeStatus, ParentLine, SigningReport, WarningCode};
 use gslb_data_path::compile::signing::key_tag;
 use gslb_model::DnsName;
 use gslb_model::moment::utc;
@@ -33,7 +33,7 @@ pub(crate) fn findings(
 fn parent_warnings(state: &State, parents: &BTreeMap<DnsName, ParentLine>) -> Vec<Finding> {
     // Skip zones that are not in the traffic file, because this cluster does not serve them.
     let served = parents.iter().filter(|(zone, _)| state.config.zones.contains_key(*zone));
-    served.filter_map(|(zone, parent)| warning(state, zone, &parent.keys)).collect()
+    served.filter_map(|(zone, parent)| warning(state, zone, parent)).collect()
 }
 
 /// Returns a warning if nodes serve signatures that are invalid by the voters' clocks. An observer cannot read those
@@ -80,7 +80,15 @@ pub(super) fn stalled_rollover_warnings(state: &State, now_ms: u64) -> Vec<Findi
     state.dnssec.iter().filter_map(due).collect()
 }
 
-fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<Finding> {
+fn warning(state: &State, zone: &DnsName, parent: &ParentLine) -> Option<Finding> {
+    match parent.validation.as_ref()? {
+        DsValidation::Bogus => bogus_warning(state, zone, &parent.keys),
+        DsValidation::Secure => kept_key_warning(state.dnssec.get(zone)?, zone, &parent.valid_keys),
+        _ => None,
+    }
+}
+
+fn bogus_warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<Finding> {
     let first = at_parent.first()?;
     let Some(signed) = state.dnssec.get(zone) else {
         let problem = format!(
@@ -91,32 +99,34 @@ fn warning(state: &State, zone: &DnsName, at_parent: &[u16]) -> Option<Finding> 
         let import = format!("gslbctl dnssec enable {zone} --import KEY_FILE --reason \"...\"");
         return Some(warning.change("Have the record removed, or take that key over", import));
     };
-    let own = key_tag(&signed.dnskey());
-    let second = signed.rollover.as_ref().filter(|rollover| rollover.is_published());
-    let second = second.map(|rollover| key_tag(&rollover.dnskey()));
-    let is_known = |tag: &u16| *tag == own || Some(*tag) == second;
-    if at_parent.iter().any(is_known) {
-        return None;
-    }
-    let signing = signed.kept_keys.iter().filter(|key| key.sealed.is_some());
-    if let Some(kept) =
-        signing.map(|key| key_tag(&key.dnskey())).find(|tag| at_parent.contains(tag))
-    {
-        let problem = format!(
-            "the parent of {zone} has a DS record for key {kept}, which is kept only for that record since a takeover"
-        );
-        let warning = Finding::warning(WarningCode::ParentDs, "kept-key", problem).object(zone);
-        let advice = format!("Replace the record with that of key {own}");
-        return Some(warning.command(advice, format!("gslbctl dnssec ds {zone}")));
-    }
 
-    let problem = format!(
-        "the parent of {zone} has a DS record for key {first}, but the zone is signed with key {own}: resolvers that \
-         validate reject every answer"
-    );
+    let own = key_tag(&signed.dnskey());
+    let cause = if at_parent.contains(&own) {
+        format!("serves DS records that do not validate key {own}, although one has its tag")
+    } else {
+        format!("has a DS record for key {first}, but the zone is signed with key {own}")
+    };
+    let problem =
+        format!("the parent of {zone} {cause}: resolvers that validate reject every answer");
     let warning = Finding::warning(WarningCode::ParentDs, "other-key", problem).object(zone);
     let advice = "Replace the record with the output of this command";
     Some(warning.command(advice, format!("gslbctl dnssec ds {zone} --early")))
+}
+
+/// Returns a warning if the DS records validate only keys that were kept after a takeover.
+fn kept_key_warning(signed: &SignedZone, zone: &DnsName, valid_keys: &[u16]) -> Option<Finding> {
+    let kept_tags: Vec<u16> = signed.kept_keys.iter().map(|key| key_tag(&key.dnskey())).collect();
+    if valid_keys.iter().any(|tag| !kept_tags.contains(tag)) {
+        return None;
+    }
+
+    let kept = valid_keys.first()?;
+    let problem = format!(
+        "the parent of {zone} has a DS record for key {kept}, which is kept only for that record since a takeover"
+    );
+    let warning = Finding::warning(WarningCode::ParentDs, "kept-key", problem).object(zone);
+    let advice = format!("Replace the record with that of key {}", key_tag(&signed.dnskey()));
+    Some(warning.command(advice, format!("gslbctl dnssec ds {zone}")))
 }
 
 #[cfg(test)]
@@ -124,6 +134,8 @@ pub(crate) mod tests {
     use super::*;
     use crate::context::finding::texts;
     use crate::control::tests::test_node::declared;
+    use crate::dnssec::parent_watch::tests::{line, mistyped_ds, right_ds};
+    use gslb_dns_client::keys::Ds;
     use gslb_model::SigningAlgorithm;
     use gslb_state::dnssec::KeptKey;
     use gslb_state::dnssec::Rollover;
@@ -151,23 +163,27 @@ pub(crate) mod tests {
     fn warns_about_mismatched_or_overdue_ds_record() {
         let (zone, mut state) = signed(true);
         let plain = State { dnssec: Arc::default(), ..state.clone() };
-        let tag = key_tag(&state.dnssec.get(&zone).unwrap().dnskey());
-        let warning_for = |state: &State, keys: &[u16]| {
-            let line = ParentLine { keys: keys.to_vec(), ..ParentLine::default() };
-            texts(&parent_warnings(state, &[(zone.clone(), line)].into())).concat()
+        let dnskey = state.dnssec[&zone].dnskey();
+        let tag = key_tag(&dnskey);
+        let own = || right_ds(&zone, &dnskey);
+        let other = || right_ds(&zone, &SigningAlgorithm::dnskey(&[1; 32]));
+        let warning_for = |state: &State, records: &[Ds]| {
+            let parents = [(zone.clone(), line(state, &zone, records))].into();
+            texts(&parent_warnings(state, &parents)).concat()
         };
         assert_eq!(
             (warning_for(&plain, &[]), warning_for(&state, &[])),
             (String::new(), String::new())
         );
-        assert_eq!(warning_for(&state, &[tag, tag ^ 1]), "");
-        assert!(warning_for(&plain, &[tag]).contains("is not signed"));
-        assert!(warning_for(&state, &[tag ^ 1]).contains("Replace the record"));
+        assert_eq!(warning_for(&state, &[own(), other()]), "");
+        assert!(warning_for(&plain, &[own()]).contains("is not signed"));
+        assert!(warning_for(&state, &[other()]).contains("Replace the record"));
+        assert!(warning_for(&state, &[mistyped_ds(&zone, &dnskey)]).contains("do not validate"));
         let (public, sealed) = (vec![9; 32], Some(vec![1]));
         let kept = KeptKey { public, is_ksk: true, sealed, awaits_parent: true, until_ms: 0 };
-        let kept_tag = key_tag(&kept.dnskey());
+        let kept_ds = right_ds(&zone, &kept.dnskey());
         Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().kept_keys = vec![kept];
-        assert!(warning_for(&state, &[kept_tag]).contains("since a takeover"));
+        assert!(warning_for(&state, &[kept_ds]).contains("since a takeover"));
         let (public, sealed, stage) = (vec![8; 32], Vec::new(), Stage::Previous);
         let old = Rollover { public, sealed, stage, since_ms: 5, until_ms: 5 };
         Arc::make_mut(&mut state.dnssec).get_mut(&zone).unwrap().rollover = Some(old);
@@ -175,7 +191,7 @@ pub(crate) mod tests {
         assert!(due(CDS_GRACE_MS).is_empty());
         let gone = State { config: Arc::default(), ..state.clone() };
         assert_eq!(
-            (warning_for(&gone, &[tag ^ 1]), stalled_rollover_warnings(&gone, u64::MAX).len()),
+            (warning_for(&gone, &[other()]), stalled_rollover_warnings(&gone, u64::MAX).len()),
             (String::new(), 0)
         );
         let wanted = format!("of key {tag} and no other. Give the parent the output of");

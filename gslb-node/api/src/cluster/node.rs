@@ -23,6 +23,10 @@ pub struct NodeReport {
     /// The Git commit from which the node was built. Absent after a build without Git.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+    /// A random ID of the node's process, which the node also returns for the DNS query `instance.server CH TXT`. A
+    /// node of version 0.9 omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub instance: Option<String>,
     /// The node's role: `leader`, `candidate`, `follower`, `learner`, `observer` or `stopped`.
     pub role: NodeRole,
     /// The ID of the leader according to this node; null if the leader is unknown.

@@ -56,6 +56,13 @@ pub struct SignedZoneLine {
 pub struct ParentLine {
     /// The key tags of the DS records.
     pub keys: Vec<u16>,
+    /// How resolvers judge the zone with these records: `secure`, `insecure` (they accept it as unsigned) or `bogus`
+    /// (they reject every answer). A node of version 0.9 omits it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub validation: Option<DsValidation>,
+    /// The tags of the keys that the records validate. Absent unless the zone is `secure`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub valid_keys: Vec<u16>,
     /// The longest observed TTL of the DS records, in seconds.
     pub ttl_s: u32,
     /// The time of the last successful lookup in the parent zone, in ms since 1970.
@@ -155,6 +162,15 @@ pub struct DisablingLine {
     /// The time at which signing stops, in ms since 1970; null if the parent may still have the DS record. Signing
     /// stops once the DS record and keys have expired from caches.
     pub until_ms: Option<u64>,
+}
+
+string_enum! {
+    /// The effect of the parent's DS records. See [`ParentLine::validation`].
+    pub enum DsValidation {
+        Secure = "secure",
+        Insecure = "insecure",
+        Bogus = "bogus",
+    }
 }
 
 string_enum! {

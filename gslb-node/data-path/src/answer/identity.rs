@@ -11,6 +11,7 @@ pub struct Identity {
     nsid: Option<Box<[u8]>>,
     id_server: Option<Box<[u8]>>,
     version: Option<Box<[u8]>>,
+    instance: Option<Box<[u8]>>,
 }
 
 impl Identity {
@@ -22,7 +23,16 @@ impl Identity {
             nsid: name.map(truncate),
             id_server: name.map(|text| txt_body(&truncate(text))),
             version: version.map(|text| txt_body(&truncate(text))),
+            instance: None,
         }
+    }
+
+    /// Adds the ID of the process, which is returned for `instance.server.`. Unlike the name, it differs between the
+    /// nodes of two clusters.
+    #[must_use]
+    pub fn with_instance(self, id: &str) -> Self {
+        let id: Vec<u8> = id.bytes().take(TEXT_LENGTH_MAX).collect();
+        Self { instance: Some(txt_body(&id)), ..self }
     }
 
     pub fn nsid(&self) -> Option<&[u8]> {
@@ -34,6 +44,7 @@ impl Identity {
         match name {
             b"\x02id\x06server\0" | b"\x08hostname\x04bind\0" => self.id_server.as_deref(),
             b"\x07version\x04bind\0" | b"\x07version\x06server\0" => self.version.as_deref(),
+            b"\x08instance\x06server\0" => self.instance.as_deref(),
             _ => None,
         }
     }
@@ -60,5 +71,9 @@ mod tests {
         assert_eq!((body[11], body[12], body.len()), (65, 64, 77));
         assert_eq!(identity.chaos(b"\x07version\x04bind\0"), None);
         assert_eq!(Identity::default().nsid(), None);
+
+        let name = b"\x08instance\x06server\0";
+        assert_eq!(identity.chaos(name), None);
+        assert!(identity.with_instance("5eed").chaos(name).unwrap().ends_with(b"\x045eed"));
     }
 }

@@ -1,8 +1,10 @@
 //! The `gslbctl zone check-delegation` command, which queries the servers involved and prints the findings.
 
+use super::ds::IGNORED_DS;
 use super::evidence::{ChildView, Evidence};
 use super::findings::{Finding, Findings, Level, table};
-use super::judge::evaluate;
+use super::identity::identify_nodes;
+use super::judge::{evaluate, list};
 use super::served::Served;
 use super::signatures::Signature;
 use super::steering::STEERING_CHECK;
@@ -13,9 +15,9 @@ use data_encoding::BASE64;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gslb_api::{NodeStatus, StatusReply};
-use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup, nsid};
-use gslb_dns_client::keys::{self, Dnskey, Ds, trusted_key};
-use gslb_dns_client::parent::{self, ns_host};
+use gslb_dns_client::exchange::{QueryMode, answers_addresses, error_rcode, lookup};
+use gslb_dns_client::keys::{self, Dnskey, Validation};
+use gslb_dns_client::parent::{self, ParentDs, ns_host};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
 use gslb_model::document::input::Address;
@@ -133,23 +135,6 @@ async fn examine_with(
     Ok(evaluate(&zone, &evidence))
 }
 
-/// Returns the name servers whose NSID is the name of a node. Addresses cannot identify a node, because it may be
-/// behind NAT or have an anycast address.
-async fn identify_nodes(
-    zone: &Name,
-    status: &StatusReply,
-    evidence: &Evidence,
-) -> BTreeMap<SocketAddr, String> {
-    let answering = evidence.servers.iter().filter(|(_, view)| view.serial.is_some());
-    let queries = answering.map(async |(server, _)| {
-        let id = nsid(*server, zone).await.ok()??;
-        let mut names = status.serving_nodes().map(|node| &node.node.name);
-        let name = names.find(|name| name.as_bytes() == id)?;
-        Some((*server, name.clone()))
-    });
-    join_all(queries).await.into_iter().flatten().collect()
-}
-
 /// Returns the cluster's keys for a zone. The API has only the active KSK, so the other keys come from a node.
 async fn own_keys(zone: &Name, evidence: &Evidence) -> Vec<Dnskey> {
     let Some(key) = &evidence.key else { return Vec::new() };
@@ -165,7 +150,7 @@ async fn own_keys(zone: &Name, evidence: &Evidence) -> Vec<Dnskey> {
 }
 
 /// Parses the active KSK as the API has it: `OWNER TTL IN DNSKEY FLAGS PROTOCOL ALGORITHM KEY`.
-fn parse_dnskey(record: &str) -> Option<Dnskey> {
+pub(crate) fn parse_dnskey(record: &str) -> Option<Dnskey> {
     let fields: Vec<&str> = record.split_whitespace().collect();
     let [_, _, _, _, flags, protocol, algorithm, public @ ..] = fields.as_slice() else {
         return None;
@@ -194,16 +179,20 @@ async fn compare_ds_with_keys(
     evidence: &Evidence,
     findings: &mut Findings,
 ) {
-    let views = evidence.parents.values().flatten();
-    let ds: Vec<Ds> = views.flat_map(|view| view.ds.clone()).collect();
-    let servers =
-        evidence.servers.iter().filter(|(_, view)| view.serial.is_some() && !ds.is_empty());
-    for (server, _) in servers {
+    let ds = ParentDs::new(evidence.parents.values().flatten());
+    if ds.tags().is_empty() {
+        return;
+    }
+
+    for (server, _) in evidence.servers.iter().filter(|(_, view)| view.serial.is_some()) {
         let Ok(keys) = keys::fetch(*server, zone).await else { continue };
         let mut check = findings.check("ds");
-        match trusted_key(apex, &ds, &keys).map(Dnskey::tag) {
-            Some(tag) => check.ok(format!("the parent has a DS record for key {tag} of {server}")),
-            None => check.fault(
+        match ds.validate(apex, &keys) {
+            Validation::Secure(tags) => {
+                check.ok(format!("the parent has a DS record for key {} of {server}", list(tags)));
+            }
+            Validation::Insecure => return check.warn(IGNORED_DS, "replace or remove them"),
+            Validation::Bogus => check.fault(
                 format!("no DS record of the parent matches a signing key of {server}"),
                 "validating resolvers reject the zone: replace or remove the DS record",
             ),

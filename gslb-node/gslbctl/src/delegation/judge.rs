@@ -1,12 +1,11 @@
 //! Evaluates a delegation from the collected answers. This module does no I/O.
 
+use super::ds::check_ds;
 use super::evidence::Evidence;
 use super::findings::{Check, Finding, Findings, Level, Obstacle};
 use super::signatures;
 use super::steering::{STEERING_CHECK, check_steering, has_foreign_servers};
-use gslb_api::{RolloverLine, RolloverStage};
-use gslb_dns_client::keys::Ds;
-use gslb_dns_client::parent::ParentView;
+use gslb_dns_client::parent::{ParentDs, ParentView};
 use gslb_dns_client::{QueryError, QueryErrorKind};
 use gslb_model::DnsName;
 use hickory_proto::rr::Name;
@@ -22,7 +21,11 @@ pub(super) fn evaluate(zone: &Name, evidence: &Evidence) -> Vec<Finding> {
     if let Some(view) = views.first() {
         check_name_servers(evidence, view, findings.check("ns"));
         check_glue(zone, evidence, view, findings.check("glue"));
-        check_ds(zone, evidence, view, findings.check("ds"));
+    }
+    if let Ok(apex) = zone.to_ascii().parse::<DnsName>() {
+        for rrset in ParentDs::new(views).rrsets {
+            check_ds(&apex, evidence, &rrset, findings.check("ds"));
+        }
     }
     check_servers(evidence, &mut findings);
     check_steering(evidence, findings.check(STEERING_CHECK));
@@ -146,72 +149,6 @@ fn check_glue(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Ch
     }
 }
 
-/// Returns the key tags of the DS records, without the records whose digest differs from the key with that tag.
-fn matching_tags(zone: &Name, evidence: &Evidence, view: &ParentView) -> BTreeSet<u16> {
-    let Ok(apex) = zone.to_ascii().parse::<DnsName>() else { return view.ds_tags() };
-    let may_match = |ds: &&Ds| {
-        let mut keys = evidence.dnskeys.iter().filter(|key| key.tag() == ds.tag()).peekable();
-        // If no node has answered, only the tags of the inactive keys are known.
-        keys.peek().is_none() || keys.any(|key| ds.matches(&apex, key))
-    };
-    view.ds.iter().filter(may_match).map(Ds::tag).collect()
-}
-
-/// Checks the parent's DS records against the zone's keys. One record for a signing key is enough.
-fn check_ds(zone: &Name, evidence: &Evidence, view: &ParentView, mut check: Check<'_>) {
-    let tags = view.ds_tags();
-    let has_ds = !view.ds.is_empty();
-    let Some(key) = &evidence.key else {
-        if !has_ds {
-            return check.ok("no DS record, which is correct: the zone is not signed");
-        }
-        return check.fault(
-            format!("the parent has a DS record for key {}", list(&tags)),
-            "remove it: validating resolvers reject the answers, because the zone is not signed",
-        );
-    };
-    let tag = key.tag;
-    if key.disabling.is_some() {
-        return match has_ds {
-            false => check.ok("no DS record, and the zone is being disabled"),
-            true => check
-                .warn("the parent has a DS record, and the zone is being disabled", "remove it"),
-        };
-    }
-    let matching = matching_tags(zone, evidence, view);
-    let is_old = |rollover: &&RolloverLine| {
-        matches!(rollover.stage, RolloverStage::Previous | RolloverStage::Retired)
-    };
-    let old =
-        key.rollover.as_ref().filter(is_old).filter(|rollover| matching.contains(&rollover.tag));
-    if let Some(old) = old.map(|rollover| rollover.tag) {
-        let found = format!("the parent has the DS record of key {old}, which {tag} replaces");
-        check.warn(found, format!("replace it by {}, then run gslbctl dnssec roll again", key.ds));
-    } else if matching.contains(&tag) {
-        check.ok(format!("the parent has the DS record of key {tag}"));
-    } else if let Some(kept) = key.kept_signing_tags.iter().find(|kept| matching.contains(*kept)) {
-        let found =
-            format!("the parent has the DS record of key {kept}, which was kept after a takeover");
-        check.warn(found, format!("replace it by {}", key.ds));
-    } else if has_ds {
-        let found = if tags.contains(&tag) {
-            format!("the parent's DS record for key {tag} has the wrong digest or algorithm")
-        } else {
-            format!("the parent has a DS record for key {}, not {tag}", list(&tags))
-        };
-        let advice = format!("validating resolvers reject the zone: replace it by {}", key.ds);
-        check.fault(found, advice);
-    } else {
-        let advice = if key.ds_allowed {
-            format!("add it to the parent zone: {}", key.ds)
-        } else {
-            "wait: gslbctl dnssec status shows when the DS record can be added".to_owned()
-        };
-        let found = format!("the zone is signed, but the parent has no DS record for key {tag}");
-        check.warn(found, advice);
-    }
-}
-
 fn check_servers(evidence: &Evidence, findings: &mut Findings) {
     for host in &evidence.unqueried {
         let advice = format!("query it yourself: dig @{host} SOA +norecurse");
@@ -295,8 +232,8 @@ mod tests {
     use super::*;
     use crate::delegation::evidence::ChildView;
     use crate::delegation::signatures::Signature;
-    use gslb_api::{DisablingLine, ZoneKeyLine};
-    use gslb_dns_client::keys::Dnskey;
+    use gslb_api::{DisablingLine, RolloverLine, RolloverStage, ZoneKeyLine};
+    use gslb_dns_client::keys::{Dnskey, Ds};
     use gslb_model::digest::sha256;
     use std::net::{IpAddr, SocketAddr};
 
@@ -373,15 +310,18 @@ mod tests {
     }
 
     #[test]
-    fn one_ds_record_with_the_right_digest_is_enough() {
+    fn ds_records_are_judged_as_resolvers_judge_them() {
         let dnskey = Dnskey { rdata: vec![1, 1, 3, 13, 7, 7], is_signing: true };
         let tag = dnskey.tag();
         let digest = sha256(&[&b"\x01g\x07example\0"[..], &dnskey.rdata].concat());
         let right = Ds([&tag.to_be_bytes()[..], &[13, 2], &digest].concat());
+        let unknown_type = Ds([&tag.to_be_bytes()[..], &[13, 3], &digest].concat());
         for (records, expected) in [
             (vec![right.clone()], Level::Ok),
             (vec![ds_with_tag(1), ds_with_tag(tag), right], Level::Ok),
             (vec![ds_with_tag(tag)], Level::Fault),
+            (vec![ds_with_tag(1), unknown_type.clone()], Level::Fault),
+            (vec![unknown_type], Level::Warn),
         ] {
             let evidence = Evidence {
                 key: Some(ZoneKeyLine { tag, ..key() }),
@@ -392,6 +332,14 @@ mod tests {
             let finding = findings.iter().find(|finding| finding.what == "ds").unwrap();
             assert_eq!(finding.level, expected, "{finding:?}");
         }
+    }
+
+    #[test]
+    fn ds_records_of_every_parent_server_are_checked() {
+        let mut evidence = evidence();
+        let wrong = with_view(|view| view.ds = vec![ds_with_tag(1)]).parents.into_values().next();
+        evidence.parents.insert("203.0.113.9:53".to_owned(), wrong.unwrap());
+        assert!(levels(&evidence).contains(&(Level::Fault, "ds")));
     }
 
     #[test]

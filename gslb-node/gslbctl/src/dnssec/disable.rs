@@ -75,10 +75,10 @@ impl Disable {
                 )));
             }
             Some(_) => {
-                let (tags, _) = ds_at_parent(&zone, &parent).await.map_err(|reason| {
+                let records = ds_at_parent(&zone, &parent).await.map_err(|reason| {
                     CtlError::Usage(format!("cannot query the DS records at the parent: {reason}"))
                 })?;
-                if let Some(tag) = tags.first() {
+                if let Some(tag) = records.tags().first() {
                     return Err(CtlError::Usage(format!(
                         "the parent of {zone} still has a DS record for key {tag}: have it removed, then run this again"
                     )));
@@ -102,7 +102,7 @@ impl Disable {
 /// pending.
 async fn report_missing_ds(session: &Session, request: DisableZoneRequest, parent: &[SocketAddr]) {
     let is_missing =
-        ds_at_parent(&request.zone, parent).await.is_ok_and(|(tags, _)| tags.is_empty());
+        ds_at_parent(&request.zone, parent).await.is_ok_and(|records| records.tags().is_empty());
     if let (true, Ok(client)) = (is_missing, session.client()) {
         let change = ChangeRequest::DisableZone(DisableZoneRequest { ds_removed: true, ..request });
         let _ = client.change(&change).await;

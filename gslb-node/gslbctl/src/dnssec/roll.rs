@@ -2,14 +2,15 @@
 
 use super::signed_zone::{is_incoming, signed_zone};
 use crate::change::Wait;
-use crate::delegation::server_address;
+use crate::delegation::{parse_dnskey, server_address};
 use crate::print::utc;
 use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{
     ChangeRequest, DS_TTL_S, RolloverRequest, RolloverStage, RolloverStep, ZoneKeyLine,
 };
-use gslb_dns_client::parent::ds_at_parent;
+use gslb_dns_client::keys::Validation;
+use gslb_dns_client::parent::{ParentDs, ds_at_parent};
 use std::net::SocketAddr;
 
 /// Start a KSK rollover, or continue it after the parent has published the new DS record.
@@ -93,12 +94,13 @@ impl Roll {
 
     /// Continues or abandons the rollover, if the DS records at the parent allow it.
     async fn check_parent(&self, session: &Session, key: &ZoneKeyLine, old: u16) -> Result<()> {
-        let (tags, ttl) = ds_at_parent(&self.zone, &self.parent).await.map_err(|reason| {
+        let records = ds_at_parent(&self.zone, &self.parent).await.map_err(|reason| {
             CtlError::Usage(format!("cannot query the DS records at the parent: {reason}"))
         })?;
+        let tags = records.tags();
         let (has_new, has_old) = (tags.contains(&key.tag), tags.contains(&old));
         // The maximum time for which caches may keep the DS record of the old key.
-        let ds_ttl_s = Some(if tags.is_empty() { DS_TTL_S } else { ttl });
+        let ds_ttl_s = Some(if tags.is_empty() { DS_TTL_S } else { records.ttl_s });
         let proceed = RolloverRequest { ds_ttl_s, ..self.request(RolloverStep::ParentHasDs) };
         match (self.abandon, has_new, has_old) {
             (true, false, _) => {
@@ -114,13 +116,26 @@ impl Roll {
                 "the parent has the DS record of the new key {}: first put back that of key {old} alone",
                 key.tag
             ))),
-            (false, _, false) if has_new || tags.is_empty() => self.send(session, proceed).await,
+            (false, _, false) if tags.is_empty() || self.validates(&records, key) => {
+                self.send(session, proceed).await
+            }
+            (false, true, false) => Err(CtlError::Usage(format!(
+                "the parent's DS records do not validate key {}: leave only this one there, and run this again\n{}",
+                key.tag, key.ds
+            ))),
             (false, ..) => Err(CtlError::Usage(format!(
                 "the parent has DS records for {}: leave only this one there, and run this again\n{}",
                 tags.iter().map(u16::to_string).collect::<Vec<_>>().join(" and "),
                 key.ds
             ))),
         }
+    }
+
+    /// Returns whether resolvers can validate the active key with the parent's records.
+    fn validates(&self, records: &ParentDs, key: &ZoneKeyLine) -> bool {
+        let Ok(zone) = self.zone.parse() else { return false };
+        let active = parse_dnskey(&key.dnskey);
+        matches!(records.validate(&zone, active.as_slice()), Validation::Secure(_))
     }
 
     fn request(&self, step: RolloverStep) -> RolloverRequest {

@@ -109,7 +109,10 @@ fn parent_cell(line: &SignedZoneLine) -> Cell {
         NextStep::Secure { tag } => format!("that of key {tag}"),
         NextStep::CheckDs => ds,
         NextStep::AddDs => format!("missing: {ds}"),
-        NextStep::ReplaceWrongDs(keys) => format!("replace key {}: {ds}", join_tags(keys)),
+        NextStep::ReplaceWrongDs(keys) => format!("replace key {}: {ds} --early", join_tags(keys)),
+        NextStep::RemoveWrongDs(keys) => {
+            format!("remove key {}: resolvers reject the zone", join_tags(keys))
+        }
         NextStep::AwaitCaches { until_ms } => format!("not before {}", utc(until_ms)),
     };
     Cell::new(step.tone(), text)

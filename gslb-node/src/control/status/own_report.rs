@@ -3,6 +3,7 @@
 use crate::context::Context;
 use crate::context::budget::own_budget;
 use crate::context::reports::OBSERVER_REPORT_INTERVAL;
+use crate::dns::server::instance_id;
 use crate::dns::xdp;
 use crate::dnssec::cluster_key::decryption_error;
 use crate::features::Features;
@@ -11,7 +12,7 @@ use gslb_api::{
     FeedLine, NodeReport, NodeRole, PendingBuilds, PendingChange, PlaceEdition, version,
 };
 use gslb_consensus::raft::Role;
-use gslb_state::Generation;
+use gslb_state::{Generation, State};
 
 pub(crate) fn own_report(features: &Features) -> NodeReport {
     let Features { context, audit, .. } = features;
@@ -25,6 +26,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         name: context.identity.name.clone(),
         version: version::NUMBER.to_owned(),
         commit: version::commit().map(str::to_owned),
+        instance: Some(instance_id().to_owned()),
         role: node_role(raft.role),
         leader: raft.leader,
         term: raft.term,
@@ -59,10 +61,7 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
             true => PlaceEdition::default(),
             false => features.geoip.edition(),
         },
-        building: (!context.identity.witness).then(|| PendingBuilds {
-            latency_ms: features.latency.builds.building_ms(&state),
-            geoip_ms: features.geoip.building_ms(),
-        }),
+        building: pending_builds(features, &state),
         uptime_ms: u64::try_from(context.started.elapsed().as_millis()).unwrap_or(u64::MAX),
         answers: features.dns.answer_rates(),
         drill_counts: features.drill_counts.recent(),
@@ -84,6 +83,13 @@ pub(crate) fn own_report(features: &Features) -> NodeReport {
         refused_subjects,
         settings: context.settings.clone(),
     }
+}
+
+fn pending_builds(features: &Features, state: &State) -> Option<PendingBuilds> {
+    (!features.context.identity.witness).then(|| PendingBuilds {
+        latency_ms: features.latency.builds.building_ms(state),
+        geoip_ms: features.geoip.building_ms(),
+    })
 }
 
 fn pending_change(context: &Context) -> Option<PendingChange> {

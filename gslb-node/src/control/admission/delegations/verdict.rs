@@ -5,7 +5,7 @@
 use super::records::ChangedDelegation;
 use super::servers::Response;
 use crate::context::text::{first_and_more, without_dot};
-use gslb_dns_client::keys::{Dnskey, trusted_key};
+use gslb_dns_client::keys::{Dnskey, Validation, validate};
 use gslb_model::DnsName;
 use gslb_state::is_nonempty_and_all;
 
@@ -71,9 +71,9 @@ fn describe_problem(
         Response::Lacks(text) | Response::Unknown(text) => Some(format!("{host} {text}")),
         Response::Serves(_) if ds.is_empty() => None,
         Response::Serves(None) => Some(format!("{host} does not return its DNSKEY records")),
-        Response::Serves(Some(keys)) => match trusted_key(&delegation.child, ds, keys) {
-            Some(_) => None,
-            None => Some(format!("no DS record matches a signing key of {host}")),
+        Response::Serves(Some(keys)) => match validate(&delegation.child, ds, keys) {
+            Validation::Secure(_) | Validation::Insecure => None,
+            Validation::Bogus => Some(format!("no DS record matches a signing key of {host}")),
         },
     }
 }
@@ -83,18 +83,17 @@ fn describe_problem(
 fn is_proven_broken(delegation: &ChangedDelegation, responses: &[(DnsName, Response)]) -> bool {
     let lacks_zone = responses.iter().map(|(_, response)| matches!(response, Response::Lacks(_)));
     let lacks_key = responses.iter().filter_map(|(_, response)| match response {
-        Response::Serves(Some(keys)) => Some(!keys.iter().any(|key| has_ds_for(delegation, key))),
+        Response::Serves(Some(keys)) => Some(stays_bogus(delegation, keys)),
         _ => None,
     });
     is_nonempty_and_all(lacks_zone) || is_nonempty_and_all(lacks_key)
 }
 
-/// Returns whether a DS record may belong to a key. Of the digests, only SHA-256 can prove that it does not: resolvers
-/// may ignore a record with another digest type, and then accept the zone as unsigned (RFC 6840 5.2).
-fn has_ds_for(delegation: &ChangedDelegation, key: &Dnskey) -> bool {
-    delegation.records.ds.iter().any(|ds| {
-        if ds.uses_sha256() { ds.matches(&delegation.child, key) } else { ds.refers_to(key) }
-    })
+/// Returns whether resolvers would reject the zone even if all of its published keys signed.
+fn stays_bogus(delegation: &ChangedDelegation, published: &[Dnskey]) -> bool {
+    let signing: Vec<Dnskey> =
+        published.iter().map(|key| Dnskey { is_signing: true, ..key.clone() }).collect();
+    validate(&delegation.child, &delegation.records.ds, &signing) == Validation::Bogus
 }
 
 #[cfg(test)]
@@ -154,6 +153,7 @@ mod tests {
         let right = ds(2, &sha256(&[child().wire(), &key().rdata].concat()));
         let wrong = ds(2, &[0; 32]);
         let wrong_sha384 = ds(4, &[0; 48]);
+        let unknown_type = ds(3, &[0; 32]);
         for (servers, records, expected) in [
             ([WithoutKeys, WithoutKeys], vec![], None),
             ([Lame, Lame], vec![], Some(Severity::Refusable)),
@@ -161,8 +161,10 @@ mod tests {
             ([Lame, Silent], vec![], Some(Severity::Warning)),
             ([Silent, Silent], vec![wrong.clone()], Some(Severity::Warning)),
             ([Signed, Signed], vec![wrong.clone(), right.clone()], None),
-            ([Signed, Signed], vec![wrong], Some(Severity::Refusable)),
-            ([Signed, Signed], vec![wrong_sha384], Some(Severity::Warning)),
+            ([Signed, Signed], vec![wrong.clone()], Some(Severity::Refusable)),
+            ([Signed, Signed], vec![wrong_sha384], Some(Severity::Refusable)),
+            ([Signed, Signed], vec![wrong, unknown_type.clone()], Some(Severity::Refusable)),
+            ([Unsigned, Unsigned], vec![unknown_type], None),
             ([Prepublished, Prepublished], vec![right.clone()], Some(Severity::Warning)),
             ([Unsigned, Unsigned], vec![right.clone()], Some(Severity::Refusable)),
             ([Signed, Unsigned], vec![right.clone()], Some(Severity::Note)),

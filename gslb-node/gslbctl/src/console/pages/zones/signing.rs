@@ -15,6 +15,7 @@ pub(super) struct Signing<'r> {
     /// Empty if there is nothing to do or to wait for.
     pub(super) next_step: String,
     pub(super) command: Option<String>,
+    has_wrong_ds: bool,
 }
 
 impl<'r> Signing<'r> {
@@ -23,6 +24,8 @@ impl<'r> Signing<'r> {
         let key = self.key?;
         let advice = if key.disabling.is_some() {
             "Do not publish it: DNSSEC is being disabled.".to_owned()
+        } else if self.has_wrong_ds {
+            "Publish it now, in place of the parent's record.".to_owned()
         } else if !key.ds_allowed {
             format!(
                 "Do not publish it before {}: caches may still have unsigned answers.",
@@ -60,15 +63,14 @@ impl<'r> Signing<'r> {
         };
         let verb = match step {
             NextStep::Unsigned { .. } if zone.primary.is_none() => Some("enable"),
-            NextStep::CheckDs
-            | NextStep::AddDs
-            | NextStep::ReplaceWrongDs(_)
-            | NextStep::ReplacePreviousDs { .. } => Some("ds"),
+            NextStep::CheckDs | NextStep::AddDs | NextStep::ReplacePreviousDs { .. } => Some("ds"),
+            NextStep::ReplaceWrongDs(_) => Some("ds --early"),
             _ => None,
         };
         let command =
             verb.map(|verb| format!("gslbctl dnssec {verb} {}", quoted(&label(&zone.zone))));
-        Self { key, state, tone, next_step: describe(step, key), command }
+        let has_wrong_ds = matches!(step, NextStep::ReplaceWrongDs(_));
+        Self { key, state, tone, next_step: describe(step, key), command, has_wrong_ds }
     }
 }
 
@@ -108,6 +110,9 @@ fn describe(step: NextStep<'_>, key: Option<&ZoneKeyLine>) -> String {
             format!("Wait: key {tag} is published after {}", utc(until_ms))
         }
         NextStep::RemoveDs { tag } => format!("Remove the DS record of key {tag} at the parent"),
+        NextStep::RemoveWrongDs(tags) => {
+            format!("Remove the DS record of key {} at the parent", join_tags(tags))
+        }
         NextStep::AwaitDsExpiry => "Wait until the DS record expires from caches".to_owned(),
         NextStep::AwaitUnsigning { until_ms } => {
             format!("Wait: signing stops at {}", utc(until_ms))
