@@ -3,12 +3,12 @@
 //! A step reaches the nodes at different times, so each node decides which of its answers belong to it. The node reads
 //! its counters in short intervals. An interval counts for a step only if the node served that step at both ends.
 
+use super::counted_names::CountedNames;
 use crate::dns::sampled_answers::SampledAnswer;
 use gslb_api::DrillCount;
-use gslb_data_path::compile::{Steered, names_with_groups};
 use gslb_state::drill::Drill;
 use gslb_state::{Revision, State};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The answers of this node between two readings of its counters.
@@ -26,23 +26,17 @@ pub(super) struct Interval {
 /// The names whose answers count for a drill.
 enum Names {
     All,
-    /// The statistics keys of the names that use the drilled pools. Only samples show the answers for single names.
-    Only(HashSet<u64>),
+    /// The names that use the drilled pools. Only samples show the answers for single names.
+    Only(CountedNames),
 }
 
 impl Names {
     fn of(drill: &Drill, state: &State) -> Self {
         if drill.covers_all_pools() {
-            return Self::All;
+            Self::All
+        } else {
+            Self::Only(CountedNames::of(drill, state))
         }
-
-        let mut keys = HashSet::new();
-        for (name, at, group) in names_with_groups(&state.config) {
-            if group.pools(state).any(|pool| drill.covers(pool)) {
-                keys.insert(Steered::key_of_group(Steered::key_of(name.name.wire()), at));
-            }
-        }
-        Self::Only(keys)
     }
 
     /// Adds the answers for these names to a count.
@@ -55,12 +49,15 @@ impl Names {
                     *count.answers.entry(region.clone()).or_default() += answers;
                 }
             }
-            (Self::Only(keys), Some(sampled)) => {
+            (Self::Only(names), Some(sampled)) => {
                 let samples = count.samples.get_or_insert(0);
-                for sample in sampled.iter().filter(|sample| keys.contains(&sample.name)) {
+                for sample in sampled {
                     let Some(region) = interval.regions.get(usize::from(sample.region)) else {
                         continue;
                     };
+                    if !names.counts(sample.name, region) {
+                        continue;
+                    }
                     *count.answers.entry(region.to_string()).or_default() +=
                         u64::from(sample.answers);
                     *samples += 1;
@@ -155,6 +152,7 @@ impl Counter {
 mod tests {
     use super::*;
     use crate::control::tests::test_node::{declared, traffic_file};
+    use gslb_data_path::compile::Steered;
     use gslb_model::DnsName;
 
     fn drilled(index: u64, pool: Option<&str>, keep: Option<u16>) -> State {

@@ -5,6 +5,7 @@
 //! each node: counts, counter -> node reports -> measurements: sums each period -> Raft -> result -> reports
 //! ```
 
+mod counted_names;
 mod counter;
 pub(crate) mod counts;
 mod harm;

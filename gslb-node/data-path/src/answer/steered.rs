@@ -9,7 +9,9 @@ use crate::compile::names::Denied;
 use crate::compile::pool_choice::{PoolChoice, PoolQuery};
 use crate::compile::ranked::{RankedAnswer, RankedQuery};
 use crate::compile::sticky::StickyRow;
-use crate::compile::{AnswerId, Answers, Drawn, Published, Steered, SteeredId, WeightedAnswer};
+use crate::compile::{
+    AnswerId, Answers, Destination, Drawn, Published, Steered, SteeredId, WeightedAnswer,
+};
 use crate::wire::code::{rcode, rtype};
 use crate::wire::edns::Edns;
 use geo::Prefix;
@@ -47,8 +49,16 @@ pub(super) fn steer<'a>(
         (Answers::Addresses { a, aaaa }, _) => a.or(aaaa),
         (Answers::Nodata { .. } | Answers::Servfail, _) => None,
     };
-    let region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
-    worker.counters.count_region(region);
+    let mut region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
+    match answer.and_then(|id| steered.bodies.destination(id)) {
+        None => worker.counters.count_region(region),
+        // The sample keeps the region of the alias, because a drill of only this pool does not see the next query.
+        Some(Destination::NestedName) => worker.counters.count_region(WeightedAnswer::NO_REGION),
+        Some(Destination::Addresses(regions)) => {
+            region = region_of_any_address(worker, regions).unwrap_or(region);
+            worker.counters.count_region(region);
+        }
+    }
     worker.maybe_sample(
         steered.key,
         subnet.map_or(meta.source, |(address, _)| address),
@@ -65,6 +75,13 @@ pub(super) fn steer<'a>(
     };
     reply.ede = steered.table.ede();
     (reply, answer)
+}
+
+/// Returns the region of a random address in an answer, because clients spread over all of its addresses.
+#[cold]
+fn region_of_any_address(worker: &mut Worker, regions: &[Option<u16>]) -> Option<u16> {
+    let position = (worker.next_turn() as usize).checked_rem(regions.len())?;
+    *regions.get(position)?
 }
 
 /// Returns the denial for answers that lack the queried type, or `None` if the query fails.

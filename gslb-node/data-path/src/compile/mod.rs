@@ -53,6 +53,7 @@ pub use compiler::{CompileError, Compiler};
 pub use decision::all_down_answer::AllDownAnswer;
 pub use decision::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
 pub use decision::answer_source::{AnswerSource, Decider, Outcome};
+pub(crate) use decision::destinations::Destination;
 pub(crate) use decision::groups::GroupKey;
 pub use decision::groups::{Group, names_by_group, names_with_groups, pool_shares};
 pub use decision::table::{Answers, Drawn, Table, TableBuilder, WeightedAnswer};

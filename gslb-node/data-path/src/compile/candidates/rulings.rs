@@ -3,7 +3,7 @@
 use super::candidate::Candidate;
 use super::exceptions;
 use super::facts::UnconfirmedFailure;
-use crate::compile::pool::rulings::{Grade, Ruling, Rulings, Service};
+use crate::compile::pool::rulings::{Grade, Nesting, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::{Pool, Target};
@@ -34,9 +34,30 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
         } else {
             BTreeMap::new()
         };
-        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses });
+        let nesting = nesting(behind, is_resolved);
+        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses, nesting });
     }
     Rulings(rulings)
+}
+
+/// Returns where the clients of an endpoint arrive, from the candidates `behind` it.
+fn nesting(behind: &[Candidate<'_>], is_resolved: bool) -> Nesting {
+    let mut elsewhere = BTreeMap::new();
+    for facts in behind.iter().map(Candidate::facts) {
+        // Behind a CNAME, only a steered name yields addresses.
+        let is_cname = !is_resolved && matches!(facts.entry.target, Target::Alias(_));
+        if is_cname && (facts.is_nested || facts.address.is_some()) {
+            return Nesting::Cname;
+        }
+
+        if let Some(address) = facts.address
+            && facts.is_offered
+            && facts.final_region != Some(&facts.entry.region)
+        {
+            elsewhere.insert(address, facts.final_region.cloned());
+        }
+    }
+    Nesting::Elsewhere(elsewhere)
 }
 
 fn is_served_over_ipv4(candidate: &Candidate<'_>) -> bool {

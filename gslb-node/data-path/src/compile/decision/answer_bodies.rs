@@ -8,6 +8,7 @@
 //!
 //! Compression pointers in a body refer only to the query name, so different names can share the body.
 
+use super::destinations::Destination;
 use super::table::TableError;
 use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId, StoredBody};
 use crate::wire::body::{Body, BodyEncoder, Owner, Section};
@@ -28,13 +29,29 @@ impl AnswerId {
 /// An answer with its type, TTL and RDATA.
 pub(in crate::compile) type Rrset<'b> = (AnswerId, (u16, u32), Vec<&'b [u8]>);
 
-#[derive(Debug, Default)]
-pub struct AnswerBodies(BodyArena);
+#[derive(Clone, Debug, Default)]
+pub struct AnswerBodies {
+    arena: BodyArena,
+    /// The answers that lead through a nested name, sorted by ID. Empty for most names.
+    destinations: Box<[(AnswerId, Destination)]>,
+}
 
 impl AnswerBodies {
     #[inline(always)]
     pub fn get(&self, AnswerId(body): AnswerId) -> Option<StoredBody<'_>> {
-        self.0.get(body)
+        self.arena.get(body)
+    }
+
+    /// Returns where the clients of an answer arrive, or `None` if that is the region for which it was drawn.
+    #[inline(always)]
+    pub(crate) fn destination(&self, id: AnswerId) -> Option<&Destination> {
+        let position = self.destinations.binary_search_by_key(&id, |(known, _)| *known).ok()?;
+        self.destinations.get(position).map(|(_, destination)| destination)
+    }
+
+    /// Sets the destinations, which must be sorted by ID.
+    pub(super) fn with_destinations(self, destinations: Vec<(AnswerId, Destination)>) -> Self {
+        Self { destinations: destinations.into(), ..self }
     }
 
     /// Returns the TTL of an answer, in seconds.
@@ -47,13 +64,21 @@ impl AnswerBodies {
     pub(in crate::compile) fn joined<'p>(
         parts: impl Iterator<Item = &'p Self>,
     ) -> Result<(Self, Vec<u32>), TableError> {
-        let (joined, offsets) = BodyArena::joined(parts.map(|part| &part.0))?;
-        Ok((Self(joined), offsets))
+        let parts = Vec::from_iter(parts);
+        let (arena, offsets) = BodyArena::joined(parts.iter().map(|part| &part.arena))?;
+
+        let mut destinations = Vec::new();
+        for (part, offset) in parts.iter().zip(&offsets) {
+            for (id, destination) in &part.destinations {
+                destinations.push((id.moved(*offset), destination.clone()));
+            }
+        }
+        Ok((Self { arena, destinations: destinations.into() }, offsets))
     }
 
     /// Returns the answer IDs in ascending order.
     pub(in crate::compile) fn ids(&self) -> impl Iterator<Item = AnswerId> {
-        self.0.ids().map(AnswerId)
+        self.arena.ids().map(AnswerId)
     }
 
     /// Returns every answer with its type, TTL and RDATA.
@@ -79,7 +104,7 @@ impl AnswerBodies {
     /// Prefetches three cache lines, which hold all answers of a small pool. The returned value has no meaning.
     #[inline]
     pub fn warm(&self) -> u8 {
-        let read = |at: usize| self.0.bytes().get(at).copied().unwrap_or(0);
+        let read = |at: usize| self.arena.bytes().get(at).copied().unwrap_or(0);
         read(0) ^ read(64) ^ read(128)
     }
 }
@@ -111,7 +136,7 @@ impl AnswerBodiesBuilder {
     }
 
     pub fn finish(self) -> AnswerBodies {
-        AnswerBodies(self.bodies.finish())
+        AnswerBodies { arena: self.bodies.finish(), destinations: Box::default() }
     }
 }
 

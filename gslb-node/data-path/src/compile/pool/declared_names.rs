@@ -6,6 +6,7 @@ use crate::compile::candidates::Views;
 use crate::compile::compiler::CompileError;
 use crate::compile::decision::answer_source::AnswerSource;
 use crate::compile::decision::decisions::{self, ONE_CLASS, TableAndBodies};
+use crate::compile::decision::destinations::with_destinations;
 use crate::compile::decision::groups::Group;
 use crate::compile::decision::known_tables::KnownTables;
 use crate::compile::decision::pool_choice::{CompiledPool, CompiledPools};
@@ -321,7 +322,9 @@ impl<'a> Build<'a> {
             None => {
                 let index = |id: &RegionId| self.regions.get(id).copied().unwrap_or(0);
                 let known = &mut self.known_tables;
-                decisions::table(&answer_source, ttl, classes, index, known, None)?
+                let (table, bodies) =
+                    decisions::table(&answer_source, ttl, classes, index, known, None)?;
+                (table, with_destinations(bodies, &answer_source, index))
             }
         };
         let built = BuiltTable { answer_source, classes: classes.clone(), output: decided.clone() };

@@ -3,7 +3,7 @@
 use crate::steer::Avoidance;
 use crate::steer::blend::WHOLE;
 use gslb_model::limits::WEIGHT_MAX;
-use gslb_model::{Endpoint, EndpointId, Pool, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, RegionId, Target};
 use gslb_state::{Dial, EndpointState, StateSource};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -66,6 +66,17 @@ pub(crate) struct Ruling {
     pub(crate) whole: Grade,
     /// The addresses that replace the endpoint, if it is a flattened alias.
     pub(crate) addresses: BTreeMap<IpAddr, Grade>,
+    pub(crate) nesting: Nesting,
+}
+
+/// Where the clients of an endpoint arrive. Only the counting of answers reads it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Nesting {
+    /// The clients get a CNAME to a steered name, which decides their region.
+    Cname,
+    /// The clients arrive in the region of the endpoint, except at the listed addresses of a flattened name. A fallback
+    /// address has no region.
+    Elsewhere(BTreeMap<IpAddr, Option<RegionId>>),
 }
 
 /// The rulings for all endpoints of a pool. Empty if the name had nothing to decide.

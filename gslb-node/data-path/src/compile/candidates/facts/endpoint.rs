@@ -119,6 +119,7 @@ impl<'s> PoolReader<'s> {
             origin: entry,
             home: Home { pool: &pool.id, region: &entry.region },
             address: None,
+            final_region: Some(&entry.region),
             is_nested: false,
             is_offered: true,
             check: pool.monitor_of(entry),

@@ -96,6 +96,8 @@ pub(super) struct Facts<'s> {
     pub(super) origin: &'s Endpoint,
     pub(super) home: Home<'s>,
     pub(super) address: Option<IpAddr>,
+    /// The region in which the clients arrive, even behind an alias that is forced up. A fallback address has none.
+    pub(super) final_region: Option<&'s RegionId>,
     pub(super) is_nested: bool,
     /// Whether every nested name on the way gives the candidate to some client.
     pub(super) is_offered: bool,

@@ -171,6 +171,7 @@ impl Facts<'_> {
     /// Returns the facts about a fallback address of the name behind this alias. No check covers such an address.
     fn as_fallback(&self) -> Self {
         Self {
+            final_region: None,
             check: None,
             passes: false,
             unconfirmed: None,
@@ -230,6 +231,7 @@ impl Facts<'_> {
     pub(super) fn behind_forced_up(self, alias: &Self) -> Self {
         Self {
             address: self.address,
+            final_region: self.final_region,
             is_offered: self.is_offered,
             hides_failure: alias.hides_failure || self.hides_failure,
             ..*alias
