@@ -10,6 +10,7 @@ use super::round::Round;
 use super::routes::count_missing_routes;
 use super::sample::{self, Group, PROBES_MAX};
 use crate::context::budget::run_low_priority;
+use crate::context::reads::PreviewTurn;
 use crate::context::{Principal, Result};
 use crate::hosts::Lookups;
 use gslb_model::{EndpointId, PoolId, Target};
@@ -228,14 +229,19 @@ fn unresolved_endpoints(
 
 impl ProbeFirst {
     /// Probes the new and changed endpoints of a configuration, and finds the working names that it would break.
-    pub(crate) async fn examine(&self, proposed: Proposed, caller: &Principal) -> Result<Findings> {
+    pub(crate) async fn examine(
+        &self,
+        proposed: Proposed,
+        caller: &Principal,
+        turn: &mut Option<PreviewTurn>,
+    ) -> Result<Findings> {
         let mode = proposed.mode;
         let Some(mut plan) = run_low_priority(FAILED, move || Plan::new(proposed)).await? else {
             return Ok(Findings::default());
         };
         log(&plan.sample, caller, mode);
         let sample = std::mem::take(&mut plan.sample);
-        let mut round = self.run_round(&plan.next, caller, sample).await?;
+        let mut round = self.run_round(&plan.next, caller, sample, turn).await?;
         // An operator may have drained a region during the probes.
         let now = self.context.cluster.state();
         (plan.next.overrides, plan.next.drills) =
@@ -251,7 +257,7 @@ impl ProbeFirst {
         let (plan, round, observed, mut failing, unproven) =
             run_low_priority(FAILED, judge).await?;
         // Right after an apply, only a probe of the current endpoints shows whether a name works.
-        let current = self.run_round(&plan.before, caller, unproven).await?;
+        let current = self.run_round(&plan.before, caller, unproven, turn).await?;
         let passed = current.probed.iter().filter(|it| it.verdict(&plan.before) == Some(true));
         let proven: BTreeSet<&PoolId> = passed.map(|it| &it.subject.pool).collect();
         failing.retain(|name| name.unproven_pool.as_ref().is_none_or(|pool| proven.contains(pool)));

@@ -1,14 +1,16 @@
 //! Tracks the rounds of probes that this node is running, so that their callers can show progress.
 
 use super::ProbeFirst;
+use crate::context::reads::WAITING_PREVIEWS_MAX;
 use crate::context::{ApiError, Principal, Result};
 use axum::{Extension, Json};
 use gslb_api::{ErrorCode, ProbeProgress};
 use parking_lot::Mutex;
 use std::sync::{Arc, Weak};
 
-/// Maximum number of changes and previews for which a node runs probes at the same time.
-const ROUNDS_MAX: usize = 16;
+/// Maximum number of changes and previews for which a node runs probes at the same time. Previews alone cannot
+/// reach it, so they never cause the refusal of a change.
+const ROUNDS_MAX: usize = WAITING_PREVIEWS_MAX + 12;
 
 /// A round of probes. It is listed until it is dropped.
 pub(super) struct Running {

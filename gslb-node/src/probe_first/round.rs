@@ -3,6 +3,7 @@
 use super::ProbeFirst;
 use super::changed::Subject;
 use super::sample::PROBES_MAX;
+use crate::context::reads::{PreviewTurn, without_slot};
 use crate::context::text::node_name;
 use crate::context::{ApiError, Context, Principal, Result};
 use crate::probe::{Job, Outcome, REASON_LEN_MAX};
@@ -89,10 +90,20 @@ impl ProbeFirst {
         state: &State,
         caller: &Principal,
         subjects: Vec<Subject>,
+        turn: &mut Option<PreviewTurn>,
     ) -> Result<Round> {
         if subjects.is_empty() {
             return Ok(Round::default());
         }
+        without_slot(turn, self.probe(state, caller, subjects)).await?
+    }
+
+    async fn probe(
+        &self,
+        state: &State,
+        caller: &Principal,
+        subjects: Vec<Subject>,
+    ) -> Result<Round> {
         let takes_part = |id: &u64| {
             !self.context.heartbeats.is_silent(*id)
                 && state.health.probing_nodes.get(id).is_none_or(|node| node.live)

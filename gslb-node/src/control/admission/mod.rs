@@ -26,6 +26,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::error::EMERGENCY_HINT;
 use crate::context::finding::Finding;
+use crate::context::reads::PreviewTurn;
 use crate::context::{ApiError, Context, Operator, Result, now_ms};
 use crate::control::changes::split_notes::check_split;
 use crate::control::changes::{Changes, Turn, node_names};
@@ -98,6 +99,8 @@ pub(crate) struct Case {
     /// The caller's turn for a whole configuration. It ends before the first check that waits for the network or a
     /// trial.
     pub(crate) turn: Option<Turn>,
+    /// The turn of a configuration's preview, which gives way while it waits for probes or host names.
+    pub(crate) preview_turn: Option<PreviewTurn>,
     /// The resulting state, if the change can be applied.
     pub(crate) after: Option<ServedState>,
     /// The notes and reports of the checks.
@@ -144,6 +147,7 @@ impl Case {
             params,
             is_emergency,
             turn,
+            preview_turn: None,
             after,
             report,
             forbidden: None,

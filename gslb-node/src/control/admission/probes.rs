@@ -2,6 +2,7 @@
 
 use super::Case;
 use crate::context::finding::Finding;
+use crate::context::reads::without_slot;
 use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
 use crate::hosts::own_names::new_flattening_error;
@@ -37,8 +38,9 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     if mode != Mode::Preview && !case.is_revert() {
         case.turn = None;
         let within = if case.params.no_probe { NO_PROBE_LOOKUP_TIMEOUT } else { LOOKUP_TIMEOUT };
-        lookups =
-            resolve_new(context, &changes.features.host_names, &before, &put.config, within).await;
+        let resolve =
+            resolve_new(context, &changes.features.host_names, &before, &put.config, within);
+        lookups = without_slot(&mut case.preview_turn, resolve).await?;
     }
     let mut after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
     if before.has(Feature::ApplyDetails) {
@@ -60,7 +62,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     }
     let caller = &case.operator.principal;
     let proposed = Proposed { before, put, grant: caller.grant.clone(), lookups, mode };
-    let found = changes.features.probe_first.examine(proposed, caller).await?;
+    let found =
+        changes.features.probe_first.examine(proposed, caller, &mut case.preview_turn).await?;
     if case.before.has(Feature::ApplyDetails) && mode != Mode::Preview {
         case.proposal.details.probes = found.first_probes;
     }

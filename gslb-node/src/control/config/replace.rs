@@ -24,7 +24,7 @@ use crate::control::changes::{Changes, node_names, plan};
 use crate::control::warnings::staying::staying_notes;
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
-use crate::health::site_warnings::{fallback_note, site_loss_notes};
+use crate::health::site_warnings::apply_notes;
 use crate::probe_first::untested::untested_notes;
 use crate::trial::witnesses::memory_notes;
 use crate::tsig;
@@ -63,7 +63,7 @@ pub(super) async fn replace(
     let is_preview = params.dry_run || params.plan;
     // On a terminal, a dry run precedes every revert, which may end an incident.
     let gives_way = params.plan || (params.dry_run && !matches!(source, Source::Revert(_)));
-    let _preview_turn =
+    let mut preview_turn =
         if gives_way { Some(context.reads.preview_turn(&operator.principal).await?) } else { None };
 
     let queue = || context.queues.turn("repeated applies".to_owned());
@@ -95,6 +95,7 @@ pub(super) async fn replace(
         let result = match open_case(changes, operator.clone(), before, &source, params).await {
             Ok(mut case) => {
                 case.turn = turn;
+                case.preview_turn = preview_turn.take();
                 decide(changes, case).await
             }
             Err(error) => {
@@ -276,8 +277,7 @@ async fn describe(case: &mut Case) -> Result<()> {
             hidden_notes(&state, next),
             lines(&risks(&state.config, next)),
             lines(&aliases_to_sources(&state.config, next)),
-            texts(&site_loss_notes(&state, next)),
-            texts(fallback_note(&state, next).as_slice()),
+            texts(&apply_notes(&state, &put)),
             texts(&memory_notes(&state, next)),
             meaning_notes(&state, next, put.past),
             record_notes(&state, next),
