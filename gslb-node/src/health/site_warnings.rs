@@ -5,7 +5,8 @@ use crate::context::reports::reachable_reports;
 use crate::context::text::{first_and_more, format_span, node_name};
 use gslb_api::{NodeStatus, Uplink, WarningCode};
 use gslb_model::moment::utc;
-use gslb_model::{Config, Monitor, PoolId, Region, RegionId};
+use gslb_model::{Config, Monitor, MonitorId, PoolId, Region, RegionId};
+use gslb_state::command::PutConfig;
 use gslb_state::sites::{Site, SiteLossObstacle, Unprobed};
 use gslb_state::{Feature, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,38 +71,67 @@ fn reference_notes(state: &State, nodes: &[NodeStatus], offline: &[Site<'_>]) ->
     notes
 }
 
+/// Returns the notes for the reply to an apply. An app gets only those about its own pools and their monitors.
+pub(crate) fn apply_notes(state: &State, put: &PutConfig) -> Vec<Finding> {
+    let config = &*put.config;
+    let mut with_fallback = config.pools_with_brake_and_fallback();
+
+    let mut notes = if let Some(ownership) = &put.ownership
+        && let Some(app) = &ownership.app
+    {
+        let is_own = |pool: &PoolId| ownership.owners.pools.get(pool) == Some(app);
+        with_fallback.retain(|pool| is_own(pool));
+
+        let pools = config.pools.values().filter(|pool| is_own(&pool.id));
+        let monitors = pools.flat_map(|pool| config.monitors_in(pool));
+        let used: BTreeSet<&MonitorId> = monitors.map(|monitor| &monitor.id).collect();
+        monitor_notes(state, config, |monitor| used.contains(monitor))
+    } else {
+        site_loss_notes(state, config)
+    };
+    notes.extend(fallback_note(state, &with_fallback));
+    notes
+}
+
 /// Returns the notes about settings in `config` that would not work when a site fails.
-pub(crate) fn site_loss_notes(state: &State, config: &Config) -> Vec<Finding> {
+fn site_loss_notes(state: &State, config: &Config) -> Vec<Finding> {
     let mut notes = Vec::new();
     // An observer receives neither monitors nor uplinks.
     let is_observer = state.last_node_id == 0;
     if !is_observer {
         notes.extend(config.regions.values().filter_map(|region| uplink_note(state, region)));
     }
-
-    let sites: BTreeSet<&String> =
-        state.serving_members().filter_map(|(id, _)| state.sites.get(&id)).collect();
-    notes
-        .extend(config.monitors.values().filter_map(|monitor| prober_note(state, monitor, &sites)));
-    notes.extend(state.site_loss_obstacles(config).into_iter().map(obstacle_note));
+    notes.extend(monitor_notes(state, config, |_| true));
     notes
 }
 
-/// Returns a note if `config` relies on a fallback, but no node can confirm a timeout.
-pub(crate) fn fallback_note(state: &State, config: &Config) -> Option<Finding> {
+fn monitor_notes(
+    state: &State,
+    config: &Config,
+    is_selected: impl Fn(&MonitorId) -> bool,
+) -> Vec<Finding> {
+    let sites: BTreeSet<&String> =
+        state.serving_members().filter_map(|(id, _)| state.sites.get(&id)).collect();
+    let monitors = config.monitors.values().filter(|monitor| is_selected(&monitor.id));
+    let mut notes: Vec<Finding> =
+        monitors.filter_map(|monitor| prober_note(state, monitor, &sites)).collect();
+
+    let obstacles = state.site_loss_obstacles(config).into_iter();
+    notes.extend(obstacles.filter(|obstacle| is_selected(&obstacle.monitor)).map(obstacle_note));
+    notes
+}
+
+/// Returns a note if some `pools` rely on a fallback, but no node can confirm a timeout.
+fn fallback_note(state: &State, pools: &[&PoolId]) -> Option<Finding> {
     // Older format generations do not record which nodes have reached their references.
-    if !state.has(Feature::Uplinks) || !state.uplinks.is_empty() {
-        return None;
-    }
-    let pools = config.pools_with_brake_and_fallback();
-    if pools.is_empty() {
+    if !state.has(Feature::Uplinks) || !state.uplinks.is_empty() || pools.is_empty() {
         return None;
     }
 
     let problem = format!(
         "no node has reached any `references`, so the clients of pool {} may get no fallback if all regions time out \
          at once",
-        first_and_more(&pools)
+        first_and_more(pools)
     );
     Some(Finding::reply(problem).advice("Set `references` in each node.toml"))
 }
@@ -288,7 +318,10 @@ mod tests {
 
     #[test]
     fn fallback_has_a_note_until_a_node_reaches_a_reference() {
-        let note = |state: &State| fallback_note(state, &state.config).map(|note| note.text());
+        let note = |state: &State| {
+            let pools = state.config.pools_with_brake_and_fallback();
+            fallback_note(state, &pools).map(|note| note.text())
+        };
         assert_eq!(note(&state_with("\"last_good\"")), None);
 
         let mut state = state_with("\"fallback\"\nfallback = [\"192.0.2.9\"]");

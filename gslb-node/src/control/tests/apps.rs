@@ -218,3 +218,22 @@ async fn only_an_operator_without_limits_hands_over_a_static_name() {
     node.request_ok("POST", &undo, "").await;
     assert!(text(&node.request_ok("GET", "/v1/config", "").await).contains("192.0.2.7"));
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn an_app_gets_no_note_about_the_pools_and_monitors_of_another() {
+    let node = TestNode::with_traffic().await;
+    let mut shop = app("shop", 1);
+    shop["monitors"] = json!([{ "id": "ping", "kind": "tcp", "port": 80, "sites": ["nowhere"] }]);
+    shop["policies"] = json!([{
+        "id": "sorry", "filters": [{ "kind": "weighted" }], "all_down": "fallback", "fallback": ["192.0.2.9"],
+    }]);
+    shop["pools"][0]["monitor"] = json!("ping");
+    shop["names"][0]["policy"] = json!("sorry");
+
+    let own = node.request_ok("PUT", "/v1/apps/shop?no_probe=true", &shop.to_string()).await;
+    let other = node.request_ok("PUT", "/v1/apps/pay", &app("pay", 3).to_string()).await;
+    for note in ["pool shop may get no fallback", "monitor ping: no probing node"] {
+        assert!(own["notes"].to_string().contains(note), "{own}");
+        assert!(!other["notes"].to_string().contains(note), "{other}");
+    }
+}
