@@ -1,6 +1,7 @@
 //! Heartbeats between nodes: the last report of each peer, and the state of the link to it.
 
 use super::Context;
+use super::consistency::has_lost_quorum;
 use bytes::Bytes;
 use futures::future::{OptionFuture, join_all};
 use gslb_api::{Miss, NodeReport, Silence, Way};
@@ -40,6 +41,8 @@ struct PeerLink {
     /// The time of the last response.
     answered: Option<Instant>,
     last_silence: Option<Silence>,
+    /// Whether the peer has been silent without a drain since its last response.
+    has_failed_undrained: bool,
 }
 
 impl PeerLink {
@@ -50,6 +53,7 @@ impl PeerLink {
             rtt_samples: VecDeque::new(),
             answered: None,
             last_silence: None,
+            has_failed_undrained: false,
         }
     }
 
@@ -66,6 +70,7 @@ impl PeerLink {
                 Some(Silence { from_ms: until_ms.saturating_sub(pause_ms), until_ms });
         }
         self.last_failure = None;
+        self.has_failed_undrained = false;
     }
 }
 
@@ -158,6 +163,20 @@ impl Heartbeats {
         let last_contact = self.last(id).map(|last| last.at).or_else(first_polled);
         last_contact.is_some_and(|at| at.elapsed() >= SILENT_AFTER)
     }
+
+    /// Notes that a peer is not drained. If it is silent, a later drain does not turn that failure into planned work.
+    fn note_undrained(&self, id: u64) {
+        if self.is_silent(id)
+            && let Some(link) = self.links.lock().get_mut(&id)
+        {
+            link.has_failed_undrained = true;
+        }
+    }
+
+    /// Returns whether the current silence of a peer began before its drain, or has outlasted a drain.
+    pub(crate) fn has_failed_undrained(&self, id: u64) -> bool {
+        self.links.lock().get(&id).is_some_and(|link| link.has_failed_undrained)
+    }
 }
 
 impl Context {
@@ -170,6 +189,21 @@ impl Context {
             // There may be hundreds of observers, so an observer polls the members only to answer an API request.
             if !self.cluster.is_observer() {
                 self.poll_each(HEARTBEAT_PATH, |_| PEER_TIMEOUT).await;
+                self.note_undrained_members();
+            }
+        }
+    }
+
+    fn note_undrained_members(&self) {
+        // Without a quorum, this node may have missed a drain.
+        if has_lost_quorum(&self.cluster.status()) {
+            return;
+        }
+
+        let state = self.cluster.state();
+        for id in self.other_members() {
+            if !state.desired_roles.role(id).drained {
+                self.heartbeats.note_undrained(id);
             }
         }
     }
@@ -340,5 +374,20 @@ mod tests {
             classify_error(&PeerError::Distrusted(reason())),
             (Miss::Distrust, Some(reason()))
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn silence_without_a_drain_is_a_failure_until_the_peer_responds() {
+        let heartbeats = Heartbeats::default();
+        heartbeats.record_outcome(2, Err((Miss::Refused, None)));
+        heartbeats.note_undrained(2);
+        assert!(!heartbeats.has_failed_undrained(2));
+
+        tokio::time::advance(SILENT_AFTER).await;
+        heartbeats.note_undrained(2);
+        assert!(heartbeats.has_failed_undrained(2));
+
+        heartbeats.record_outcome(2, Ok(None));
+        assert!(!heartbeats.has_failed_undrained(2));
     }
 }

@@ -1,10 +1,11 @@
 //! Alarms about the members of the cluster, each with advice for the operator.
 
 use super::Members;
+use super::quorum::NO_MARGIN;
 use super::upgrade::upgrade_alarms;
 use crate::context::finding::Finding;
 use crate::context::text::format_span;
-use gslb_api::{MemberKind, WarningCode};
+use gslb_api::{MemberKind, NodeStatus, WarningCode};
 use gslb_state::Revision;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -113,7 +114,9 @@ impl Members<'_> {
         let mut alarms = Vec::new();
         for status in self.nodes {
             let (node, role) = (&status.node.name, status.node.seat);
-            if role.drained {
+            if self.in_maintenance.contains(&status.node.id) {
+                alarms.push(self.maintenance_alarm(status));
+            } else if role.drained {
                 let problem =
                     format!("node {node} is drained: it cannot be leader, and /readyz answers 503");
                 let command = format!("gslbctl node drain {node} --clear");
@@ -130,6 +133,18 @@ impl Members<'_> {
             }
         }
         alarms
+    }
+
+    fn maintenance_alarm(&self, status: &NodeStatus) -> Finding {
+        let node = &status.node.name;
+        let mut problem = format!("node {node} is drained, and is out for planned work");
+        if status.node.member == MemberKind::Voter && self.spare_voters() == Some(0) {
+            problem += &format!(". {NO_MARGIN}");
+        }
+
+        let advice = format!("No action needed during the planned work. Once {node} runs again");
+        let command = format!("gslbctl node drain {node} --clear");
+        node_alarm(node, "maintenance", problem).change(advice, command)
     }
 }
 
@@ -152,6 +167,7 @@ pub(crate) mod tests {
         nodes: Vec<NodeStatus>,
         raft: RaftStatus,
         other_side: BTreeSet<u64>,
+        in_maintenance: BTreeSet<u64>,
     }
 
     impl TestCluster {
@@ -180,7 +196,7 @@ pub(crate) mod tests {
             let link = Way { heard: true, rtt_ms: Some(1), ..Way::default() };
             let ways = |id| (1..=voters).filter(|o| *o != id).map(|o| (o, link.clone())).collect();
             let nodes = (1..=voters).map(|id| node(id, ways(id))).collect();
-            Self { nodes, raft, other_side: BTreeSet::new() }
+            Self { nodes, raft, other_side: BTreeSet::new(), in_maintenance: BTreeSet::new() }
         }
 
         fn report(&mut self, id: usize) -> &mut NodeReport {
@@ -215,8 +231,18 @@ pub(crate) mod tests {
             let (nodes, raft, when_stale) = (&self.nodes, &self.raft, WhenStale::Serve);
             let former_names = &BTreeMap::from([(7, "old".to_owned())]);
             let other_side = &self.other_side;
-            Members { nodes, former_names, raft, timers, when_stale, generation, other_side }
-                .alarms(REVISION)
+            let in_maintenance = &self.in_maintenance;
+            Members {
+                nodes,
+                former_names,
+                raft,
+                timers,
+                when_stale,
+                generation,
+                other_side,
+                in_maintenance,
+            }
+            .alarms(REVISION)
         }
     }
 
@@ -565,5 +591,19 @@ pub(crate) mod tests {
                 "node n2 will be replaced by n1 as soon as n1 has caught up",
             ],
         );
+    }
+
+    #[test]
+    fn node_in_maintenance_excuses_no_other_node() {
+        let mut cluster = TestCluster::new(5).with_unreachable(2, Miss::Refused);
+        cluster.nodes[1].node.seat.drained = true;
+        cluster.in_maintenance.insert(2);
+        assert_alarms(&cluster, &["n2 is drained, and is out for planned work. No action needed"]);
+
+        let cluster = cluster.with_unreachable(3, Miss::Refused);
+        assert_alarms(&cluster, &["node n3 ... Start it", "planned work. If one more fails"]);
+        let alarms = cluster.alarms_in(Generation::NEWEST);
+        let severities = Vec::from_iter(alarms.into_iter().map(|alarm| alarm.severity));
+        assert_eq!(severities, [FindingSeverity::Critical, FindingSeverity::Warning]);
     }
 }

@@ -42,9 +42,17 @@ pub(crate) struct Inputs<'a> {
 /// Returns the findings about members and observers. Within each code, the most urgent come first.
 pub(crate) fn findings(inputs: &Inputs<'_>) -> Vec<Finding> {
     let &Inputs { context, state, nodes, .. } = inputs;
+    let in_maintenance = &nodes_in_maintenance(inputs);
 
-    let mut findings = member_alarms(inputs);
-    findings.extend(name_servers::warnings(state, nodes, &context.heartbeats, inputs.now_ms));
+    let mut findings = member_alarms(inputs, in_maintenance);
+    let heartbeats = &context.heartbeats;
+    findings.extend(name_servers::warnings(
+        state,
+        nodes,
+        in_maintenance,
+        heartbeats,
+        inputs.now_ms,
+    ));
     findings.extend(observers::warnings(inputs.observers, inputs.revision));
     findings.extend(upgrade::note(nodes, state.generation));
     findings.extend(alarms::time_note(state.time_ms, inputs.voters_ms));
@@ -56,7 +64,19 @@ pub(crate) fn is_stale(context: &Context, raft: &RaftStatus) -> bool {
     !context.cluster.is_observer() && (context.was_removed() || has_lost_quorum(raft))
 }
 
-fn member_alarms(inputs: &Inputs<'_>) -> Vec<Finding> {
+/// Returns the members that have stopped during their drain. Without a quorum, no absence counts as planned, because
+/// starting any voter helps.
+fn nodes_in_maintenance(inputs: &Inputs<'_>) -> BTreeSet<u64> {
+    if is_stale(inputs.context, inputs.raft) {
+        return BTreeSet::new();
+    }
+
+    let absent = inputs.members.iter().filter(|status| !status.heard && status.node.seat.drained);
+    let ids = absent.map(|status| status.node.id);
+    ids.filter(|id| !inputs.context.heartbeats.has_failed_undrained(*id)).collect()
+}
+
+fn member_alarms(inputs: &Inputs<'_>, in_maintenance: &BTreeSet<u64>) -> Vec<Finding> {
     let &Inputs { context, state, .. } = inputs;
     if context.cluster.is_observer() {
         let lacks_voter = inputs.members.iter().any(is_unheard_voter);
@@ -84,6 +104,7 @@ fn member_alarms(inputs: &Inputs<'_>) -> Vec<Finding> {
         when_stale: context.when_stale,
         generation: state.generation,
         other_side: &other_side,
+        in_maintenance,
     };
 
     let mut alarms = members.alarms(inputs.revision);
@@ -107,6 +128,8 @@ pub(crate) struct Members<'a> {
     pub(crate) generation: Generation,
     /// The nodes that have committed a different log. Their revisions are not comparable with this node's.
     pub(crate) other_side: &'a BTreeSet<u64>,
+    /// The nodes that are unreachable because of planned work.
+    pub(crate) in_maintenance: &'a BTreeSet<u64>,
 }
 
 impl Members<'_> {

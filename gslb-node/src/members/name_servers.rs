@@ -61,6 +61,7 @@ struct LostNode<'a> {
 #[derive(Clone, Copy)]
 enum Cause {
     Unreachable,
+    Maintenance,
     Witness,
     Removed { id: u64, ms_ago: u64 },
 }
@@ -69,10 +70,11 @@ enum Cause {
 pub(super) fn warnings(
     state: &State,
     nodes: &[NodeStatus],
+    in_maintenance: &BTreeSet<u64>,
     heartbeats: &Heartbeats,
     now_ms: u64,
 ) -> Vec<Finding> {
-    let lost = lost_nodes(state, nodes, heartbeats, now_ms);
+    let lost = lost_nodes(state, nodes, in_maintenance, heartbeats, now_ms);
     if lost.is_empty() {
         return Vec::new();
     }
@@ -119,6 +121,11 @@ fn describe(node: &LostNode<'_>, servers: &[&DnsName], zones: &[&DnsName]) -> Fi
             let condition = "is a witness and answers no queries";
             warning("witness", condition).advice(format!("Remove {records}"))
         }
+        Cause::Maintenance => {
+            let condition =
+                "is out for planned work: resolvers that try that server wait for a timeout";
+            warning("maintenance", condition)
+        }
         Cause::Unreachable => {
             let condition = "is unreachable: resolvers that try that server wait for a timeout";
             warning("unreachable", condition).advice(format!("Start the node, or remove {records}"))
@@ -137,12 +144,19 @@ fn is_answering(status: &NodeStatus, nodes: &[NodeStatus]) -> bool {
 fn lost_nodes<'a>(
     state: &'a State,
     nodes: &'a [NodeStatus],
+    in_maintenance: &BTreeSet<u64>,
     heartbeats: &Heartbeats,
     now_ms: u64,
 ) -> Vec<LostNode<'a>> {
     let dead = nodes.iter().filter(|status| !is_answering(status, nodes)).map(|status| LostNode {
         name: &status.node.name,
-        cause: if status.node.serves() { Cause::Unreachable } else { Cause::Witness },
+        cause: if !status.node.serves() {
+            Cause::Witness
+        } else if in_maintenance.contains(&status.node.id) {
+            Cause::Maintenance
+        } else {
+            Cause::Unreachable
+        },
         hosts: hosts_of_node(state, [&status.node.raft, &status.node.api], status.report.as_ref()),
     });
     let removed = state.former_nodes.recent(now_ms).map(|former| {
@@ -241,7 +255,10 @@ mod tests {
         let mut nodes = [1, 2].map(|id| node(id, BTreeMap::new()));
         nodes[1].heard = false;
         change(&mut nodes);
-        texts(&warnings(&state, &nodes, &Heartbeats::default(), 0))
+
+        let drained = nodes.iter().filter(|status| status.node.seat.drained);
+        let in_maintenance = drained.map(|status| status.node.id).collect();
+        texts(&warnings(&state, &nodes, &in_maintenance, &Heartbeats::default(), 0))
     }
 
     fn report(status: &mut NodeStatus) -> &mut NodeReport {
@@ -298,5 +315,13 @@ mod tests {
             report(&mut nodes[0]).ways.insert(2, Way { heard: true, ..Way::default() });
         });
         assert!(found.is_empty(), "{found:?}");
+    }
+
+    #[test]
+    fn name_server_in_maintenance_has_no_advice() {
+        let found = warnings_for("192.0.2.2", |nodes| nodes[1].node.seat.drained = true);
+        let expected =
+            "n2, which is out for planned work: resolvers that try that server wait for a timeout";
+        assert!(found.len() == 1 && found[0].ends_with(expected), "{found:?}");
     }
 }

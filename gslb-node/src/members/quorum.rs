@@ -61,7 +61,9 @@ impl Members<'_> {
             None => self.no_quorum_alarm(&lost, voters),
         };
 
-        let is_critical = has_lost_quorum(self.raft) || self.nodes.iter().any(is_unheard_voter);
+        let mut unheard = self.nodes.iter().filter(|status| is_unheard_voter(status));
+        let is_critical = has_lost_quorum(self.raft)
+            || unheard.any(|status| !self.in_maintenance.contains(&status.node.id));
         Some(alarm.nodes(lost.iter().map(|id| self.name(*id))).critical_if(is_critical))
     }
 

@@ -2,7 +2,8 @@
 //! maps each symptom to its likely cause or remedy.
 //!
 //! ```text
-//!  unreachable from this node:   added, never joined --> start it
+//!  unreachable from this node:   stopped after drain --> planned work, which `alarms` reports
+//!                                added, never joined --> start it
 //!                                others reach it     --> the link is broken
 //!                                no node reaches it  --> refused: not running; timeout: hung, down or partitioned
 //!  reachable from this node, but not from another    --> the link is broken
@@ -37,7 +38,7 @@ impl Members<'_> {
 
     fn unreachable_alarm(&self, status: &NodeStatus) -> Option<Finding> {
         let (id, name) = (status.node.id, &status.node.name);
-        if status.heard || self.is_reached_by_peer(id) {
+        if status.heard || self.is_reached_by_peer(id) || self.in_maintenance.contains(&id) {
             return None;
         }
         if status.node.member == MemberKind::Added {

@@ -2,8 +2,8 @@
 //! region. Clients only read them.
 
 use crate::{
-    ClientsState, FindingSeverity, HealthState, MemberKind, NodeReport, RegionPool, RegionStatus,
-    SIGNATURES_LOW_S, StatusReply,
+    ClientsState, FindingSeverity, HealthState, MemberKind, NodeReport, NodeStatus, RegionPool,
+    RegionStatus, SIGNATURES_LOW_S, StatusReply,
 };
 use serde::{Deserialize, Serialize};
 
@@ -119,15 +119,10 @@ fn check_state(reply: &StatusReply) -> CheckState {
 
 /// Determines the state of the whole cluster. The critical conditions match the critical Prometheus alerts.
 fn cluster_state(reply: &StatusReply) -> CheckState {
-    let mut reports = reply.nodes.iter().filter_map(|status| status.report.as_ref());
     let is_critical = !has_recent_quorum(reply)
         || are_clients(reply, ClientsState::Failing)
-        || reply
-            .nodes
-            .iter()
-            .any(|status| !status.heard && status.node.member == MemberKind::Voter)
         || has_critical_finding(reply)
-        || reports.any(is_in_trouble);
+        || reply.nodes.iter().any(is_in_trouble);
 
     // An observer does not warn about unreachable members, so check reachability here.
     let are_all_heard = reply.nodes.iter().all(|status| status.heard);
@@ -167,8 +162,18 @@ fn is_calm(reply: &StatusReply) -> bool {
         && reply.regions.iter().all(|region| region.state != HealthState::Unknown)
 }
 
-fn is_in_trouble(report: &NodeReport) -> bool {
-    report.halted.is_some()
+/// Returns whether the state of a node is critical. A drained node may stop; a finding reports an earlier failure.
+fn is_in_trouble(status: &NodeStatus) -> bool {
+    let is_drained = status.node.seat.drained;
+    if !status.heard && is_drained {
+        return false;
+    }
+    if !status.heard && status.node.member == MemberKind::Voter {
+        return true;
+    }
+
+    let Some(report) = &status.report else { return false };
+    (report.halted.is_some() && !is_drained)
         || report.zones_without_key.is_some_and(|zones| zones > 0)
         || report.signing.as_ref().is_some_and(|signing| signing.ends_in_s < SIGNATURES_LOW_S)
 }

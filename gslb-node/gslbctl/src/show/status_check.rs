@@ -107,6 +107,8 @@ mod tests {
             json!({ "nodes": [{ "id": 2, "name": "b", "raft": "", "api": "", "member": member,
                 "seat": gslb_api::NodeLine::default().seat, "leads": false, "heard": false }] })
         };
+        let mut in_maintenance = silent("voter");
+        in_maintenance["nodes"][0]["seat"]["drained"] = json!(true);
         let reporting = |field: &str, value: Value| {
             let mut reply = silent("voter");
             reply["nodes"][0]["heard"] = json!(true);
@@ -134,6 +136,7 @@ mod tests {
             (silent("lost"), Severity::Warning),
             (warning(WarningCode::ClusterSplit), Severity::Critical),
             (silent("voter"), Severity::Critical),
+            (in_maintenance, Severity::Warning),
             (reporting("halted", json!("the disk is full")), Severity::Critical),
             (signing(SIGNATURES_LOW_S), Severity::Ok),
             (signing(SIGNATURES_LOW_S - 1), Severity::Critical),

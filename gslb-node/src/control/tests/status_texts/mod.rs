@@ -1,4 +1,4 @@
-//! The text of `gslbctl status` for a calm cluster and for ten staged incidents.
+//! The text of `gslbctl status` for a calm cluster and for staged incidents.
 //!
 //! ```text
 //! stage: state, node reports, requests -> the node's status reply -> gslbctl -> snapshots/*.txt
@@ -53,6 +53,22 @@ fn failing_requests() -> Stage {
 fn bad_release() -> Stage {
     let mut stage = calm();
     stage.fail_requests([0, 40, 0]);
+    stage
+}
+
+fn rolled_back_release() -> Stage {
+    let mut stage = bad_release();
+    stage.pass(10);
+    stage.read_balancers([0; 3]);
+    stage
+}
+
+/// Drains iad, where a maintenance page then fails every request.
+fn maintenance_page() -> Stage {
+    let mut stage = calm();
+    stage.scene.drain("iad");
+    stage.answers_per_second = [450, 0, 450];
+    stage.fail_requests([0, 100, 0]);
     stage
 }
 
@@ -140,6 +156,8 @@ async fn status_matches_the_snapshots() {
         ("total-outage", total_outage()),
         ("failing-requests", failing_requests()),
         ("bad-release", bad_release()),
+        ("rolled-back-release", rolled_back_release()),
+        ("maintenance-page", maintenance_page()),
         ("slow-region", slow_region()),
         ("frozen-pool", frozen_pool()),
         ("lost-quorum", lost_quorum()),
@@ -186,4 +204,19 @@ async fn switchover_is_calm_until_the_detection_time_ends() {
     stage.pass(60);
     let text = stage.status_text(&node);
     assert!(text.starts_with("100 % of the clients of db.g.example"), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopped_node_is_planned_work_while_it_is_drained_and_there_is_a_quorum() {
+    let node = TestNode::start().await;
+    let mut stage = calm();
+    stage.drain_node(3);
+    stage.stop_node(3);
+    stage.pass(120);
+    let text = stage.status_text(&node);
+    assert!(text.contains("\nNext: No action needed during the planned work."), "{text}");
+
+    stage.stop_node(2);
+    let text = stage.status_text(&node);
+    assert!(text.starts_with("No quorum") && !text.contains("planned work"), "{text}");
 }

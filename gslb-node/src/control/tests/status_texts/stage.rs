@@ -6,8 +6,7 @@ use crate::control::status::clients::{Clients, CurrentAnswers};
 use crate::control::status::overview::{Collected, describe};
 use crate::control::tests::test_node::{TestNode, as_served};
 use crate::incidents::history::recorder::Recorder;
-use crate::incidents::scene::Scene;
-use crate::outcomes::balancers::{RegionRates, RequestRate};
+use crate::incidents::scene::{Scene, steady_rates};
 use crate::outcomes::requests::Requests;
 use crate::probe::parse_config;
 use gslb_api::{
@@ -17,7 +16,7 @@ use gslb_api::{
 use gslb_consensus::raft::{Member, RaftStatus, Role};
 use gslb_data_path::demand::Cells;
 use gslb_model::{AppId, EndpointId};
-use gslb_state::command::{PassTime, PutConfig, ReportProbes};
+use gslb_state::command::{PassTime, PutConfig, ReportProbes, SetDesiredRole};
 use gslb_state::{Command, Degradation, Generation, NodeRecord, Report, State};
 use gslb_test_traffic::TrafficFile;
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,6 +127,13 @@ impl Stage {
         here.map(|endpoint| endpoint.id.to_string()).collect()
     }
 
+    pub(super) fn drain_node(&mut self, id: u64) {
+        let reason = "CHG-7".to_owned();
+        let role =
+            SetDesiredRole { id, learner: None, drained: Some(true), replaced_by: None, reason };
+        self.commit(Command::SetDesiredRole(role));
+    }
+
     /// Stops a node. If the others still have a quorum, its probe results no longer count.
     pub(super) fn stop_node(&mut self, id: u64) {
         self.stopped_ms.insert(id, self.scene.0.time_ms);
@@ -183,22 +189,21 @@ impl Stage {
 
     /// Lets two minutes pass, in which `shop` fails a percentage of its requests at each of [`SITES`].
     pub(super) fn fail_requests(&mut self, failed_percent: [u16; 3]) {
+        self.read_balancers(failed_percent);
+        self.pass(120);
+        self.read_balancers(failed_percent);
+    }
+
+    pub(super) fn read_balancers(&mut self, failed_percent: [u16; 3]) {
         self.failed_percent = failed_percent;
-        let mut rates = RegionRates::new();
+        let mut balancers = Vec::new();
         for (site, percent) in SITES.into_iter().zip(failed_percent) {
             let per_second = REQUEST_RATE as f64;
             let failed_per_second = per_second * f64::from(percent) / 100.0;
-            let rate = RequestRate { per_second, failed_per_second, counted: 30 * REQUEST_RATE };
-            rates.entry("shop".parse().unwrap()).or_default().insert(site.parse().unwrap(), rate);
+            balancers.push((format!("shop-{site}"), per_second, failed_per_second));
         }
-        let conditions = self.scene.advise(&self.requests, &[], |advisor| {
-            advisor.evidence.conditions(advisor.evidence.state.config.names.keys())
-        });
-
-        let rates = Arc::new(rates);
-        let first = self.requests.next(Arc::clone(&rates), &conditions, self.scene.0.time_ms);
-        self.pass(120);
-        self.requests = Arc::new(first.next(rates, &conditions, self.scene.0.time_ms));
+        let rates = steady_rates(&balancers, self.scene.0.time_ms);
+        self.requests = Arc::new(self.scene.measure(&self.requests, &rates));
     }
 
     /// Returns the output of `gslbctl status`. `node` supplies the features that the stage does not simulate.
