@@ -17,7 +17,8 @@ pub(crate) fn write_capacities(state: &State, out: &mut Exposition<'_>) -> fmt::
     let regions = state.config.regions.values();
     let limited = regions.filter(|region| region.capacity.is_some() || region.limits.is_some());
     let kept = limited.map(|region| (&region.id, kept(&region.id)));
-    let help = "Fraction of its traffic that a region keeps under load shedding; 1 means all";
+    let help =
+        "Fraction of its movable traffic that a region keeps under load shedding; 1 means all";
     out.gauges("region_kept_ratio", help, by("region", kept))
 }
 

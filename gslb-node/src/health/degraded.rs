@@ -4,6 +4,7 @@ use crate::context::finding::{Finding, MayDrain};
 use crate::context::text::first_and_more;
 use gslb_api::{DegradedLine, WarningCode};
 use gslb_data_path::compile::{Group, Lineup, Reason, names_by_group};
+use gslb_data_path::demand::KeptTraffic;
 use gslb_data_path::outlook::{DetourEffect, Outlook, detours};
 use gslb_data_path::steer::Avoidance;
 use gslb_model::percent::format_per_mille;
@@ -14,13 +15,12 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Returns the findings about degraded endpoints, and about regions that shed failing requests.
+/// Returns the findings about degraded endpoints.
 pub(super) fn findings(state: &ServedState, may_drain: MayDrain<'_>) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (key, ids) in DegradedGroups::new(state).groups {
         findings.extend(key.finding(state, &ids, may_drain));
     }
-    findings.extend(shedding_warnings(state));
     findings
 }
 
@@ -139,8 +139,11 @@ fn shedding(state: &State) -> impl Iterator<Item = Shedding<'_>> {
 }
 
 /// Returns a warning for each region in which pools shed failing requests. It has the figures of the worst pool.
-fn shedding_warnings(state: &State) -> Vec<Finding> {
+pub(crate) fn shedding_warnings(state: &State, traffic: &KeptTraffic) -> Vec<Finding> {
     let mut all: Vec<_> = shedding(state).collect();
+    for Shedding { pool, region, share } in &mut all {
+        share.kept = traffic.with_errors(state, &pool.id, region).unwrap_or(share.kept);
+    }
     all.sort_by_key(|shed| (shed.region, shed.share.kept));
 
     let mut warnings = Vec::new();

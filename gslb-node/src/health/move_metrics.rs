@@ -37,7 +37,7 @@ pub(super) fn write(state: &State, out: &mut Exposition<'_>) -> fmt::Result {
     let shares = shed_shares(state).map(|(pool, region, cause, kept)| {
         (labels(pool, region, Some(("cause", cause.to_owned()))), f64::from(kept) / 1e3)
     });
-    let help = "Fraction of its traffic that a region keeps in a pool while it sheds traffic; other regions have no series";
+    let help = "Fraction of its movable traffic that a region keeps in a pool while it sheds traffic; other regions have no series";
     out.gauges("pool_kept_ratio", help, shares)?;
 
     let mut avoided = BTreeSet::new();

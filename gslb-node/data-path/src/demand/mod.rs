@@ -32,6 +32,7 @@ mod geoip_diff;
 mod geoip_losses;
 #[cfg(test)]
 mod host_name_tests;
+mod kept_traffic;
 mod lost_family;
 mod name_shares;
 #[cfg(test)]
@@ -57,6 +58,7 @@ pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;
 pub use geoip_losses::lost_geoip_data;
+pub use kept_traffic::KeptTraffic;
 pub use name_shares::{RegionShares, final_name_shares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};
 pub use projector::Projector;

@@ -3,11 +3,13 @@
 use super::drill_aborts::abort_overloading_drills;
 use super::load_limits::LoadLimiter;
 use super::shares::{
-    Shares, cap_shares, committed, differs, lowered_by_limits, normalized, share_of,
+    SHARE_TOLERANCE, Shares, cap_shares, committed, differs, lowered_by_limits, normalized,
+    share_of,
 };
 use crate::capacity::Capacity;
 use crate::capacity::loads::Demand;
-use gslb_data_path::demand::{Cells, KeptShares, capacities, spread};
+use gslb_data_path::demand::{Cells, KeptShares, KeptTraffic, capacities, spread};
+use gslb_model::percent::format_per_mille;
 use gslb_state::{Command, Feature, SetLoadShedding, State};
 use std::iter::zip;
 use std::sync::Arc;
@@ -70,11 +72,13 @@ async fn shed_load(
     last_change: &mut Option<Instant>,
 ) -> bool {
     let lowered = lowered_by_limits(&inputs.state, &inputs.by_limits);
+    let state = Arc::clone(&inputs.state);
+    let cells = Arc::clone(&inputs.demand.cells);
     let Ok(plan) = planner.plan(inputs).await else { return false };
 
     let is_due = last_change.is_none_or(|at| at.elapsed() > CHANGE_INTERVAL_MIN);
     if let Some(plan) = plan.filter(|plan| plan.is_urgent || is_due) {
-        let is_committed = propose(capacity, plan.shares, limiter).await;
+        let is_committed = propose(capacity, &state, cells, plan.shares, limiter).await;
         if is_committed {
             *last_change = Some(Instant::now());
         }
@@ -83,12 +87,22 @@ async fn shed_load(
 
     // The limiter paces each region, so its decreases do not wait for the changes of other regions.
     let Some(lowered) = lowered else { return false };
-    propose(capacity, lowered, limiter).await
+    propose(capacity, &state, cells, lowered, limiter).await
 }
 
 /// Logs and proposes new shares. Returns whether they were committed.
-async fn propose(capacity: &Capacity, [kept, manual]: Shares, limiter: &LoadLimiter) -> bool {
-    let reason = reason_for(&kept, limiter).to_owned();
+async fn propose(
+    capacity: &Capacity,
+    state: &State,
+    cells: Arc<Cells>,
+    [kept, manual]: Shares,
+    limiter: &LoadLimiter,
+) -> bool {
+    let mut reason = reason_for(&kept, limiter).to_owned();
+    let planned = state.with_load_shedding(kept.clone());
+    if let Ok(Some(staying)) = spawn_blocking(move || describe_staying(&cells, &planned)).await {
+        reason = format!("{reason}; {staying}");
+    }
     tracing::warn!(?kept, reason, "load shedding changed");
 
     // The command has a second share only for the regions in which the two differ.
@@ -114,6 +128,22 @@ fn reason_for<'l>(kept: &KeptShares, limiter: &'l LoadLimiter) -> &'l str {
     } else {
         "full traffic would exceed their capacity"
     }
+}
+
+/// Describes the region that keeps the most traffic beyond its share in `planned`. The summary of the command has only
+/// the shares, which apply to the clients that can move.
+fn describe_staying(cells: &Cells, planned: &State) -> Option<String> {
+    let traffic = KeptTraffic::new(cells, planned);
+    let excesses = planned.load_shedding.iter().filter_map(|(region, set)| {
+        Some((region, traffic.under_load(planned, region)?.checked_sub(*set)?))
+    });
+    let (region, excess) = excesses.max_by_key(|(_, excess)| *excess)?;
+    if excess <= SHARE_TOLERANCE {
+        return None;
+    }
+
+    let kept = format_per_mille(traffic.under_load(planned, region)?);
+    Some(format!("some clients cannot move, so {region} keeps {kept} of its traffic"))
 }
 
 /// Everything that a [`Plan`] depends on.

@@ -7,7 +7,7 @@ use gslb_model::RegionId;
 use gslb_state::{Feature, State};
 
 /// The largest difference between two shares of a region that does not count as a change, per mille.
-const SHARE_TOLERANCE: u16 = 20;
+pub(super) const SHARE_TOLERANCE: u16 = 20;
 
 /// The kept shares in ordinary pools, and those in pools with manual failback.
 pub(super) type Shares = [KeptShares; 2];

@@ -6,6 +6,8 @@ use crate::capacity::balancers::{RegionLoads, highest_load_ratio};
 use crate::context::reports::answers_by_region;
 use crate::incidents::grouping::Incident;
 use crate::outcomes::names::to_percent;
+use crate::outcomes::rate::RequestRate;
+use crate::outcomes::requests::RegionRequests;
 use gslb_api::{
     Answers, HealthState, NodeStatus, ProbeLine, ProbePhase, RegionPool, RegionStatus,
     RuntimeWeightLine,
@@ -169,9 +171,10 @@ impl Survey<'_> {
             share_percent: percent(per_second, self.total_per_second),
             capacity: region.capacity,
             used_percent: region.answers_max().map(|max| round_to_tenth(100.0 * load / max)),
-            kept_per_mille: state.load_shedding.get(id).copied(),
+            kept_per_mille: self.current.kept.under_load(state, id),
             balancers,
             limit_percent,
+            failed_requests: failed_requests(self.current, id),
             failing_requests: failing_requests(self.current, id),
             response_ms: balancers.and_then(|load| load.response_ms),
         }
@@ -234,9 +237,16 @@ impl RegionTotals {
 
 /// Returns the percentage of failed requests in the worst pool of a region, or `None` if no pool has too many.
 fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
-    let rates = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
-    let ratios = rates.filter(|rate| rate.fails_clearly()).filter_map(|rate| rate.failed_ratio());
-    ratios.reduce(f64::max).map(to_percent)
+    let pools = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
+    pools.filter_map(RegionRequests::failing_ratio).reduce(f64::max).map(to_percent)
+}
+
+/// Returns the percentage of failed requests at all load balancers of a region, or `None` if they have too few.
+fn failed_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
+    let pools = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
+    let balancers = pools.flat_map(|requests| requests.balancers.values());
+    let total: RequestRate = balancers.map(|balancer| balancer.rate).sum();
+    total.failed_ratio().map(to_percent)
 }
 
 /// Returns the pools of the applications that have an incident of their own.

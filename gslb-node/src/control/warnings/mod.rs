@@ -31,6 +31,7 @@ use gslb_api::{
     WarningCode,
 };
 use gslb_consensus::raft::RaftStatus;
+use gslb_data_path::demand::KeptTraffic;
 use gslb_model::{AppId, EndpointId, PoolId, RegionId};
 use gslb_state::{Revision, ServedState};
 use std::collections::BTreeSet;
@@ -170,6 +171,7 @@ pub(crate) struct ClusterView<'a> {
     /// The findings about pools that lack an address family, a region or a failover tier.
     pub(crate) shortages: &'a [Finding],
     pub(crate) requests: &'a Requests,
+    pub(crate) kept: &'a KeptTraffic,
     pub(crate) emergency: &'a [EmergencyLine],
     pub(crate) suspects: &'a Suspects,
     pub(crate) failed_copies: &'a FailedCopies,
@@ -215,8 +217,6 @@ impl ClusterView<'_> {
         let &Self { state, app, now_ms, nodes, regions, .. } = self;
         let may_drain = |pool: &PoolId, region: &RegionId| self.advisor.may_drain(pool, region);
         let suspect = |pool: &PoolId| self.suspects.of_pool(pool);
-        let harmed_in = self.requests.harmed().flat_map(|(_, requests)| &requests.harmed_in);
-        let reported = harmed_in.cloned().collect();
 
         let lists = [
             alarm::findings(state, now_ms),
@@ -227,12 +227,13 @@ impl ClusterView<'_> {
             regions::findings(state, regions, app),
             staying::findings(state, self.stays),
             health::findings(state, nodes, self.remarks, self.failing, now_ms, &may_drain, suspect),
+            health::degraded::shedding_warnings(state, self.kept),
             outcomes::warnings::findings(state, self.requests),
             capacity::warnings::findings(
                 state,
                 regions,
                 self.balancer_probes,
-                &reported,
+                &self.requests.known_errors(),
                 &may_drain,
             ),
             overrides::findings(state, app, now_ms),
