@@ -23,12 +23,20 @@ pub struct StatusParams {
     pub app: Option<AppId>,
 }
 
+/// The response header of a status that changes whenever the node collects its measurements again, even if the entity
+/// tag stays the same.
+pub const MEASUREMENT_HEADER: &str = "gslb-measurement";
+
 /// The response to `GET /v1/status`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StatusReply {
     /// A one-sentence summary, which states either that all is well or how clients are affected.
     pub summary: String,
+    /// The ID of the warning whose advice comes first. Absent if there is no warning, if the first incident has the
+    /// next step, and on a node of version 0.9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leading_finding: Option<String>,
     /// The state of `status --check`, and whether the queried node has a quorum. A node of version 0.8 omits it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<StatusVerdict>,
@@ -166,11 +174,6 @@ string_enum! {
 }
 
 impl WarningCode {
-    /// The warnings that take the summary even from an incident, most urgent first. They report damage that the
-    /// outcomes of the names do not show, or do not explain.
-    pub const ALARMS: [Self; 3] =
-        [Self::InvalidSignatures, Self::UnconfirmedLoss, Self::UplinkDown];
-
     /// Returns the usual severity of a warning with this code.
     pub fn severity(&self) -> FindingSeverity {
         match self {
@@ -289,7 +292,8 @@ pub struct RegionStatus {
     pub capacity: Option<u32>,
     /// The region's load over the last 5 s, as a percentage of its capacity.
     pub used_percent: Option<f64>,
-    /// The share of its answers that the region keeps during load shedding, per mille; null if it sheds no load.
+    /// The share of its answers that the region keeps during load shedding, per mille; null if it sheds no load. It
+    /// includes the clients that cannot move, for example because of a fence.
     pub kept_per_mille: Option<u16>,
     /// The load that the region's load balancers report. Absent if no monitor queries them, or if one of them does not
     /// respond.
@@ -299,7 +303,12 @@ pub struct RegionStatus {
     /// percentage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_percent: Option<u32>,
-    /// The present percentage of the requests that fail in the region's worst pool. Absent unless it is over 5 %.
+    /// The present percentage of the requests that fail at all load balancers of the region. Absent if they count too
+    /// few requests, and on an observer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed_requests: Option<f64>,
+    /// The present percentage of the clients' requests that fail in the region's worst pool. Absent unless it is over
+    /// 5 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_requests: Option<f64>,
     /// The typical time in which the region's endpoints answer their health checks, in ms. Absent if it is unknown.
@@ -308,6 +317,13 @@ pub struct RegionStatus {
 }
 
 impl RegionStatus {
+    /// Returns the present share of the requests that fail, per mille. A node that does not measure it reports only the
+    /// latest requests of the load balancers.
+    pub fn errors_permille(&self) -> Option<u16> {
+        let measured = self.failed_requests.map(|percent| (percent * 10.0).round() as u16);
+        measured.or_else(|| self.balancers?.present_errors())
+    }
+
     /// Returns the state of the place itself, to which single applications make no difference.
     pub fn own_state(&self) -> HealthState {
         self.site_state.unwrap_or(self.state)

@@ -46,7 +46,7 @@ impl crate::Fuzzing {
             active_sites::warnings(state, now_ms),
             forced_warnings(state, None),
         ];
-        let mut texts = vec![inputs.summary()];
+        let mut texts = vec![inputs.summary().text];
         texts.extend(findings.iter().flatten().map(Finding::text));
 
         let evidence =

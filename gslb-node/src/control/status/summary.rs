@@ -23,6 +23,10 @@ use gslb_state::format_weights;
 
 /// Maximum number of regions that the summary lists by name.
 pub(super) const LISTED_REGIONS_MAX: usize = 3;
+/// The warnings that take the summary even from an incident, most urgent first. They report damage that the outcomes of
+/// the names do not show, or do not explain.
+const ALARMS: [WarningCode; 3] =
+    [WarningCode::InvalidSignatures, WarningCode::UnconfirmedLoss, WarningCode::UplinkDown];
 /// Warnings that affect clients even if no name is harmed or moved.
 const CLIENT_AFFECTING: [WarningCode; 15] = [
     WarningCode::AllDown,
@@ -59,6 +63,13 @@ pub(crate) struct SummaryInputs<'a> {
     pub(crate) lost_quorum: Option<(&'a RaftStatus, WhenStale)>,
 }
 
+/// The first line of `status`.
+pub(crate) struct Summary<'a> {
+    pub(crate) text: String,
+    /// The warning whose advice follows the text. `None` if there is none, or if an incident comes first.
+    pub(crate) finding: Option<&'a Finding>,
+}
+
 /// Returns " by OWNER (REASON)". Returns an empty string on an observer, which receives neither owners nor reasons.
 pub(super) fn set_by(set: &gslb_state::Override) -> String {
     if set.owner.is_empty() { String::new() } else { format!(" by {} ({})", set.owner, set.reason) }
@@ -66,44 +77,58 @@ pub(super) fn set_by(set: &gslb_state::Override) -> String {
 
 impl SummaryInputs<'_> {
     /// Returns the summary line. The deadline of a pending rollback ends it.
-    pub(crate) fn summary(&self) -> String {
-        match RollbackLine::from_state(&self.answers.state, None) {
-            Some(rollback) => format!("{} {}", self.condition(), rollback.describe()),
-            None => self.condition(),
+    pub(crate) fn summary(&self) -> Summary<'_> {
+        let mut summary = self.condition();
+        if let Some(rollback) = RollbackLine::from_state(&self.answers.state, None) {
+            summary.text = format!("{} {}", summary.text, rollback.describe());
         }
+        summary
     }
 
     /// Describes the most urgent condition. Problems of the whole cluster come first, because they make the rest
     /// unreliable. Then follow the effects on clients, and last the warnings and incidents that move no client.
-    fn condition(&self) -> String {
+    fn condition(&self) -> Summary<'_> {
         if let Some(reason) = &self.stale_reason {
-            return reason.clone();
+            return self.general(reason.clone());
         }
-        if self.warning(&WarningCode::ClusterSplit).is_some() {
+        if let Some(finding) = self.warning(&WarningCode::ClusterSplit) {
             let split = "The cluster is split: its sides may give different answers until an admin chooses one.";
             let impact = self.client_impact().map(|impact| format!(" On this side: {impact}"));
-            return format!("{split}{}", impact.unwrap_or_default());
+            let text = format!("{split}{}", impact.unwrap_or_default());
+            return Summary { text, finding: Some(finding) };
         }
         if let Some((raft, when_stale)) = self.lost_quorum {
-            return self.without_quorum(raft, when_stale);
+            return self.general(self.without_quorum(raft, when_stale));
         }
         if let Some(alarm) = self.alarm() {
             return alarm;
         }
         if let Some(impact) = self.client_impact() {
             let suspect = self.suspects.headline(&self.answers.incidents);
-            return format!("{impact}{}{suspect}", self.other_incidents());
+            return self.general(format!("{impact}{}{suspect}", self.other_incidents()));
         }
 
         if self.regions.is_empty() && self.answers.state.config.zones.is_empty() {
             let empty = "Nothing is declared yet: gslbctl apply -f traffic.toml. After a loss of data, restore a backup \
                          instead, which has the DNSSEC keys.";
-            return empty.to_owned();
+            return self.general(empty.to_owned());
         }
         match self.lesser_problem() {
-            Some(problem) => format!("{problem}.{}", self.weights()),
-            None => self.without_problems(),
+            Some(problem) => {
+                Summary { text: format!("{}.{}", problem.text, self.weights()), ..problem }
+            }
+            None => self.general(self.without_problems()),
         }
+    }
+
+    /// Returns a summary that describes no single warning. Without an incident, the worst warning has the next step.
+    fn general(&self, text: String) -> Summary<'_> {
+        if !self.answers.incidents.is_empty() {
+            return Summary { text, finding: None };
+        }
+        let worst =
+            self.warnings().min_by_key(|finding| finding.severity != FindingSeverity::Critical);
+        Summary { text, finding: worst }
     }
 
     fn without_quorum(&self, raft: &RaftStatus, when_stale: WhenStale) -> String {
@@ -116,14 +141,16 @@ impl SummaryInputs<'_> {
         }
     }
 
-    /// Describes the most urgent of the [`WarningCode::ALARMS`].
-    fn alarm(&self) -> Option<String> {
-        let finding = WarningCode::ALARMS.iter().find_map(|code| self.warning(code))?;
+    /// Describes the most urgent of the [`ALARMS`].
+    fn alarm(&self) -> Option<Summary<'_>> {
+        let finding = ALARMS.iter().find_map(|code| self.warning(code))?;
         // The advice for lost answers is the command that restores them, which is too urgent to leave out.
-        if finding.code == WarningCode::UnconfirmedLoss {
-            return Some(capitalize(finding.text()));
-        }
-        self.sentence(&finding.code)
+        let text = if finding.code == WarningCode::UnconfirmedLoss {
+            capitalize(finding.text())
+        } else {
+            self.sentence(&finding.code)?
+        };
+        Some(Summary { text, finding: Some(finding) })
     }
 
     /// Names the incidents that follow the worst one, whose effect the summary describes.
@@ -179,7 +206,7 @@ impl SummaryInputs<'_> {
     }
 
     /// Describes the worst warning or incident while no name is harmed or moved. The text has no final full stop.
-    fn lesser_problem(&self) -> Option<String> {
+    fn lesser_problem(&self) -> Option<Summary<'_>> {
         let lacks_data = lacks_needed_data(&self.answers.state, self.nodes);
         let affects_clients = |finding: &Finding| {
             CLIENT_AFFECTING.contains(&finding.code)
@@ -193,17 +220,18 @@ impl SummaryInputs<'_> {
         let is_urgent = worst.is_some_and(|worst| is_critical(worst) || affects_clients(worst));
         if !is_urgent && let Some(incident) = self.answers.incidents.first() {
             let cause = incident.title_with_error();
-            return Some(if incident.has_failing_requests() {
+            let text = if incident.has_failing_requests() {
                 format!("Some clients are affected: {cause}")
             } else {
                 format!("Clients are served, but {cause}")
-            });
+            };
+            return Some(Summary { text, finding: None });
         }
 
         let worst = worst?;
         let problem = &worst.problem;
         let silent = self.nodes.iter().filter(|node| !node.heard && !node.node.too_old).count();
-        Some(if affects_clients(worst) {
+        let text = if affects_clients(worst) {
             format!("Some clients are affected: {problem}")
         } else if lacks_data || self.warnings().any(affects_clients) {
             format!("Some clients are affected, and {problem}")
@@ -214,7 +242,11 @@ impl SummaryInputs<'_> {
             format!("Some queries may be delayed; {problem}")
         } else {
             format!("No known effect on clients, but {problem}")
-        })
+        };
+
+        // The next step of an incident considers all of its symptoms, which the advice of one symptom does not.
+        let is_symptom = affects_clients(worst) && !self.answers.incidents.is_empty();
+        Some(Summary { text, finding: (!is_symptom).then_some(worst) })
     }
 
     /// Returns the summary line of a cluster that has no warning and no incident.
@@ -383,6 +415,14 @@ mod tests {
     }
 
     fn summary_with(state: &State, findings: &[Finding]) -> String {
+        summarize(state, findings, |summary| summary.text)
+    }
+
+    fn leading_topic(state: &State, findings: &[Finding]) -> Option<&'static str> {
+        summarize(state, findings, |summary| summary.finding.map(|finding| finding.topic))
+    }
+
+    fn summarize<T>(state: &State, findings: &[Finding], read: impl FnOnce(Summary<'_>) -> T) -> T {
         let answers = CurrentAnswers::from_state(&ServedState::without_additions(state.clone()));
         let (regions, nodes) = (regions(&answers, &[], &RegionLoads::new()), &[]);
         let inputs = SummaryInputs {
@@ -397,7 +437,7 @@ mod tests {
             stale_reason: None,
             lost_quorum: None,
         };
-        inputs.summary()
+        read(inputs.summary())
     }
 
     #[test]
@@ -430,6 +470,22 @@ mod tests {
         assert!(summary_with(&state, &findings[..1]).starts_with(ALL_WELL));
         let expected = "Some clients are affected: a network is rate-limited.";
         assert_eq!(summary_with(&state, &findings), expected);
+    }
+
+    #[test]
+    fn leading_finding_is_the_one_that_the_summary_describes() {
+        let findings = [
+            Finding::warning(WarningCode::Node, "disk", "a disk is full"),
+            Finding::warning(WarningCode::RateLimited, "limited", "a network is rate-limited"),
+            Finding::warning(WarningCode::UplinkDown, "uplink", "a site has lost its uplink"),
+        ];
+        let calm = state_with_down(&[]);
+        assert_eq!(leading_topic(&calm, &[]), None);
+        assert_eq!(leading_topic(&calm, &findings[..2]), Some("limited"));
+
+        let with_incident = state_with_down(&["web-fra-1"]);
+        assert_eq!(leading_topic(&with_incident, &findings[..2]), None);
+        assert_eq!(leading_topic(&with_incident, &findings), Some("uplink"));
     }
 
     #[test]

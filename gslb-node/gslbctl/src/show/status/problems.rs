@@ -6,7 +6,7 @@ use crate::runbook;
 use crate::traffic::{describe_override, target};
 use gslb_api::{
     CriticalSite, DownEndpoint, FindingSeverity, IncidentLine, NextStep, OverrideScope,
-    StatusFinding, StatusReply, WarningCode,
+    StatusFinding, StatusReply,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,7 +56,8 @@ impl Printer<'_> {
     /// Prints the advice for the problem that the summary describes.
     fn first_step(&mut self) {
         let reply = self.reply;
-        if let Some(finding) = leading_warning(reply)
+        if let Some(id) = &reply.leading_finding
+            && let Some(finding) = reply.findings.iter().find(|finding| finding.id == *id)
             && let Some(advice) = &finding.advice
         {
             self.sentence(Tone::Plain, "", &format!("Next: {advice}"), finding.command.as_deref());
@@ -229,22 +230,6 @@ impl Printer<'_> {
             self.o.paragraph(Tone::Plain, &format!("Note: {note}"));
         }
     }
-}
-
-/// Returns the warning that the summary describes, or `None` if an incident comes first.
-fn leading_warning(reply: &StatusReply) -> Option<&StatusFinding> {
-    let findings = reply.findings.iter();
-    let warnings = findings.filter(|finding| finding.severity != FindingSeverity::Note);
-    if reply.incidents.is_empty() {
-        return warnings.min_by_key(|finding| finding.severity != FindingSeverity::Critical);
-    }
-
-    // Without a quorum, the summary has no alarm.
-    if !reply.has_quorum() {
-        return None;
-    }
-    let mut alarms = WarningCode::ALARMS.into_iter();
-    alarms.find_map(|code| warnings.clone().find(|finding| finding.code == code))
 }
 
 /// Returns the notes about the cluster's setup, which are not findings.

@@ -180,11 +180,12 @@ fn wide_has_every_finding_endpoint_and_node() {
 }
 
 #[test]
-fn advice_of_the_worst_warning_follows_the_summary() {
+fn advice_of_the_leading_finding_follows_the_summary() {
     let mut findings = warnings_about_dead_node();
     findings.reverse();
     let mut reply = calm();
     reply.findings = serde_json::from_value(findings.into()).unwrap();
+    reply.leading_finding = Some(reply.findings[2].id.clone());
 
     let text = render_status(&reply, 40);
     let lines: Vec<&str> = text.lines().map(str::trim).collect();
@@ -198,7 +199,7 @@ fn advice_of_an_alarm_follows_the_summary_during_an_incident() {
     let alarm = warning("unconfirmed_loss/alias_broken", "a change broke names in use", &advice);
     let mut reply = dead_site(3, false);
     reply.findings.insert(0, serde_json::from_value(alarm).unwrap());
-    reply.verdict.as_mut().unwrap().has_quorum = true;
+    reply.leading_finding = Some(reply.findings[0].id.clone());
 
     let text = in_pipe(&reply);
     let steps: Vec<&str> = text.lines().filter(|line| line.contains("Next: ")).collect();
