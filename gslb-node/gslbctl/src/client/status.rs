@@ -4,16 +4,35 @@ use super::own_clock::check_signatures;
 use super::{Client, REQUEST_TIMEOUT, STATUS_TIMEOUT, is_not_modified, json};
 use crate::Result;
 use gslb_api::operations::GetStatus;
-use gslb_api::{StatusParams, StatusReply};
+use gslb_api::{MEASUREMENT_HEADER, StatusParams, StatusReply};
 use reqwest::header::{ETAG, HeaderValue};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// A status, and the entity tag by which its node recognizes it.
 #[derive(Clone)]
 pub(crate) struct TaggedStatus {
     pub(crate) status: Arc<StatusReply>,
     tag: Option<HeaderValue>,
+    /// Identifies the node's measurements. A node of version 0.9 changes the tag instead.
+    measurement: Option<HeaderValue>,
+    /// The time at which `status.now_ms` was current.
+    received: Instant,
+}
+
+impl TaggedStatus {
+    /// Returns the status after the node has confirmed its content. After a new measurement, that is a new object with
+    /// the current time, so that pages update their ages and their other data.
+    fn confirmed(&self, measurement: Option<HeaderValue>, now: Instant) -> Self {
+        if measurement == self.measurement {
+            return self.clone();
+        }
+
+        let mut status = StatusReply::clone(&self.status);
+        let passed_ms = now.duration_since(self.received).as_millis();
+        status.now_ms = status.now_ms.saturating_add(passed_ms.try_into().unwrap_or(u64::MAX));
+        Self { status: Arc::new(status), tag: self.tag.clone(), measurement, received: now }
+    }
 }
 
 impl Client {
@@ -55,10 +74,12 @@ impl Client {
     ) -> Result<TaggedStatus> {
         let client = Self { known_tag: known.and_then(|known| known.tag.clone()), ..self.clone() };
         let response = client.send(GetStatus.into(), params, &None, timeout).await?;
+        let measurement = response.headers().get(MEASUREMENT_HEADER).cloned();
+        let received = Instant::now();
         if let Some(known) = known
             && is_not_modified(&response)
         {
-            return Ok(known.clone());
+            return Ok(known.confirmed(measurement, received));
         }
 
         let tag = response.headers().get(ETAG).cloned();
@@ -68,6 +89,30 @@ impl Client {
             status.judge();
         }
         check_signatures(&mut status);
-        Ok(TaggedStatus { status: Arc::new(status), tag })
+        Ok(TaggedStatus { status: Arc::new(status), tag, measurement, received })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::test_replies;
+    use serde_json::json;
+
+    #[test]
+    fn confirmed_status_gets_the_current_time_after_a_new_measurement() {
+        let known = TaggedStatus {
+            status: Arc::new(test_replies::status(&json!({ "now_ms": 1_000 }))),
+            tag: None,
+            measurement: Some(HeaderValue::from_static("1")),
+            received: Instant::now(),
+        };
+        let later = known.received + Duration::from_secs(3);
+
+        let same = known.confirmed(known.measurement.clone(), later);
+        assert!(Arc::ptr_eq(&same.status, &known.status));
+
+        let measured_again = known.confirmed(Some(HeaderValue::from_static("2")), later);
+        assert_eq!(measured_again.status.now_ms, 4_000);
     }
 }

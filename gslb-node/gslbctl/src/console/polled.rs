@@ -1,7 +1,7 @@
 //! The cluster status that the pages of a session share.
 //!
-//! The node confirms an unchanged status without sending it again. The status is then the same object as before, which
-//! proves that the replicated state and the node's measurements are unchanged too.
+//! The node confirms an unchanged status without sending it again. The status stays the same object for as long as the
+//! replicated state and the node's measurements are unchanged too.
 
 use super::failure::Failure;
 use crate::client::{Client, TaggedStatus};

@@ -14,6 +14,7 @@
 use super::facts::StateFacts;
 use super::names::{Listing, Selection};
 use super::overview::{Overview, OverviewKey};
+use super::progress::Progress;
 use super::shared::SharedViews;
 use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::consistency::has_lost_quorum;
@@ -29,7 +30,8 @@ use gslb_api::Basis;
 use gslb_api::{ClientsNow, ClientsState, TrafficReply};
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_data_path::demand::{
-    AffectedNames, Cells, ClientAnswers, ClientShares, Loads, QueryRates, Tally, capacities,
+    AffectedNames, Cells, ClientAnswers, ClientShares, KeptTraffic, Loads, QueryRates, Tally,
+    capacities,
 };
 use gslb_model::{AppId, DnsName, EndpointId};
 use gslb_state::history::RecentChanges;
@@ -60,6 +62,8 @@ pub(crate) struct CurrentAnswers {
     pub(crate) rates: QueryRates,
     /// The load of the regions. `None` if no region declares a capacity, or if no queries were sampled.
     pub(crate) loads: Option<Loads>,
+    /// The traffic that stays in the regions that shed some.
+    pub(crate) kept: KeptTraffic,
     /// The answers per second that `app` has in each region, and the measured time in seconds.
     pub(crate) app_loads: Option<(Loads, u64)>,
     pub(crate) tally: Option<Arc<Tally>>,
@@ -138,6 +142,7 @@ impl CurrentAnswers {
             incidents,
             rates,
             loads: self.loads.clone(),
+            kept: self.kept.clone(),
             app_loads,
             tally: None,
             steady: Arc::default(),
@@ -215,6 +220,7 @@ impl Inputs {
         };
         let has_loads = measured.is_some() && !capacities(&state).is_empty();
         let loads = if has_loads { cells.map(|cells| cells.loads(&state)) } else { None };
+        let kept = cells.map(|cells| KeptTraffic::new(cells, &state)).unwrap_or_default();
         CurrentAnswers {
             state,
             checks,
@@ -226,6 +232,7 @@ impl Inputs {
             incidents,
             rates: self.tally.as_deref().map(Tally::query_rates).unwrap_or_default(),
             loads,
+            kept,
             app_loads: None,
             tally: self.tally.clone(),
             steady,
@@ -247,6 +254,7 @@ pub(crate) struct Clients {
     turn: Arc<tokio::sync::Mutex<()>>,
     pub(crate) recent_changes: Mutex<RecentChanges>,
     pub(super) overviews: SharedViews<OverviewKey, Overview>,
+    pub(super) progress: Progress,
     pub(super) listings: SharedViews<Selection, Listing>,
     pub(super) flows: SharedViews<(), TrafficReply>,
 }
@@ -259,6 +267,7 @@ impl Clients {
             turn: Arc::default(),
             recent_changes: Mutex::default(),
             overviews: SharedViews::default(),
+            progress: Progress::default(),
             listings: SharedViews::default(),
             flows: SharedViews::default(),
         }

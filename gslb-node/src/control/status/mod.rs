@@ -7,12 +7,14 @@
 //!         `-> clients, flows, names, explain, ready, metrics
 //! ```
 //!
-//! The readers of the overview, the names and the flows share each result through `shared`.
+//! The readers of the overview, the names and the flows share each result through `shared`. An overview is
+//! also replaced when `progress` finds that a node has caught up.
 
 pub(crate) mod affected_names;
 pub(crate) mod clients;
 mod diagnosis;
 pub(crate) mod endpoints;
+mod entity_tag;
 pub(crate) mod explain;
 mod explain_hidden;
 mod explain_reasons;
@@ -26,6 +28,7 @@ mod name_status;
 pub(crate) mod names;
 pub(crate) mod overview;
 pub(crate) mod own_report;
+mod progress;
 pub(crate) mod ready;
 pub(crate) mod regions;
 pub(crate) mod settings;

@@ -2,7 +2,9 @@
 
 use super::clients::{Clients, CurrentAnswers, with_servfail};
 use super::endpoints::{down_endpoints, override_lines};
+use super::entity_tag::entity_tag;
 use super::own_report::feed_line;
+use super::progress::Positions;
 use super::regions::{add_probe_times, regions, runtime_weight_line};
 use super::summary::SummaryInputs;
 use crate::capacity::balancers::{ProbeResult, by_region};
@@ -64,11 +66,18 @@ pub(crate) struct Collected {
 
 /// The inputs of the status and the replies that have been built from them, shared by all readers.
 pub(super) struct Overview {
-    /// The entity tag of the replies. It is weak, because each reply has its own time.
-    tag: String,
+    /// Distinguishes this overview from others with the same content.
+    id: String,
     collected: Collected,
+    /// The nodes that did not serve the whole state yet.
+    behind: Positions,
     /// The status of the cluster, and of each app.
-    replies: Mutex<BTreeMap<Option<AppId>, Arc<OnceLock<StatusReply>>>>,
+    replies: Mutex<BTreeMap<Option<AppId>, Arc<OnceLock<SharedReply>>>>,
+}
+
+struct SharedReply {
+    reply: StatusReply,
+    tag: String,
 }
 
 /// The inputs of an overview other than the state and the measurements.
@@ -122,26 +131,39 @@ pub(crate) async fn status(
 
     let key = OverviewKey::new(&features, &state);
     let served = || context.cluster.served_state();
-    let collect = |_| Overview::collect(Arc::clone(&features), reports, Arc::clone(&clients));
-    let view = clients.overviews.get(key, served, collect).await?;
+    let collect =
+        |_| Overview::collect(Arc::clone(&features), Arc::clone(&reports), Arc::clone(&clients));
+    let is_outdated = |overview: Arc<Overview>| overview.is_outdated(&clients, &reports);
+    let view = clients.overviews.get_checked(key, served, collect, is_outdated).await?;
 
-    let tag = view.value.tag.clone();
+    let slot = Arc::clone(view.value.replies.lock().entry(params.app.clone()).or_default());
+    if slot.get().is_none() {
+        let slot = Arc::clone(&slot);
+        let overview = Arc::clone(&view.value);
+        let fill = move || {
+            slot.get_or_init(|| {
+                let reply =
+                    describe(&features, &clients, &overview.collected, params.app.as_ref(), read);
+                SharedReply { tag: entity_tag(&reply), reply }
+            });
+        };
+        context.reads.compute(fill).await?;
+    }
+
+    // The slot has been filled, so `wait` does not block.
+    let tag = slot.wait().tag.clone();
+    let measurement = view.value.id.clone();
     if headers.get(IF_NONE_MATCH).is_some_and(|known| *known == tag) {
-        return Ok(Tagged { tag, reply: None });
+        return Ok(Tagged { tag, measurement, reply: None });
     }
 
     let build = move || {
-        let Overview { collected, replies, .. } = &*view.value;
-        let slot = Arc::clone(replies.lock().entry(params.app.clone()).or_default());
-        let shared = slot
-            .get_or_init(|| describe(&features, &clients, collected, params.app.as_ref(), read));
-
-        let mut reply =
-            StatusReply { read: view.label(read), now_ms: now_ms(&state), ..shared.clone() };
+        let shared = slot.wait().reply.clone();
+        let mut reply = StatusReply { read: view.label(read), now_ms: now_ms(&state), ..shared };
         reply.judge();
         reply
     };
-    Ok(Tagged { tag, reply: Some(context.reads.reply(build).await?) })
+    Ok(Tagged { tag, measurement, reply: Some(context.reads.reply(build).await?) })
 }
 
 impl Overview {
@@ -167,6 +189,7 @@ impl Overview {
         let certificates = certificate_reports(&members).chain(certificate_reports(&observers));
         let expiries = features.expiries.list(certificates);
 
+        let behind = Positions::behind(revision, &members, &observers);
         let collected = Collected {
             revision,
             raft,
@@ -180,8 +203,16 @@ impl Overview {
             peer_probes,
             balancer_probes,
         };
-        let tag = format!("W/\"{:x}\"", unique_number());
-        Ok(Self { tag, collected, replies: Mutex::default() })
+        let id = format!("{:x}", unique_number());
+        Ok(Self { id, collected, behind, replies: Mutex::default() })
+    }
+
+    async fn is_outdated(
+        self: Arc<Self>,
+        clients: &Clients,
+        reports: &Arc<Reports>,
+    ) -> Result<bool> {
+        clients.progress.is_past(&self.behind, reports).await
     }
 }
 
@@ -263,6 +294,7 @@ pub(crate) fn describe(
         failing: &answers.failing,
         shortages: &answers.facts().shortages,
         requests: &answers.requests,
+        kept: &answers.kept,
         emergency: &emergency::lines::noteworthy(&features.context),
         suspects: &scope.suspects,
         failed_copies: &failed_copies,
@@ -345,8 +377,10 @@ fn status_reply(
         lost_quorum: is_stale.then_some((raft, features.context.when_stale)),
     };
 
+    let summary = inputs.summary();
     StatusReply {
-        summary: emergency::warnings::lead_summary(view.emergency, inputs.summary()),
+        summary: emergency::warnings::lead_summary(view.emergency, summary.text),
+        leading_finding: summary.finding.map(|finding| finding.render(quorum).id),
         verdict: None,
         app: view.app.cloned(),
         incidents: incident_lines(&answers.incidents, view.advisor, view.stays, !is_stale),

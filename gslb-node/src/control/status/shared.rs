@@ -23,6 +23,8 @@ const STATED_AGE_MS_MIN: u64 = 1_000;
 pub(super) struct SharedViews<K, V> {
     recent: Recent<K, V>,
     turns: Queues<K>,
+    /// Whether a view also serves the readers that arrive after its computation has started.
+    is_reused: bool,
 }
 
 type Recent<K, V> = Arc<Mutex<Vec<(K, View<V>)>>>;
@@ -36,7 +38,7 @@ pub(super) struct View<V> {
 
 impl<K, V> Default for SharedViews<K, V> {
     fn default() -> Self {
-        Self { recent: Arc::default(), turns: Queues::default() }
+        Self { recent: Arc::default(), turns: Queues::default(), is_reused: true }
     }
 }
 
@@ -60,6 +62,33 @@ impl<V> View<V> {
 }
 
 impl<K: Clone + Eq + Hash + Send + 'static, V: Send + Sync + 'static> SharedViews<K, V> {
+    /// Creates views that are never older than the request. The readers that wait for their turn still share one.
+    pub(super) fn without_reuse() -> Self {
+        Self { is_reused: false, ..Self::default() }
+    }
+
+    /// Like [`Self::get`], but replaces a view from before the request if `is_outdated` returns true for it.
+    pub(super) async fn get_checked<F, C>(
+        &self,
+        key: K,
+        served: impl Fn() -> ServedState,
+        compute: impl Fn(ServedState) -> F,
+        is_outdated: impl Fn(Arc<V>) -> C,
+    ) -> Result<View<V>>
+    where
+        F: Future<Output = Result<V>> + Send + 'static,
+        C: Future<Output = Result<bool>>,
+    {
+        let arrived = Instant::now();
+        loop {
+            let view = self.get(key.clone(), &served, &compute).await?;
+            if view.started >= arrived || !is_outdated(Arc::clone(&view.value)).await? {
+                return Ok(view);
+            }
+            self.recent.lock().retain(|(_, known)| !Arc::ptr_eq(&known.value, &view.value));
+        }
+    }
+
     /// Returns a view that is at least as new as the `served` state, and computes it only if there is none.
     pub(super) async fn get<F>(
         &self,
@@ -85,10 +114,12 @@ impl<K: Clone + Eq + Hash + Send + 'static, V: Send + Sync + 'static> SharedView
         let state = served();
         let work = compute(state.clone());
         let recent = Arc::clone(&self.recent);
+        let is_reused = self.is_reused;
         // The task outlives a reader that gives up, so that the next reader need not start again.
         let task = tokio::spawn(async move {
             let value = Arc::new(work.await?);
-            let view = View { value, expires: Instant::now() + reuse_time(&state), state, started };
+            let expires = if is_reused { Instant::now() + reuse_time(&state) } else { started };
+            let view = View { value, state, started, expires };
             store(&recent, key, view.clone());
             drop(turn);
             Ok(view)
@@ -157,6 +188,11 @@ mod tests {
         }
 
         async fn read(&self, key: &'static str) -> u64 {
+            self.read_at_least(key, 0).await
+        }
+
+        /// Reads a view. The views with a number below `oldest` are outdated.
+        async fn read_at_least(&self, key: &'static str, oldest: u64) -> u64 {
             let compute = |_| {
                 let number = self.computations.fetch_add(1, Ordering::Relaxed) + 1;
                 async move {
@@ -164,7 +200,9 @@ mod tests {
                     Ok(number)
                 }
             };
-            let view = self.views.get(key, || self.state.lock().clone(), compute);
+            let is_outdated = |number: Arc<u64>| async move { Ok(*number < oldest) };
+            let served = || self.state.lock().clone();
+            let view = self.views.get_checked(key, served, compute, is_outdated);
             *view.await.unwrap().value
         }
     }
@@ -214,5 +252,29 @@ mod tests {
         let node = Node::new();
         assert!(timeout(WORK / 2, node.read("all")).await.is_err());
         assert_eq!(node.read("all").await, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn readers_share_the_replacement_of_an_outdated_view() {
+        let node = Node::new();
+        let later = async {
+            sleep(WORK / 2).await;
+            join_all((0..20).map(|_| node.read_at_least("all", 2))).await
+        };
+        assert_eq!(tokio::join!(node.read("all"), later), (1, vec![2; 20]));
+        assert_eq!(node.read_at_least("all", 2).await, 2);
+
+        // A view that is newer than the request is not checked.
+        assert_eq!(node.read_at_least("all", u64::MAX).await, 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn view_without_reuse_serves_only_earlier_requests() {
+        let node = Node { views: SharedViews::without_reuse(), ..Node::new() };
+        let later = async {
+            sleep(WORK / 2).await;
+            join_all((0..20).map(|_| node.read("all"))).await
+        };
+        assert_eq!(tokio::join!(node.read("all"), later), (1, vec![2; 20]));
     }
 }

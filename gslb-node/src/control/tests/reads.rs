@@ -3,9 +3,15 @@
 use super::test_node::{TestNode, traffic_file};
 use crate::context::Operator;
 use crate::context::reads::PREVIEWS_MAX;
+use axum::body::Body;
+use axum::http::Request;
+use axum::http::header::ETAG;
 use futures::FutureExt;
+use gslb_api::MEASUREMENT_HEADER;
+use gslb_identity::Peer;
 use gslb_test_traffic::TrafficFile;
 use serde_json::{Value, json};
+use tower::ServiceExt;
 
 /// Starts a node with 20 further names. `outer.g.example` is an alias of the first one.
 async fn node_with_many_names() -> TestNode {
@@ -95,4 +101,45 @@ async fn changes_pages_and_metrics_do_not_wait_for_previews() {
 
     running.pop();
     node.request_ok("POST", "/v1/plan", &change).await;
+}
+
+/// The result of a conditional request for the status.
+struct Polled {
+    code: u16,
+    tag: String,
+    measurement: String,
+}
+
+async fn poll_status(node: &TestNode, known_tag: &str) -> Polled {
+    let request = Request::get("/v1/status").header("if-none-match", known_tag);
+    let request = request.extension(Peer::Admin("ann".into())).body(Body::empty()).unwrap();
+    let response = node.routes.clone().oneshot(request).await.unwrap();
+
+    let headers = response.headers();
+    Polled {
+        code: response.status().as_u16(),
+        tag: headers[ETAG].to_str().unwrap().to_owned(),
+        measurement: headers[MEASUREMENT_HEADER].to_str().unwrap().to_owned(),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn status_keeps_its_tag_until_its_content_changes() {
+    let node = TestNode::with_traffic().await;
+    let mut last = poll_status(&node, "none").await;
+
+    // The first replies can differ, because a forecast runs in the background.
+    let mut is_confirmed_by_new_measurement = false;
+    for _ in 0..200 {
+        let next = poll_status(&node, &last.tag).await;
+        is_confirmed_by_new_measurement = next.code == 304 && next.measurement != last.measurement;
+        last = next;
+        if is_confirmed_by_new_measurement {
+            break;
+        }
+    }
+    assert!(is_confirmed_by_new_measurement);
+
+    node.request_ok("POST", "/v1/changes", &drain("fra")).await;
+    assert_eq!(poll_status(&node, &last.tag).await.code, 200);
 }
