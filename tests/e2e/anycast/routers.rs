@@ -406,9 +406,9 @@ fn routes_via_local_daemon_end_with_node_or_host() {
     peer_with_local_daemon(&mut cluster, "bird-on-node.conf");
     let bird = ["bird", "-f", "-c", "own.conf", "-s", "own.ctl"];
     let _own = daemon(cluster.directory(), Some(hosts.name(0)), &bird);
-    assert_path_length(&mut cluster, DRAINING, 4);
     cluster.nodes[0].start();
     client.wait_for("n1");
+    assert_drained_site_has_longest_path(&cluster, &client);
 
     let killed = kill_and_restart(&mut cluster.nodes[0], &client);
     // Drop all outgoing packets of the host, so that no connection is closed cleanly.
@@ -434,18 +434,39 @@ fn peer_with_local_daemon(cluster: &mut Cluster, name: &str) {
     });
 }
 
-/// Settings of `node.toml` that give a route the attributes of a drain, for as long as the node runs.
-const DRAINING: &str = "local_pref = 0\ncommunities = [\"65535:0\"]";
-
-/// Starts the first node with `line` added to its configuration. Asserts that the router then sees an AS path of
-/// `length` entries to that node.
-fn assert_path_length(cluster: &mut Cluster, line: &str, length: usize) {
+/// Waits until the longest AS path at the router has `length` entries.
+fn wait_for_longest_path(cluster: &Cluster, length: usize) {
     let ctl = cluster.directory().join("bird.ctl");
+    let longest = || {
+        let routes = run(&format!("birdc -s {} show route all 192.0.2.53/32", ctl.display()));
+        let paths = routes.lines().filter(|line| line.contains("as_path"));
+        paths.map(|path| path.matches("65010").count()).max()
+    };
+    let label = format!("an AS path of {length} entries");
+    wait::until_matches(&label, longest, |longest| *longest == Some(length));
+}
+
+/// Drains the first site, and asserts that its AS path gets longer than that of a spare site.
+fn assert_drained_site_has_longest_path(cluster: &Cluster, client: &Client) {
+    wait_for_routes(cluster, &["n1 announced", "n2 announced", "n3 announced"]);
+    // The static route keeps the queries at the site, so that the drain does not end.
+    let route = "192.0.2.53/32 via 10.77.0.1 metric 1";
+    run(&format!("ip route add {route}"));
+    cluster.operator.run("anycast drain n1 --for 1h --reason", &["CHG-1"]);
+    wait_for_longest_path(cluster, 4);
+
+    cluster.operator.run("anycast announce n1 --reason", &["CHG-1"]);
+    wait_for_longest_path(cluster, 1);
+    run(&format!("ip route delete {route}"));
+    client.wait_for("n1");
+}
+
+/// Configures the first node as a spare site by adding `line` to its configuration. Asserts that the router then sees a
+/// longer AS path to that node.
+fn assert_spare_site_has_longer_path(cluster: &mut Cluster, line: &str) {
     cluster.nodes[0].edit_config(|text| format!("{text}{line}\n"));
     cluster.nodes[0].start();
-    let routes = || run(&format!("birdc -s {} show route all 192.0.2.53/32", ctl.display()));
-    let path = format!("as_path:{}\n", " 65010".repeat(length));
-    wait::until_matches("the router to get a longer path", routes, |routes| routes.contains(&path));
+    wait_for_longest_path(cluster, 3);
     cluster.nodes[0].kill();
     cluster.nodes[0].edit_config(|text| text.replace(line, ""));
 }
@@ -470,10 +491,10 @@ fn routes_pass_through_local_frr_and_gobgp() {
         peer_with_local_daemon(&mut cluster, sample);
         let start = |words: &&[&str]| daemon(cluster.directory(), Some(hosts.name(0)), words);
         let own: Vec<Process> = programs.iter().map(start).collect();
-        assert_path_length(&mut cluster, spare, 3);
-        assert_path_length(&mut cluster, DRAINING, 4);
+        assert_spare_site_has_longer_path(&mut cluster, spare);
         cluster.nodes[0].start();
         client.wait_for("n1");
+        assert_drained_site_has_longest_path(&cluster, &client);
         let killed = kill_and_restart(&mut cluster.nodes[0], &client);
         // The router must not keep the routes of a daemon that died.
         let since = Instant::now();
