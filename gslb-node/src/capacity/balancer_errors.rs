@@ -24,17 +24,26 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
             .is_some_and(|it| clearly_exceeds_limit(&it, automatic_limit(accepted)))
 }
 
-/// Returns one warning for each region in which such a load balancer is in the answers. `reported` has the pools and
-/// regions whose error rate and next step an incident shows.
+/// What the measured requests show, in addition to the probes.
+#[derive(Default)]
+pub(crate) struct KnownFromRequests {
+    /// The pools and regions whose error rate and next step an incident shows.
+    pub(crate) reported: BTreeSet<(PoolId, RegionId)>,
+    /// The load balancers that get no clients, or whose errors have stopped.
+    pub(crate) harmless: BTreeSet<EndpointId>,
+}
+
+/// Returns one warning for each region in which such a load balancer is in the answers.
 pub(super) fn warnings(
     state: &State,
     probes: &[ProbeResult],
-    reported: &BTreeSet<(PoolId, RegionId)>,
+    known: &KnownFromRequests,
     may_drain: MayDrain<'_>,
 ) -> Vec<Finding> {
     let mut regions: BTreeMap<_, BTreeMap<_, (u16, bool)>> = BTreeMap::new();
     for probe in probes {
         if let Some(permille) = probe.load.as_ref().and_then(BalancerLoad::present_errors)
+            && !known.harmless.contains(&probe.endpoint)
             && let Some((pool, endpoint)) = state.config.endpoint(&probe.endpoint)
             && state.endpoint_state(pool, endpoint).0 == EndpointState::Up
             && let is_shedding = state.error_share(&pool.id, &endpoint.region).is_some()
@@ -49,7 +58,9 @@ pub(super) fn warnings(
     }
     regions
         .into_iter()
-        .filter_map(|(region, rates)| region_warning(state, region, rates, reported, may_drain))
+        .filter_map(|(region, rates)| {
+            region_warning(state, region, rates, &known.reported, may_drain)
+        })
         .collect()
 }
 
@@ -121,7 +132,7 @@ mod tests {
 
     fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<Finding> {
         let probes = [probe(errors_permille, latest, is_idle)];
-        warnings(&declared(&traffic_file()), &probes, &BTreeSet::new(), &|_, _| true)
+        warnings(&declared(&traffic_file()), &probes, &KnownFromRequests::default(), &|_, _| true)
     }
 
     fn probe(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> ProbeResult {
@@ -143,13 +154,18 @@ mod tests {
     #[test]
     fn warning_repeats_no_incident_and_advises_no_harmful_drain() {
         let (state, probes) = (declared(&traffic_file()), [probe(None, 900, false)]);
-        let warning = warnings(&state, &probes, &BTreeSet::new(), &|_, _| false).remove(0);
+        let warning =
+            warnings(&state, &probes, &KnownFromRequests::default(), &|_, _| false).remove(0);
         assert!(warning.problem.contains("90 %"), "{warning:?}");
         assert_eq!(warning.advice.unwrap().command, None);
 
         let reported = BTreeSet::from([(warning.subject.pool.unwrap(), "fra".parse().unwrap())]);
-        let warning = warnings(&state, &probes, &reported, &|_, _| true).remove(0).text();
+        let mut known = KnownFromRequests { reported, ..KnownFromRequests::default() };
+        let warning = warnings(&state, &probes, &known, &|_, _| true).remove(0).text();
         assert!(warning.ends_with("passes its health checks, but fails requests"), "{warning}");
+
+        known.harmless.insert("web-fra-1".parse().unwrap());
+        assert_eq!(warnings(&state, &probes, &known, &|_, _| true), []);
     }
 
     #[test]

@@ -13,7 +13,7 @@
 //! ```
 
 mod abandoned;
-mod balancer_errors;
+pub(crate) mod balancer_errors;
 pub(crate) mod balancers;
 pub(crate) mod broken_aliases;
 pub(crate) mod demand;

@@ -4,19 +4,16 @@ use super::balancers::ProbeResult;
 use super::{abandoned, balancer_errors};
 use crate::context::finding::{Finding, MayDrain};
 use gslb_api::{HealthState, RegionStatus, WarningCode};
-use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
-use std::collections::BTreeSet;
 
-/// `reported` has the pools and regions whose error rate and next step an incident shows.
 pub(crate) fn findings(
     state: &State,
     regions: &[RegionStatus],
     probes: &[ProbeResult],
-    reported: &BTreeSet<(PoolId, RegionId)>,
+    known: &balancer_errors::KnownFromRequests,
     may_drain: MayDrain<'_>,
 ) -> Vec<Finding> {
-    let mut findings = balancer_errors::warnings(state, probes, reported, may_drain);
+    let mut findings = balancer_errors::warnings(state, probes, known, may_drain);
     for region in regions {
         findings.extend(shedding_warning(region));
         findings.extend(overload_warning(region, regions));

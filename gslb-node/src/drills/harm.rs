@@ -30,7 +30,7 @@ pub(super) fn abort_reason(
         match advisor.caused_harm(name, &ended, drill.started_ms) {
             Some(CausedHarm::Requests(region)) => {
                 let requests = advisor.evidence.requests.names.get(name);
-                let ratio = requests.and_then(|requests| requests.rate.failed_ratio());
+                let ratio = requests.and_then(|requests| requests.failing_ratio());
                 let share = ratio.map_or_else(|| "many".to_owned(), |it| percent(to_percent(it)));
                 return Some(format!(
                     "{share} of the requests for {shown} failed after {region} got the drill's clients"

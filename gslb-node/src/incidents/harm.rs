@@ -7,6 +7,7 @@ use crate::outcomes::Evidence;
 use crate::outcomes::conditions::{Condition, Conditions, is_failing, taken_out_since};
 use crate::outcomes::effect::Effect;
 use crate::outcomes::names::to_percent;
+use crate::outcomes::requests::{RegionRequests, Requests};
 use gslb_api::percent;
 use gslb_data_path::compile::Group;
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, Target};
@@ -19,7 +20,7 @@ pub(super) fn request_failures(evidence: Evidence<'_>, conditions: &Conditions) 
     let Evidence { state, requests, .. } = evidence;
     let mut by_region: BTreeMap<&(PoolId, RegionId), Vec<(&DnsName, u64)>> = BTreeMap::new();
     for (name, of_name) in requests.harmed().filter(|(name, _)| conditions.contains_key(*name)) {
-        let since_ms = of_name.failing_since_ms.unwrap_or(0);
+        let since_ms = of_name.errors.as_ref().map_or(0, |errors| errors.since_ms);
         for key in &of_name.harmed_in {
             by_region.entry(key).or_default().push((name, since_ms));
         }
@@ -31,16 +32,23 @@ pub(super) fn request_failures(evidence: Evidence<'_>, conditions: &Conditions) 
         let in_region = pool.endpoints.iter().find(|endpoint| endpoint.region == *region);
         let Some(endpoint) = in_region else { continue };
 
-        let ratio = requests.in_region(&pool.id, region).and_then(|rate| rate.failed_ratio());
-        let share = ratio.map_or_else(|| "many".to_owned(), |ratio| percent(to_percent(ratio)));
         failures.push(Failure {
             since_ms: names.iter().map(|(_, since_ms)| *since_ms).min().unwrap_or(0),
-            error: format!("{share} of the requests in {region} fail"),
+            error: describe_errors(requests, &pool.id, region),
             names: names.iter().map(|&(name, _)| (name.clone(), Effect::FailingRequests)).collect(),
             ..bare_failure(state, pool, endpoint, FailureKind::Requests)
         });
     }
     failures
+}
+
+fn describe_errors(requests: &Requests, pool: &PoolId, region: &RegionId) -> String {
+    if requests.errors_have_stopped(pool, region) {
+        return format!("the errors in {region} have stopped");
+    }
+    let ratio = requests.region(pool, region).and_then(RegionRequests::failing_ratio);
+    let share = ratio.map_or_else(|| "many".to_owned(), |ratio| percent(to_percent(ratio)));
+    format!("{share} of the requests in {region} fail")
 }
 
 /// Returns a failure for each pool with harmed names that none of the `known` failures harms.

@@ -1,12 +1,11 @@
 //! Tests how the clients of names are judged, and that each harm has its incident.
 
-use super::scene::{SITES, Scene, last_errors};
-use crate::capacity::balancers::ProbeResult;
+use super::scene::{SITES, Scene, steady_rates};
 use crate::outcomes::Evidence;
-use crate::outcomes::balancers::{Balancers, RegionRates, RequestRate};
 use crate::outcomes::names::{Outcomes, Shares};
 use crate::outcomes::requests::Requests;
-use gslb_api::{BalancerLoad, LatestErrors, OutcomeCause, RequestTotals};
+use crate::outcomes::warnings;
+use gslb_api::{FindingSeverity, OutcomeCause};
 use gslb_data_path::demand::{AffectedNames, Cells, ClientAnswers};
 use gslb_state::{Checks, OverrideKind, ServedState};
 use gslb_test_traffic::TrafficFile;
@@ -33,15 +32,12 @@ impl Measured {
     /// Lets time pass, and then measures the pool `a0`. Each region has its requests and failures per second.
     fn measure(&mut self, after_s: u64, regions: &[(&str, f64, f64)]) {
         self.scene.0.time_ms += after_s * 1_000;
-        let mut rates = RegionRates::new();
+        let mut balancers = Vec::new();
         for &(region, per_second, failed_per_second) in regions {
-            let counted = (per_second * 30.0) as u64;
-            let rate = RequestRate { per_second, failed_per_second, counted };
-            rates.entry("a0".parse().unwrap()).or_default().insert(region.parse().unwrap(), rate);
+            balancers.push((format!("a0-{region}"), per_second, failed_per_second));
         }
-        let conditions =
-            self.with_evidence(|evidence| evidence.conditions(evidence.state.config.names.keys()));
-        self.requests = self.requests.next(Arc::new(rates), &conditions, self.scene.0.time_ms);
+        let rates = steady_rates(&balancers, self.scene.0.time_ms);
+        self.requests = self.scene.measure(&self.requests, &rates);
     }
 
     fn outcomes(&self) -> Outcomes {
@@ -90,6 +86,8 @@ fn requests_harm_a_name_after_30_seconds_and_until_they_recover() {
 
     lab.measure(2, &[("fra", 100.0, 100.0)]);
     assert_eq!(lab.outcome(A0), "harmed: 100 % of the requests fail");
+    lab.measure(28, &[("fra", 100.0, 5.0)]);
+    assert_eq!(lab.outcome(A0), "harmed: 100 % of the requests fail");
     lab.measure(2, &[("fra", 100.0, 5.0)]);
     assert_eq!((lab.outcome(A0), lab.incidents().len()), ("well".to_owned(), 0));
 }
@@ -101,9 +99,9 @@ fn harm_needs_over_five_percent_of_the_whole_name_and_a_minimum_count() {
         (&[("fra", 100.0, 5.5)], true),
         (&[("fra", 0.25, 0.25)], false),
         (&[("fra", 0.3, 0.3)], true),
-        // No answer has iad, but its open connections still count.
-        (&[("fra", 96.0, 0.0), ("iad", 4.0, 4.0)], false),
-        (&[("fra", 90.0, 0.0), ("iad", 10.0, 10.0)], true),
+        // No answer has iad.
+        (&[("fra", 10.0, 0.0), ("iad", 90.0, 90.0)], false),
+        (&[("fra", 10.0, 1.0), ("iad", 900.0, 0.0)], true),
     ] {
         let mut lab = Measured::new(Scene::new(1));
         lab.measure(0, regions);
@@ -130,6 +128,46 @@ fn errors_in_a_shared_pool_belong_to_the_names_that_get_their_region() {
     for name in ["other.g.example", "outer.g.example"] {
         assert_eq!(lab.outcome(name), "harmed: 40 % of the requests fail");
     }
+}
+
+#[test]
+fn errors_of_a_drained_load_balancer_harm_nobody() {
+    let mut file = TrafficFile::default();
+    file.pool("two").monitor("m");
+    file.endpoint("a0-one", "fra").address("198.19.0.1");
+    file.endpoint("a0-other", "fra").address("198.19.0.2");
+    file.name("two.g.example", "two");
+    let mut lab = Measured::new(Scene::with_file(0, file));
+    let balancers = [("one", 10.0, 10.0), ("other", 10.0, 0.0)];
+    lab.measure(0, &balancers);
+    lab.measure(30, &balancers);
+    assert_eq!(lab.outcome("two.g.example"), "harmed: 50 % of the requests fail");
+
+    lab.scene.drain("a0-one");
+    lab.measure(0, &balancers);
+    assert_eq!(lab.outcome("two.g.example"), "well");
+    let findings = warnings::findings(&lab.scene.0, &lab.requests);
+    let problem = "region fra: 100 % of the requests to load balancer a0-one end with server errors, but no name sends \
+                   clients there";
+    assert_eq!(Vec::from_iter(findings.iter().map(|finding| &finding.problem)), [problem]);
+    assert_eq!(findings[0].severity, FindingSeverity::Warning);
+}
+
+#[test]
+fn errors_count_in_a_region_that_only_one_network_gets() {
+    let mut file = TrafficFile::default();
+    file.policy("office");
+    let rules = r#"[{ prefixes = ["10.0.0.0/8"], order = ["sin", "fra"] }]"#;
+    file.filter("subnet").value("rules", rules);
+    file.filter("failover").strings("order", SITES);
+    file.name("office.g.example", "a0").policy("office");
+    let mut lab = Measured::new(Scene::with_file(1, file));
+    let regions = [("fra", 100.0, 0.0), ("sin", 100.0, 100.0)];
+    lab.measure(0, &regions);
+    lab.measure(30, &regions);
+
+    assert_eq!(lab.outcome("office.g.example"), "harmed: 50 % of the requests fail");
+    assert_eq!(lab.outcome(A0), "well");
 }
 
 #[test]
@@ -188,7 +226,9 @@ fn lost_ipv4_blames_no_region() {
 
 #[test]
 fn errors_at_several_sites_stay_with_their_application() {
-    let mut lab = Measured::new(Scene::new(2));
+    let mut file = TrafficFile::default();
+    file.name("spread.g.example", "a0");
+    let mut lab = Measured::new(Scene::with_file(2, file));
     lab.scene.fail([1], "fra");
     let regions = SITES.map(|site| (site, 100.0, 100.0));
     lab.measure(0, &regions);
@@ -215,56 +255,4 @@ fn name_at_a_lost_site_stays_in_its_incident_if_its_app_has_another_one() {
     let incidents = scene.incidents();
     let harmful: Vec<_> = incidents.iter().filter(|incident| incident.harms(&name)).collect();
     assert!(matches!(harmful[..], [incident] if incident.is_of_site()), "{:?}", scene.texts());
-}
-
-#[test]
-fn region_loses_its_weight_as_soon_as_its_traffic_leaves() {
-    let scene = Scene::new(1);
-    let mut balancers = Balancers::default();
-    let mut total = RequestTotals::default();
-    let mut read = |requests: Option<u64>| {
-        total.requests += requests.unwrap_or(0);
-        total.span_ms += 10_000;
-        let window = RequestTotals { requests: 1_000, errors: 500, span_ms: 10_000 };
-        let latest_errors = Some(LatestErrors { window, total, ..LatestErrors::default() });
-        let probe = ProbeResult {
-            node: 1,
-            endpoint: "a0-fra".parse().unwrap(),
-            monitor: "m".parse().unwrap(),
-            is_down: false,
-            servers_up: None,
-            load: requests.map(|_| BalancerLoad { latest_errors, ..BalancerLoad::default() }),
-        };
-        let rates = balancers.rates(&scene.0, &[probe], total.span_ms);
-        rates.get("a0").map(|regions| regions["fra"].failed_per_second)
-    };
-
-    assert_eq!(read(Some(1_000)), Some(50.0));
-    assert_eq!(read(Some(100)), Some(5.0));
-    assert_eq!(read(Some(0)), Some(0.25));
-    // A failed probe keeps the last reading for 30 s.
-    assert_eq!([None; 4].map(&mut read), [Some(0.25), Some(0.25), Some(0.25), None]);
-}
-
-#[test]
-fn restart_of_the_counting_node_is_no_recovery() {
-    let scene = Scene::new(1);
-    let counted = |node: u64, seconds: u64| {
-        let total = RequestTotals {
-            requests: seconds * 100,
-            errors: seconds * 50,
-            span_ms: seconds * 1_000,
-        };
-        let latest_errors = Some(LatestErrors { window: total, total, ..LatestErrors::default() });
-        let load = Some(BalancerLoad { latest_errors, ..BalancerLoad::default() });
-        ProbeResult { node, load, ..last_errors("a0-fra", 500) }
-    };
-
-    let mut balancers = Balancers::default();
-    balancers.rates(&scene.0, &[counted(1, 200), counted(2, 100)], 0);
-    for second in 1..60 {
-        let probes = [counted(1, second / 20), counted(2, 100 + second)];
-        let rates = balancers.rates(&scene.0, &probes, second * 1_000);
-        assert_eq!(rates["a0"]["fra"].failed_per_second, 50.0, "after {second} s");
-    }
 }

@@ -23,12 +23,14 @@ mod next_step;
 pub(crate) mod planned;
 pub(crate) mod relapses;
 #[cfg(test)]
+mod request_tests;
+#[cfg(test)]
 pub(crate) mod scene;
 pub(crate) mod tracking;
 pub(crate) mod watch;
 
 use crate::context::Context;
-use crate::outcomes::balancers::RegionRates;
+use crate::outcomes::balancers::BalancerRates;
 use crate::outcomes::requests::Requests;
 use grouping::Incident;
 use gslb_state::Revision;
@@ -45,8 +47,8 @@ pub(crate) struct Incidents {
     context: Arc<Context>,
     history: Arc<History>,
     pub(crate) sightings: channel::Sender<Sightings>,
-    /// The requests in each region, which `outcomes::balancers` measures.
-    pub(crate) region_rates: channel::Sender<Arc<RegionRates>>,
+    /// The requests of each load balancer, which `outcomes::balancers` measures.
+    pub(crate) balancer_rates: channel::Sender<Arc<BalancerRates>>,
     /// The requests of each name at the last examination.
     requests: channel::Sender<Arc<Requests>>,
 }
@@ -58,7 +60,7 @@ impl Incidents {
             context,
             history,
             sightings: channel::Sender::default(),
-            region_rates: channel::Sender::default(),
+            balancer_rates: channel::Sender::default(),
             requests: channel::Sender::default(),
         }
     }

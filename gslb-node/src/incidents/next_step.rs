@@ -8,7 +8,7 @@ use crate::health::active_sites::switchover_from_unseen_site;
 use crate::outcomes::advice::{Advisor, ErrorPattern};
 use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
-use gslb_model::{DnsName, Pool, PoolId};
+use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::command::SetOverride;
 use gslb_state::{Command, Degradation, Feature, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeSet;
@@ -26,6 +26,9 @@ fn step(advice: &str, arguments: Option<String>, page: &str) -> NextStep {
 
 /// Returns the step for a region that fails requests. A suggested drain must also pass the safety rules.
 fn for_failing_requests(advisor: &Advisor<'_>, Failure { pool, region, .. }: &Failure) -> NextStep {
+    if advisor.evidence.requests.errors_have_stopped(pool, region) {
+        return after_errors(advisor.evidence.state, pool, region);
+    }
     match advisor.error_pattern(pool, region) {
         ErrorPattern::TookOver(failed) => {
             let advice = format!(
@@ -52,6 +55,19 @@ fn for_failing_requests(advisor: &Advisor<'_>, Failure { pool, region, .. }: &Fa
     step(&format!("{advice}. To move the remaining clients too"), Some(command), SLOW_REGION)
 }
 
+/// Returns the step for a region whose errors have stopped. If clients have left, that alone may have ended an overload.
+fn after_errors(state: &State, pool: &PoolId, region: &RegionId) -> NextStep {
+    let advice = if sheds_errors(state, pool, region) {
+        format!(
+            "Wait: the errors in {region} have stopped, and its clients return by themselves. Add capacity if the \
+             errors return with them"
+        )
+    } else {
+        format!("Wait: the errors in {region} have stopped")
+    };
+    step(&advice, None, SLOW_REGION)
+}
+
 impl Incident {
     pub(crate) fn next_step(
         &self,
@@ -60,7 +76,7 @@ impl Incident {
         has_quorum: bool,
     ) -> NextStep {
         let state: &State = advisor.evidence.state;
-        let main = self.main_failure(state);
+        let main = self.main_failure(advisor);
         let pool = &main.pool;
         if !has_quorum {
             return self.without_quorum(state, main);
@@ -88,7 +104,9 @@ impl Incident {
             return ending;
         }
         if self.effect() == Effect::FailingRequests {
-            return for_failing_requests(advisor, self.worst_failure());
+            let is_harmful = |failure: &Failure| failure.harmed_names().next().is_some();
+            let failure = self.with_errors(advisor, is_harmful);
+            return for_failing_requests(advisor, failure.unwrap_or_else(|| self.worst_failure()));
         }
         if main.has_undone_move() {
             let command = format!("set-weight {} 70% --pool {pool} --plan", main.region);
@@ -119,10 +137,23 @@ impl Incident {
     }
 
     /// Returns the failure whose pool and region a command names. It must have the problem which the advice is about.
-    fn main_failure(&self, state: &State) -> &Failure {
+    fn main_failure(&self, advisor: &Advisor<'_>) -> &Failure {
+        let state = advisor.evidence.state;
         let undone = self.own_failures().find(|failure| failure.has_undone_move());
-        let shedding = self.own_failures().find(|failure| fails_requests(state, failure));
+        let shedding = self
+            .with_errors(advisor, |failure| sheds_errors(state, &failure.pool, &failure.region));
         undone.or(shedding).unwrap_or_else(|| self.worst_failure())
+    }
+
+    /// Returns the first failure that `is_wanted`, and prefers one whose errors continue.
+    fn with_errors(
+        &self,
+        advisor: &Advisor<'_>,
+        is_wanted: impl Fn(&Failure) -> bool,
+    ) -> Option<&Failure> {
+        let requests = advisor.evidence.requests;
+        let wanted = self.own_failures().filter(|failure| is_wanted(failure));
+        wanted.min_by_key(|failure| requests.errors_have_stopped(&failure.pool, &failure.region))
     }
 
     fn sites(&self) -> String {
@@ -178,7 +209,7 @@ impl Incident {
             );
             return step(&advice, None, "degradation-rules.md#broken-paths");
         }
-        if self.is_only_degraded && fails_requests(state, main) {
+        if self.is_only_degraded && sheds_errors(state, &main.pool, &main.region) {
             return for_failing_requests(advisor, main);
         }
 
@@ -242,8 +273,8 @@ impl Incident {
     }
 }
 
-/// Returns whether a region keeps some of its clients as a trial, although it fails their requests.
-fn fails_requests(state: &State, Failure { pool, region, .. }: &Failure) -> bool {
+/// Returns whether a region keeps only some of its clients, because it has failed requests.
+fn sheds_errors(state: &State, pool: &PoolId, region: &RegionId) -> bool {
     if state.error_share(pool, region).is_some() {
         return true;
     }
@@ -267,7 +298,7 @@ fn learns(state: &State, pool: &Pool) -> bool {
 mod tests {
     use crate::capacity::balancers::ProbeResult;
     use crate::incidents::grouping::FailureKind;
-    use crate::incidents::scene::{SITES, Scene, last_errors};
+    use crate::incidents::scene::{SITES, Scene, last_errors, steady_rates};
     use crate::outcomes::requests::Requests;
     use gslb_state::command::SetWeight;
     use gslb_state::{Command, OverrideKind};
@@ -337,6 +368,21 @@ mod tests {
         let mut scene = Scene::new(1);
         scene.fail([0], "sin");
         assert_eq!(advice(&mut scene, &errors, &[]), NO_DRAIN);
+    }
+
+    #[test]
+    fn repair_needs_no_second_rollback() {
+        let mut scene = Scene::new(1);
+        scene.shed("fra", 50);
+        let harmed = scene.fail_requests(&[("fra", 40.0)]);
+        let repaired = steady_rates(&[("a0-fra", 100.0, 0.0)], scene.0.time_ms + 10_000);
+        let repaired = scene.measure(&harmed, &repaired);
+
+        let incident = scene.incidents_with(&repaired).remove(0);
+        assert!(incident.line().text.contains("the errors in fra have stopped"));
+        let step = scene.advise(&repaired, &[], |advisor| incident.next_step(advisor, &[], true));
+        assert!(step.advice.starts_with("Wait: the errors in fra have stopped, and its clients"));
+        assert_eq!(step.command, None);
     }
 
     #[test]

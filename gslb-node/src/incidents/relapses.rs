@@ -154,8 +154,7 @@ fn failing_requests(evidence: Evidence<'_>, before: &Failure) -> Option<Failure>
     if !matches!(before.kind, FailureKind::Degraded | FailureKind::Requests) {
         return None;
     }
-    let rate = evidence.requests.in_region(&before.pool, &before.region)?;
-    let ratio = rate.failed_ratio().filter(|_| rate.fails())?;
+    let ratio = evidence.requests.region(&before.pool, &before.region)?.failing_ratio()?;
     let error = format!("{} of the requests in {} fail", percent(to_percent(ratio)), before.region);
     Some(before.remainder(FailureKind::Requests, error))
 }

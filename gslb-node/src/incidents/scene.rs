@@ -5,7 +5,9 @@ use crate::capacity::balancers::ProbeResult;
 use crate::control::tests::test_node::declared;
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
-use crate::outcomes::balancers::{RegionRates, RequestRate};
+use crate::outcomes::balancers::{BalancerRate, BalancerRates};
+use crate::outcomes::destinations::Destinations;
+use crate::outcomes::rate::RequestRate;
 use crate::outcomes::requests::Requests;
 use gslb_api::{BalancerLoad, LatestErrors};
 use gslb_state::command::SetOverride;
@@ -31,6 +33,23 @@ pub(crate) fn last_errors(endpoint: &str, permille: u16) -> ProbeResult {
         servers_up: None,
         load: Some(BalancerLoad { latest_errors: Some(latest), ..BalancerLoad::default() }),
     }
+}
+
+/// Returns a reading of load balancers. Each has its endpoint, and its requests and errors per second.
+pub(crate) fn steady_rates(
+    balancers: &[(impl AsRef<str>, f64, f64)],
+    read_ms: u64,
+) -> BalancerRates {
+    let mut rates = BalancerRates::new();
+    for &(ref endpoint, per_second, failed_per_second) in balancers {
+        let rate =
+            RequestRate { per_second, failed_per_second, counted: (per_second * 30.0) as u64 };
+        let has_errors = failed_per_second > 0.0;
+        let last_error_ms = has_errors.then_some(read_ms);
+        let reading = BalancerRate { rate, read_ms, last_error_ms, has_errors };
+        rates.insert(endpoint.as_ref().parse().unwrap(), reading);
+    }
+    rates
 }
 
 pub(crate) struct Scene(pub(crate) State);
@@ -132,19 +151,15 @@ impl Scene {
 
     /// Lets 30 s pass, in which the pool `a0` fails the given number of its 100 requests per second at each site.
     pub(crate) fn fail_requests(&mut self, errors: &[(&str, f64)]) -> Requests {
-        let mut rates = RegionRates::new();
-        for &(site, failed_per_second) in errors {
-            let rate = RequestRate { per_second: 100.0, failed_per_second, counted: 3_000 };
-            rates.entry("a0".parse().unwrap()).or_default().insert(site.parse().unwrap(), rate);
-        }
-        let conditions = self.advise(&Requests::default(), &[], |advisor| {
-            advisor.evidence.conditions(advisor.evidence.state.config.names.keys())
-        });
-
-        let rates = Arc::new(rates);
-        let first = Requests::default().next(Arc::clone(&rates), &conditions, self.0.time_ms);
+        let balancers: Vec<_> =
+            errors.iter().map(|&(site, failed)| (format!("a0-{site}"), 100.0, failed)).collect();
+        let first = self.measure(&Requests::default(), &steady_rates(&balancers, self.0.time_ms));
         self.0.time_ms += 30_000;
-        first.next(rates, &conditions, self.0.time_ms)
+        self.measure(&first, &steady_rates(&balancers, self.0.time_ms))
+    }
+
+    pub(crate) fn measure(&self, before: &Requests, rates: &BalancerRates) -> Requests {
+        before.next(&self.0, rates, &mut Destinations::default(), self.0.time_ms)
     }
 
     pub(crate) fn advise<T>(

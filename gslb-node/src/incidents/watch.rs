@@ -74,7 +74,7 @@ impl Incidents {
         is_current: bool,
     ) -> Writer {
         let revision = state.revision();
-        writer.recorder.region_rates = Arc::clone(&self.region_rates.borrow());
+        writer.recorder.balancer_rates = Arc::clone(&self.balancer_rates.borrow());
         let work = spawn_blocking(move || {
             // Probes are timed by this node's clock, which cluster time can be ahead of.
             let now_ms = now_ms(&state);

@@ -498,7 +498,7 @@ impl RunningNode {
             self.tasks.spawn(crate::outcomes::balancers::watch(
                 Arc::clone(context),
                 Arc::clone(capacity),
-                incidents.region_rates.clone(),
+                incidents.balancer_rates.clone(),
             ));
             self.tasks
                 .spawn(crate::webhooks::queue::run(Arc::clone(context), Arc::clone(incidents)));

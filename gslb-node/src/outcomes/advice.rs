@@ -1,8 +1,8 @@
 //! Decides whether moving clients away from a region can help them. Next steps and warnings both use this decision.
 
 use super::Evidence;
-use super::balancers::RequestRate;
 use super::conditions::is_failing;
+use super::rate::RequestRate;
 use crate::capacity::balancers::ProbeResult;
 use crate::capacity::leader::errors::is_trial_share;
 use gslb_data_path::outlook::receivers;
@@ -35,16 +35,21 @@ impl<'e> Advisor<'e> {
         Self { evidence, failed_last: failed.map(|probe| &probe.endpoint).collect() }
     }
 
-    /// Returns whether a drain of a pool's region may be advised. The other regions of its names must work. A region
-    /// that sheds traffic must also be down to its trial share, because it may otherwise serve the rest well.
+    /// Returns whether a drain of a pool's region may be advised for its errors. They must continue, and the other
+    /// regions of its names must work. A region that sheds traffic must also be down to its trial share, because it
+    /// may otherwise serve the rest well.
     pub(crate) fn may_drain(&self, pool: &PoolId, region: &RegionId) -> bool {
-        let state = self.evidence.state;
+        let Evidence { state, requests, .. } = self.evidence;
+        if requests.errors_have_stopped(pool, region) {
+            return false;
+        }
+
         let share = state.error_share(pool, region);
         let kept =
             share.map_or(FULL_SHARE, |share| share.kept).min(state.load_shedding_share(region));
 
         let failed_ratio = share.map_or(1.0, |share| f64::from(share.errors_per_mille) / 1_000.0);
-        let rate = self.evidence.requests.in_region(pool, region).unwrap_or_default();
+        let rate = requests.region(pool, region).map(|here| here.rate).unwrap_or_default();
         let has_settled = kept == FULL_SHARE
             || is_trial_share(f64::from(kept) / 1_000.0, failed_ratio * rate.per_second);
         has_settled && self.other_regions_work(pool, region)
@@ -106,17 +111,28 @@ impl<'e> Advisor<'e> {
         endpoints.any(|(pool, endpoint)| (&pool.id, &endpoint.region) == receiver)
     }
 
-    /// Returns whether the present requests of a pool fail in a region, or its last ones did.
+    /// Returns whether the present requests of a pool fail in a region. Without any, its last requests count.
     fn fails_requests(&self, pool: &Pool, region: &RegionId) -> bool {
+        let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+        self.evidence.state.error_share(&pool.id, region).is_some()
+            || here.any(|endpoint| self.endpoint_fails_requests(pool, endpoint))
+    }
+
+    fn endpoint_fails_requests(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         let Evidence { state, requests, .. } = self.evidence;
-        let has_failed = |endpoint: &Endpoint| {
-            let cause = state.degraded(pool, endpoint).map(|degraded| degraded.cause);
-            cause == Some(Degradation::RequestErrors)
-                || (self.failed_last.contains(&endpoint.id) && state.health.is_up(&endpoint.id))
-        };
-        state.error_share(&pool.id, region).is_some()
-            || requests.in_region(&pool.id, region).is_some_and(|rate| rate.fails_clearly())
-            || pool.endpoints.iter().filter(|endpoint| endpoint.region == *region).any(has_failed)
+        let cause = state.degraded(pool, endpoint).map(|degraded| degraded.cause);
+        if cause == Some(Degradation::RequestErrors) {
+            return true;
+        }
+
+        match requests.balancer(state, &endpoint.id) {
+            Some(balancer) if !balancer.rate.is_idle() => {
+                balancer.has_errors
+                    && balancer.rate.fails()
+                    && balancer.rate.failed_ratio().is_some()
+            }
+            _ => self.failed_last.contains(&endpoint.id) && state.health.is_up(&endpoint.id),
+        }
     }
 
     /// Returns the regions in all pools of the names that use `own_pool`, except for `own_region` in that pool.

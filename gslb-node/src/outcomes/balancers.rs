@@ -1,25 +1,25 @@
-//! The present rates of requests and errors in each region of each pool, from the counters of its load balancers.
+//! The present rates of requests and errors of each load balancer, from the readings of its counters.
+//!
+//! The probes keep the latest requests however old they are, which suits the decision to move traffic. A present rate
+//! must also show in the readings of the last 30 s, so it ends with its errors, however few requests follow.
 
+use super::rate::RequestRate;
 use crate::capacity::Capacity;
 use crate::capacity::balancers::ProbeResult;
 use crate::context::Context;
-use gslb_api::RequestTotals;
-use gslb_model::{EndpointId, MonitorId, PoolId, RegionId};
+use gslb_api::{LatestErrors, RequestTotals};
+use gslb_model::{EndpointId, MonitorId};
 use gslb_state::State;
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::ops::AddAssign;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-/// The share of failed requests above which clients are harmed. `alerts.yml` has the same threshold.
-const FAILED_RATIO_MAX: f64 = 0.05;
-/// The number of failed requests beyond that share which chance hardly explains. `alerts.yml` has it too.
-const EXCESS_ERRORS_MIN: f64 = 8.0;
-/// The number of requests below which an error rate is not shown, unless it is clearly too high.
-const COUNTED_MIN: u64 = 20;
+/// The time for which an error counts as present, in ms. It is just below 30 s, because the readings of a regular
+/// schedule are a few milliseconds early or late.
+pub(super) const PRESENT_MS: u64 = 29_500;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long the last reading of a load balancer counts, in ms. One failed probe must not end an incident.
@@ -27,71 +27,55 @@ const READING_MAX_AGE_MS: u64 = 30_000;
 /// The throughput is measured over at least this time and this number of requests.
 const SPAN_MS_MIN: u64 = 8_000;
 const SPAN_REQUESTS_MIN: u64 = 5;
-/// The time after which a few requests are enough.
-const SPAN_MS_MAX: u64 = 60_000;
+/// The share of failed requests that a working service can have.
+const USUAL_RATIO_MAX: f64 = 0.01;
+/// Errors have stopped once this many are missing at their earlier rate. Chance explains that once in 50 times.
+const MISSING_ERRORS_MIN: f64 = 4.0;
 
-/// The present requests of one or more load balancers.
+/// The present requests of the load balancer of one endpoint. The times are in ms of a monotonic clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct RequestRate {
-    pub(crate) per_second: f64,
-    pub(crate) failed_per_second: f64,
-    /// The number of requests from which the share of failures was estimated.
-    pub(crate) counted: u64,
+pub(crate) struct BalancerRate {
+    pub(crate) rate: RequestRate,
+    /// The time of the latest reading.
+    pub(crate) read_ms: u64,
+    /// The time of the latest reading with new errors.
+    pub(crate) last_error_ms: Option<u64>,
+    /// Whether requests still fail more often than in a working service.
+    pub(crate) has_errors: bool,
 }
 
-impl RequestRate {
-    /// Returns the share of the requests that fail, or `None` if there are too few requests to tell.
-    pub(crate) fn failed_ratio(&self) -> Option<f64> {
-        (self.counted >= COUNTED_MIN || self.fails_clearly()).then(|| self.ratio())
-    }
-
-    /// Returns whether over 5 % of the requests fail.
-    pub(crate) fn fails(&self) -> bool {
-        self.ratio() > FAILED_RATIO_MAX
-    }
-
-    /// Like [`Self::fails`], but with a margin for chance.
-    pub(crate) fn fails_clearly(&self) -> bool {
-        (self.ratio() - FAILED_RATIO_MAX) * self.counted as f64 > EXCESS_ERRORS_MIN
-    }
-
-    fn ratio(&self) -> f64 {
-        if self.per_second > 0.0 { self.failed_per_second / self.per_second } else { 0.0 }
+impl BalancerRate {
+    /// Adds the counters that another monitor reads from the same endpoint.
+    fn add(&mut self, other: Self) {
+        self.rate += other.rate;
+        self.read_ms = self.read_ms.min(other.read_ms);
+        self.last_error_ms = self.last_error_ms.max(other.last_error_ms);
+        self.has_errors |= other.has_errors;
     }
 }
 
-impl AddAssign for RequestRate {
-    fn add_assign(&mut self, other: Self) {
-        self.per_second += other.per_second;
-        self.failed_per_second += other.failed_per_second;
-        self.counted = self.counted.saturating_add(other.counted);
-    }
-}
-
-/// The rates of each pool in each of its regions. Regions without requests have no entry.
-pub(crate) type RegionRates = BTreeMap<PoolId, BTreeMap<RegionId, RequestRate>>;
+pub(crate) type BalancerRates = BTreeMap<EndpointId, BalancerRate>;
 
 /// Publishes the rates, until the node stops.
 pub(crate) async fn watch(
     context: Arc<Context>,
     capacity: Arc<Capacity>,
-    published: watch::Sender<Arc<RegionRates>>,
+    published: watch::Sender<Arc<BalancerRates>>,
 ) {
+    let started = Instant::now();
     let mut balancers = Balancers::default();
     loop {
         sleep(POLL_INTERVAL).await;
         let state = context.cluster.served_state();
         let probes = capacity.balancer_counters(&state).await;
-        let rates = balancers.rates(&state, &probes, gslb_clock::unix_ms());
-        if rates != **published.borrow() {
-            published.send_replace(Arc::new(rates));
-        }
+        let rates = balancers.rates(&state, &probes, started.elapsed().as_millis() as u64);
+        published.send_replace(Arc::new(rates));
     }
 }
 
-/// The last reading of each load balancer.
+/// The recent readings of each load balancer.
 #[derive(Default)]
-pub(crate) struct Balancers(BTreeMap<(EndpointId, MonitorId), Reading>);
+pub(crate) struct Balancers(BTreeMap<(EndpointId, MonitorId), Readings>);
 
 impl Balancers {
     /// Takes the new probe results of any nodes, and returns the rates of the endpoints that are not down.
@@ -100,7 +84,7 @@ impl Balancers {
         state: &State,
         probes: &[ProbeResult],
         now_ms: u64,
-    ) -> RegionRates {
+    ) -> BalancerRates {
         // A new reading comes from the node that has counted for the longest time.
         let mut probes: Vec<&ProbeResult> = probes.iter().collect();
         probes.sort_by_key(|probe| {
@@ -109,15 +93,14 @@ impl Balancers {
         for probe in probes {
             self.read(probe, now_ms);
         }
-        self.0.retain(|_, reading| now_ms.abs_diff(reading.seen_ms) <= READING_MAX_AGE_MS);
+        self.0.retain(|_, readings| now_ms <= readings.seen_ms + READING_MAX_AGE_MS);
 
-        let mut rates = RegionRates::new();
-        for ((id, _), reading) in &self.0 {
-            let Some((pool, endpoint)) = state.config.endpoint(id) else { continue };
+        let mut rates = BalancerRates::new();
+        for ((id, _), readings) in &self.0 {
             // The answers already show how an endpoint that is down affects clients.
-            if reading.per_second > 0.0 && state.health.is_up(id) {
-                let regions = rates.entry(pool.id.clone()).or_default();
-                *regions.entry(endpoint.region.clone()).or_default() += reading.rate();
+            if state.health.is_up(id) {
+                let rate = readings.rate();
+                rates.entry(id.clone()).and_modify(|sum| sum.add(rate)).or_insert(rate);
             }
         }
         rates
@@ -125,73 +108,103 @@ impl Balancers {
 
     fn read(&mut self, probe: &ProbeResult, now_ms: u64) {
         let Some(errors) = probe.load.and_then(|load| load.latest_errors) else { return };
-        let first = Reading {
-            node: probe.node,
-            seen_ms: now_ms,
-            latest: errors.window,
-            span_start: errors.total,
-            per_second: per_second(errors.window.requests, errors.window.span_ms),
-        };
         let key = (probe.endpoint.clone(), probe.monitor.clone());
-        let reading = self.0.entry(key).or_insert(first);
+        let readings = self.0.entry(key).or_default();
 
-        // Each node has its own totals, so a reading stays with one node for as long as that node reports. A
+        // Each node has its own totals, so the readings stay with one node for as long as that node reports. A
         // restarted node counts as silent, because its empty totals would look like a recovery.
         let is_continued =
-            reading.node == probe.node && reading.span_start.span_ms <= errors.total.span_ms;
-        let is_abandoned = now_ms.abs_diff(reading.seen_ms) > READING_MAX_AGE_MS / 2;
+            readings.node == Some(probe.node) && readings.total.span_ms <= errors.total.span_ms;
+        let is_abandoned =
+            readings.node.is_none() || now_ms > readings.seen_ms + READING_MAX_AGE_MS / 2;
         if is_continued {
-            reading.seen_ms = now_ms;
-            reading.latest = errors.window;
-            reading.measure_throughput(errors.total);
+            readings.add(errors, now_ms);
         } else if is_abandoned {
-            *reading = first;
+            readings.node = Some(probe.node);
+            readings.total = errors.total;
+            readings.seen_ms = now_ms;
         }
     }
 }
 
 /// The counters of one load balancer, as one node has read them.
-#[derive(Clone, Copy)]
-struct Reading {
-    node: u64,
+#[derive(Default)]
+struct Readings {
+    node: Option<u64>,
+    /// The time at which that node last reported a reading, even an old one.
     seen_ms: u64,
-    /// The requests since the last clear change of the error rate. They can be old, so they do not show the throughput.
-    latest: RequestTotals,
-    /// The node's totals at the start of the span over which the next throughput is measured.
-    span_start: RequestTotals,
-    per_second: f64,
+    read_ms: u64,
+    total: RequestTotals,
+    /// The requests since the last clear change of the error rate. They can be old.
+    window: RequestTotals,
+    /// The time and the new requests of each reading of the last 30 s, newest first.
+    recent: VecDeque<(u64, RequestTotals)>,
+    last_error_ms: Option<u64>,
+    requests_since_error: u64,
 }
 
-impl Reading {
-    fn measure_throughput(&mut self, total: RequestTotals) {
-        let requests = total.requests.saturating_sub(self.span_start.requests);
-        let span_ms = total.span_ms.saturating_sub(self.span_start.span_ms);
-        if span_ms == 0 {
-            return;
-        }
+impl Readings {
+    fn add(&mut self, errors: LatestErrors, now_ms: u64) {
+        let added = RequestTotals {
+            requests: errors.total.requests.saturating_sub(self.total.requests),
+            errors: errors.total.errors.saturating_sub(self.total.errors),
+            span_ms: errors.total.span_ms.saturating_sub(self.total.span_ms),
+        };
+        self.seen_ms = now_ms;
+        self.read_ms = self.read_ms.max(now_ms.saturating_sub(errors.age_ms));
+        self.total = errors.total;
+        self.window = errors.window;
 
-        let is_enough = span_ms >= SPAN_MS_MIN && requests >= SPAN_REQUESTS_MIN;
-        if is_enough || span_ms >= SPAN_MS_MAX {
-            self.per_second = per_second(requests, span_ms);
-            self.span_start = total;
-        } else if self.per_second == 0.0 {
-            self.per_second = per_second(requests, span_ms);
-        } else if span_ms >= SPAN_MS_MIN {
-            // The traffic may have left, and must not keep its weight until the span ends.
-            self.per_second = self.per_second.min(per_second(SPAN_REQUESTS_MIN, span_ms));
+        if added != RequestTotals::default() {
+            self.recent.push_front((self.read_ms, added));
+        }
+        self.recent.retain(|(at_ms, _)| self.read_ms < at_ms + PRESENT_MS);
+
+        if added.errors > 0 {
+            self.last_error_ms = Some(self.read_ms);
+            self.requests_since_error = 0;
+        } else {
+            self.requests_since_error = self.requests_since_error.saturating_add(added.requests);
         }
     }
 
-    fn rate(&self) -> RequestRate {
-        let failed_ratio = self.latest.errors as f64 / self.latest.requests.max(1) as f64;
-        RequestRate {
-            per_second: self.per_second,
-            failed_per_second: self.per_second * failed_ratio,
-            counted: self.latest.requests,
+    /// Adds up the recent readings, newest first, until the sum `is_enough`.
+    fn newest(&self, is_enough: impl Fn(&RequestTotals) -> bool) -> RequestTotals {
+        let mut sum = RequestTotals::default();
+        for (_, added) in &self.recent {
+            sum.requests = sum.requests.saturating_add(added.requests);
+            sum.errors = sum.errors.saturating_add(added.errors);
+            sum.span_ms = sum.span_ms.saturating_add(added.span_ms);
+            if is_enough(&sum) {
+                break;
+            }
+        }
+        sum
+    }
+
+    fn rate(&self) -> BalancerRate {
+        let window_ratio = failed_ratio(self.window);
+        let present = self.newest(|sum| sum.requests >= self.window.requests);
+        let ratio = failed_ratio(present).min(window_ratio);
+
+        // A short span lets a region lose its weight as soon as its traffic leaves.
+        let span =
+            self.newest(|sum| sum.span_ms >= SPAN_MS_MIN && sum.requests >= SPAN_REQUESTS_MIN);
+        let per_second = span.requests as f64 * 1e3 / span.span_ms.max(1_000) as f64;
+        let counted = if span.requests > 0 { self.window.requests } else { 0 };
+
+        let missing_errors = self.requests_since_error as f64 * window_ratio;
+        BalancerRate {
+            rate: RequestRate { per_second, failed_per_second: per_second * ratio, counted },
+            read_ms: self.read_ms,
+            last_error_ms: self.last_error_ms,
+            has_errors: present.errors > 0
+                && window_ratio > USUAL_RATIO_MAX
+                && missing_errors < MISSING_ERRORS_MIN,
         }
     }
 }
 
-fn per_second(requests: u64, span_ms: u64) -> f64 {
-    requests as f64 * 1e3 / span_ms.max(1) as f64
+fn failed_ratio(totals: RequestTotals) -> f64 {
+    totals.errors as f64 / totals.requests.max(1) as f64
 }

@@ -252,11 +252,6 @@ impl Condition {
         Effect::of_answer(&self.state).min(self.harm.unwrap_or(Effect::Served))
     }
 
-    /// Returns whether some client gets an endpoint that a pool of the name declares in a region.
-    pub(crate) fn gets(&self, pool: &PoolId, region: &RegionId) -> bool {
-        !self.idle.contains(pool) && self.own_regions.contains(region)
-    }
-
     /// Returns the condition of a name before any of its groups is added.
     fn unused(state: &State, name: &SteeredName) -> Self {
         let pools: BTreeSet<PoolId> = name.pool_ids().cloned().collect();

@@ -69,7 +69,8 @@ impl Advisor<'_> {
             Effect::Served | Effect::NoLeader => None,
             Effect::FailingRequests => {
                 let requests = self.evidence.requests.names.get(name)?;
-                if regaining.is_empty() || requests.failing_since_ms? < since_ms {
+                let errors = requests.errors.as_ref()?;
+                if regaining.is_empty() || !errors.continues() || errors.since_ms < since_ms {
                     return None;
                 }
                 let (_, failing) =
@@ -102,7 +103,8 @@ impl Advisor<'_> {
                 && !state.has_manual_failback(&pool.id)
                 && self.other_regions_work(&pool.id, region)
         };
-        requests.names.get(name).is_some_and(|requests| requests.harmed_in.iter().any(is_prevented))
+        let Some(requests) = requests.names.get(name) else { return false };
+        requests.fail_now() && requests.harmed_in.iter().any(is_prevented)
     }
 }
 

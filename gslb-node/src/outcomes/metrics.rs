@@ -44,7 +44,26 @@ pub(crate) fn write(
         "Present share of a name's requests that end with a server error at its load balancers";
     out.gauges("name_failed_requests_ratio", help, failed)?;
     let help = "Number of recent requests on which gslb_name_failed_requests_ratio is based";
-    out.gauges("name_counted_requests", help, counted)
+    out.gauges("name_counted_requests", help, counted)?;
+
+    write_failing_regions(requests, out)
+}
+
+fn write_failing_regions(requests: &Requests, out: &mut Exposition<'_>) -> fmt::Result {
+    let mut failing = Vec::new();
+    for (pool, regions) in &requests.regions {
+        for (region, in_region) in regions {
+            if let Some(errors) = &in_region.errors
+                && errors.is_harm()
+            {
+                let labels = vec![("pool", pool.to_string()), ("region", region.to_string())];
+                failing.push((labels, errors.failed_ratio));
+            }
+        }
+    }
+    let help = "Share of a pool's requests that fail in a region with clients, once over 5 % have failed for 30 s. \
+                Other regions have no series";
+    out.gauges("pool_failing_requests_ratio", help, failing)
 }
 
 fn labels_of(state: &State, name: &DnsName) -> Labels {

@@ -2,8 +2,9 @@
 //! metrics, the history and the console all take it from here.
 //!
 //! ```text
-//! load balancers --> balancers: rates by pool and region --> requests: rates by name, and for how long --+
-//! served state --> conditions: the worst effect on each name <--------------------------------------------'
+//! load balancers --> balancers: present rates --------------------+
+//! served state --> destinations: the endpoints of each name --> requests: rates and error periods --+
+//! served state --> conditions: the worst effect on each name <--------------------------------------'
 //!                      |--> incidents and their history
 //!                      `--> names: with the share, the cause, and whether it is planned --> screens, metrics
 //! ```
@@ -14,10 +15,13 @@
 pub(crate) mod advice;
 pub(crate) mod balancers;
 pub(crate) mod conditions;
+pub(crate) mod destinations;
 pub(crate) mod effect;
+pub(crate) mod error_period;
 pub(crate) mod harmful_changes;
 pub(crate) mod metrics;
 pub(crate) mod names;
+pub(crate) mod rate;
 pub(crate) mod requests;
 pub(crate) mod warnings;
 

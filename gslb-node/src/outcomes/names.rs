@@ -3,6 +3,7 @@
 use super::Evidence;
 use super::conditions::Conditions;
 use super::effect::Effect;
+use super::requests::NameRequests;
 use geo::Continent;
 use gslb_api::{AddressFamily, ClientOutcome, OutcomeCause, OutcomeState};
 use gslb_data_path::compile::{Group, Reason};
@@ -46,6 +47,7 @@ impl Outcomes {
             let reason = affected.and_then(|affected| reasons.worst(name, &affected.left));
             let requests = evidence.requests.names.get(name);
             let failed_ratio = requests.and_then(|requests| requests.rate.failed_ratio());
+            let failing_ratio = requests.and_then(NameRequests::failing_ratio);
 
             // The recent queries may come from only some of the clients.
             let lost_family =
@@ -57,9 +59,10 @@ impl Outcomes {
             }
 
             let outcome = ClientOutcome {
-                requests_fail: requests.is_some_and(|requests| requests.failing_since_ms.is_some()),
+                requests_fail: requests.is_some_and(NameRequests::fail_now),
+                failed_requests: failed_ratio.map(to_percent),
                 lost_family,
-                ..outcome(effect, answers, reason, failed_ratio)
+                ..outcome(effect, answers, reason, failing_ratio)
             };
             if outcome != ClientOutcome::WELL {
                 outcomes.insert(name.clone(), outcome);
@@ -94,14 +97,14 @@ fn outcome(
     effect: Effect,
     answers: ClientShares,
     reason: Option<OutcomeCause>,
-    failed_ratio: Option<f64>,
+    failing_ratio: Option<f64>,
 ) -> ClientOutcome {
     let is_planned =
         matches!(reason, Some(OutcomeCause::Override | OutcomeCause::Drill | OutcomeCause::Weight));
     let (state, share, planned) = match effect {
         Effect::Served if answers.away > 0.0 => (OutcomeState::Moved, answers.away, is_planned),
         Effect::Served => (OutcomeState::Well, 0.0, false),
-        Effect::FailingRequests => (OutcomeState::Harmed, failed_ratio.unwrap_or(0.0), false),
+        Effect::FailingRequests => (OutcomeState::Harmed, failing_ratio.unwrap_or(0.0), false),
         Effect::NoLeader => (OutcomeState::Harmed, 1.0, false),
         Effect::FailingEndpoints => (OutcomeState::Harmed, answers.harmed(), false),
         Effect::Servfail | Effect::NoAddress | Effect::Fallback => {
@@ -110,9 +113,8 @@ fn outcome(
     };
 
     let cause = if state == OutcomeState::Moved { reason } else { effect.harm() };
-    let failed_requests = failed_ratio.map(to_percent);
     let percent = to_percent(share);
-    ClientOutcome { state, percent, cause, planned, failed_requests, ..ClientOutcome::WELL }
+    ClientOutcome { state, percent, cause, planned, ..ClientOutcome::WELL }
 }
 
 /// Finds the reasons for moves. Names with the same pools and policy share the result.

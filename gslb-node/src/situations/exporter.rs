@@ -53,7 +53,7 @@ impl Exporter {
         if second.is_multiple_of(POLL_INTERVAL_S) {
             let probes = self.counters(cluster, second);
             let rates = self.balancers.rates(&self.served, &probes, now_ms);
-            self.recorder.region_rates = Arc::new(rates);
+            self.recorder.balancer_rates = Arc::new(rates);
         }
         self.recorder.examine(&self.served, now_ms, &BTreeMap::<EndpointId, u64>::new);
     }

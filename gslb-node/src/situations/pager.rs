@@ -6,7 +6,8 @@
 //! ```
 //!
 //! An incident is a period of at least three minutes in which over 5 % of the requests fail in every second. The judge
-//! finds the incidents in the world alone. Each seed gives one unplanned situation, and one with planned work.
+//! finds the incidents in the world alone. Each seed gives one unplanned situation, one with planned work, and one
+//! with errors that are short, or in a region without clients.
 
 use super::cluster::Cluster;
 use super::exporter::Exporter;
@@ -27,8 +28,12 @@ use std::sync::Arc;
 const FAILED_SHARE_MAX: f64 = 0.05;
 /// The shortest incident, and the time after its start by which a critical alert must fire.
 const DEADLINE_S: usize = 180;
+/// The time in which the errors must show, so that the alert can wait 45 s and still meet the deadline.
+const EVIDENCE_S: usize = DEADLINE_S - 45;
 /// The number of standard deviations by which a count must exceed its limit to rule out chance.
 const SIGNIFICANT_DEVIATIONS: f64 = 3.0;
+/// The requests per second below which a service can have too few errors for any alert.
+const REQUEST_RATE_MIN: f64 = 1.0;
 /// The number of situations of each sort whose timelines are printed.
 const TIMELINES_MAX: usize = 5;
 
@@ -46,7 +51,8 @@ struct Run {
 struct Incident {
     /// The time until a critical alert fired. `None` if none fired before the incident ended.
     delay_s: Option<usize>,
-    /// Whether so few requests failed until the deadline that chance could explain their excess over the limit.
+    is_quiet: bool,
+    /// Whether so few requests failed at first that chance could explain their excess over the limit.
     is_within_chance: bool,
 }
 
@@ -55,8 +61,9 @@ impl Incident {
         self.delay_s.is_none_or(|delay_s| delay_s > DEADLINE_S)
     }
 
+    /// Returns whether a service that is not quiet got no alert, or got it later than its errors allowed.
     fn is_clearly_missed(&self) -> bool {
-        self.is_missed() && !self.is_within_chance
+        !self.is_quiet && (self.delay_s.is_none() || (self.is_missed() && !self.is_within_chance))
     }
 }
 
@@ -122,7 +129,8 @@ impl Run {
         let periods = self.lasting_periods(|traffic| traffic.visibly_failed);
         let incident = |period: &Range<usize>| Incident {
             delay_s: self.alert_delay_s(period),
-            is_within_chance: is_within_chance(&self.traffic[period.start..][..DEADLINE_S]),
+            is_quiet: self.situation.demand() < REQUEST_RATE_MIN,
+            is_within_chance: is_within_chance(&self.traffic[period.start..][..EVIDENCE_S]),
         };
         periods.iter().map(incident).collect()
     }
@@ -194,7 +202,7 @@ struct Figures {
     runs: usize,
     visible: usize,
     paged_in_time: usize,
-    missed_within_chance: usize,
+    missed_while_quiet: usize,
     invisible: usize,
     invisible_paged_in_time: usize,
     harmless: usize,
@@ -207,8 +215,7 @@ impl Figures {
         for incident in run.visible_incidents() {
             self.visible += 1;
             self.paged_in_time += usize::from(!incident.is_missed());
-            self.missed_within_chance +=
-                usize::from(incident.is_missed() && incident.is_within_chance);
+            self.missed_while_quiet += usize::from(incident.is_missed() && incident.is_quiet);
         }
         for period in run.invisible_incidents() {
             let is_paged = run.alert_delay_s(&period).is_some_and(|delay_s| delay_s <= DEADLINE_S);
@@ -237,16 +244,16 @@ fn print_rates(title: &str, runs: &[Run]) {
         }
     }
 
-    let headings = "runs   visible: paged in time   misses within chance   invisible: paged in time   harmless: paged";
+    let headings = "runs   visible: paged in time     misses while quiet   invisible: paged in time   harmless: paged";
     eprintln!("\n{title:22}{headings}");
     for (kind, figures) in rows {
         let kind = kind.map_or_else(|| "all".to_owned(), |kind| format!("{kind:?}"));
-        let Figures { runs, missed_within_chance, .. } = figures;
+        let Figures { runs, missed_while_quiet, .. } = figures;
         let visible = rate(figures.paged_in_time, figures.visible);
         let invisible = rate(figures.invisible_paged_in_time, figures.invisible);
         let harmless = rate(figures.harmless_paged, figures.harmless);
         eprintln!(
-            "{kind:20}{runs:6}{visible:>25}{missed_within_chance:23}{invisible:>27}{harmless:>18}"
+            "{kind:20}{runs:6}{visible:>25}{missed_while_quiet:23}{invisible:>27}{harmless:>18}"
         );
     }
 }
@@ -273,15 +280,19 @@ fn run_all(situations: impl Iterator<Item = Situation>) -> Vec<Run> {
 #[test]
 fn critical_alerts_follow_the_clients_in_random_situations() {
     let Some(()) = programs::need(&["promtool"]) else { return };
-    let seeds = seeds(0..30);
-    let situations = seeds.clone().map(Situation::draw).chain(seeds.map(Situation::draw_planned));
-    let mut runs = run_all(situations);
-    let planned = runs.split_off(runs.len() / 2);
+    let draws = [Situation::draw, Situation::draw_planned, Situation::draw_harmless];
+    let mut runs = run_all(draws.into_iter().flat_map(|draw| seeds(0..20).map(draw)));
+    let count = runs.len() / draws.len();
+    let harmless = runs.split_off(2 * count);
+    let planned = runs.split_off(count);
     let mut unplanned = runs;
     unplanned.sort_by_cached_key(|run| Reverse(run.badness()));
 
     print_rates("unplanned", &unplanned);
     print_rates("planned", &planned);
+    let paged = harmless.iter().filter(|run| !run.firing.is_empty());
+    eprintln!("\nshort errors, or none for clients: {} paged", rate(paged.clone().count(), count));
+    print_timelines("short or without clients, but paged", paged);
     print_timelines("latest alert", unplanned.iter().filter(|run| run.badness().is_some()));
     print_timelines("planned, but paged", planned.iter().filter(|run| !run.firing.is_empty()));
     print_timelines("harmless, but paged", unplanned.iter().filter(|run| run.pages_without_harm()));
@@ -294,5 +305,8 @@ fn critical_alerts_follow_the_clients_in_random_situations() {
         assert!(run.has_moved_clients, "planned work moved no clients: {}", run.describe());
         assert!(run.is_harmless(), "planned work harmed clients: {}", run.describe());
         assert!(run.firing.is_empty(), "planned work paged: {}", run.describe());
+    }
+    for run in &harmless {
+        assert!(run.firing.is_empty(), "harmless errors paged: {}", run.describe());
     }
 }

@@ -35,6 +35,8 @@ pub(super) enum Kind {
     WarmUp,
     /// A client that ignores DNS adds the share `size` of the demand, and all its requests fail.
     StrayClient,
+    /// A scanner or an uptime check sends `size` requests per second to a region, and all of them fail.
+    Scanner,
     /// The share `size` of all requests fails, in every region.
     ErrorsEverywhere,
     /// The share `size` of the requests of a region's usual clients fails, wherever they go.
@@ -92,8 +94,10 @@ pub(super) struct Situation {
     /// Whether the health page waits in the queue of an overloaded region.
     pub(super) page_shows_load: bool,
     pub(super) has_balancers: bool,
-    /// The time between two reloads of the load balancers, which reset their counters.
+    /// The time between two reloads of the load balancers.
     pub(super) reload_s: Option<u64>,
+    /// Whether a reload keeps the counters, and restarts only the timer that shows the age of the process.
+    pub(super) keeps_counters: bool,
     pub(super) causes: Vec<Cause>,
 }
 
@@ -145,6 +149,33 @@ impl Cause {
             step(Kind::Drain, start_s..restart_s + WARM_UP_S),
             step(Kind::PlannedStop, stop_s..restart_s),
         ]
+    }
+
+    /// Draws errors that last a few seconds, or occur in a region without clients.
+    fn draw_harmless(dice: &mut Dice, situation: &Situation) -> Vec<Self> {
+        let regions = situation.regions.len();
+        let start_s = WORK_START_S + dice.0.below(60) as u64;
+        let short_s = start_s..start_s + dice.between(2.0, 20.0) as u64;
+        let long_s = start_s..start_s + dice.between(120.0, 600.0) as u64;
+        let errors_per_second = dice.between(0.5, 50.0);
+        let cause = |kind, region, size, during_s| Self { kind, region, size, during_s, ramp_s: 0 };
+
+        let used = if situation.policy == Policy::Failover { 0 } else { dice.0.below(regions) };
+        match dice.0.below(4) {
+            0 => vec![cause(Kind::Burst, used, dice.between(0.2, 1.5), short_s)],
+            1 => vec![cause(Kind::Scanner, used, errors_per_second, short_s)],
+            2 if situation.policy == Policy::Failover => {
+                vec![cause(Kind::Scanner, regions - 1, errors_per_second, long_s)]
+            }
+            // A maintenance page fails the requests of an uptime check.
+            _ => {
+                let drained_s = long_s.start - situation.ttl_s - 5..long_s.end + 5;
+                vec![
+                    cause(Kind::Drain, used, 1.0, drained_s),
+                    cause(Kind::Scanner, used, errors_per_second, long_s),
+                ]
+            }
+        }
     }
 
     /// Returns the node that this cause restarts in a second. Nodes are counted from 0.
@@ -202,17 +233,40 @@ impl Situation {
             has_balancers,
             // An ingress controller reloads its load balancer for each change of a pod.
             reload_s: pick(&mut dice.0, &[None, None, None, None, Some(5), Some(36)]),
+            keeps_counters: one_in(&mut dice.0, 2),
             causes,
         }
     }
 
-    /// Draws planned work on the service of [`Self::draw`], in which each region has room for all clients.
-    pub(super) fn draw_planned(seed: u64) -> Self {
+    /// Draws the service of [`Self::draw`], and gives each region room for all clients and their retries.
+    fn draw_with_room(seed: u64) -> Self {
         let mut situation = Self::draw(seed);
-        let total: f64 = situation.regions.iter().map(|region| region.demand).sum();
+        let room = situation.demand() * (1.5 + situation.retries);
         for region in &mut situation.regions {
-            region.capacity = region.capacity.max(total * 1.5);
+            region.capacity = region.capacity.max(room);
         }
+        situation
+    }
+
+    /// Draws errors that must page nobody. Half of the services are quiet, and half are reloaded.
+    pub(super) fn draw_harmless(seed: u64) -> Self {
+        let mut situation = Self { has_balancers: true, ..Self::draw_with_room(seed) };
+        let dice = &mut Dice(Random::new(seed + (3 << 40)));
+        if one_in(&mut dice.0, 2) {
+            let factor = dice.between(0.05, 1.0) / situation.demand();
+            for region in &mut situation.regions {
+                region.demand *= factor;
+                region.capacity *= factor;
+            }
+        }
+        situation.reload_s = pick(&mut dice.0, &[None, None, None, Some(5), Some(12), Some(36)]);
+        situation.causes = Cause::draw_harmless(dice, &situation);
+        situation
+    }
+
+    /// Draws planned work that moves clients, and harms none.
+    pub(super) fn draw_planned(seed: u64) -> Self {
+        let mut situation = Self::draw_with_room(seed);
 
         // The work has its own random numbers, so that it is independent of the service.
         let dice = &mut Dice(Random::new(seed + (2 << 40)));
@@ -222,6 +276,11 @@ impl Situation {
         };
         situation.causes = Cause::draw_work(dice, region, situation.ttl_s);
         situation
+    }
+
+    /// Returns the usual requests per second of all clients.
+    pub(super) fn demand(&self) -> f64 {
+        self.regions.iter().map(|region| region.demand).sum()
     }
 
     pub(super) fn end_s(&self) -> u64 {
@@ -236,8 +295,7 @@ impl Situation {
     }
 
     pub(super) fn weight(&self, region: usize) -> u64 {
-        let total: f64 = self.regions.iter().map(|it| it.demand).sum();
-        (self.regions[region].demand / total * 200.0).ceil() as u64
+        (self.regions[region].demand / self.demand() * 200.0).ceil() as u64
     }
 
     /// Returns the share of a continent's clients that each region has while all is well.

@@ -128,6 +128,7 @@ impl<'s> World<'s> {
                     now.delay_s[(at + 1) % count] += cause.size * cause.strength(second, 180);
                 }
                 Kind::StrayClient => now.stray[at] += size * load.max(regions[at].demand),
+                Kind::Scanner => now.stray[at] += size,
                 Kind::ErrorsEverywhere => now.errors.iter_mut().for_each(|it| *it += size),
                 Kind::ErrorsFollowClients => now.doomed[at] += size,
                 Kind::SharedDatabase => (0..count).for_each(|it| {
@@ -146,7 +147,9 @@ impl<'s> World<'s> {
         let is_reloaded =
             self.situation.reload_s.is_some_and(|period| second.is_multiple_of(period));
         for counters in &mut self.counters {
-            if is_reloaded {
+            if is_reloaded && self.situation.keeps_counters {
+                counters.uptime_s = 0;
+            } else if is_reloaded {
                 *counters = Counters::default();
             }
             counters.uptime_s += 1;

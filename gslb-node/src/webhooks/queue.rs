@@ -224,20 +224,16 @@ impl Source<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::incidents::scene::Scene;
-    use crate::outcomes::requests::{NameRequests, Requests};
+    use crate::incidents::scene::{Scene, steady_rates};
+    use crate::outcomes::requests::Requests;
     use crate::webhooks::disagreement::SETTLE_MS;
     use serde_json::Value;
 
     /// Returns the incidents while the requests of `a0` fail in `fra`.
     fn failing_requests(scene: &Scene) -> Arc<[Incident]> {
-        let of_name = NameRequests {
-            failing_since_ms: Some(scene.0.time_ms),
-            harmed_in: [("a0".parse().unwrap(), "fra".parse().unwrap())].into(),
-            ..NameRequests::default()
-        };
-        let names = [("a0.g.example".parse().unwrap(), of_name)].into();
-        scene.incidents_with(&Requests { names, ..Requests::default() }).into()
+        let first = scene.measure(&Requests::default(), &steady_rates(&[("a0-fra", 9.0, 9.0)], 0));
+        let harmed = scene.measure(&first, &steady_rates(&[("a0-fra", 9.0, 9.0)], 30_000));
+        scene.incidents_with(&harmed).into()
     }
 
     /// Returns the outbox after a node has queued its messages, or `None` if none are due.

@@ -23,7 +23,8 @@ pub struct ClientOutcome {
     /// requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_requests: Option<f64>,
-    /// Whether over 5 % of the requests fail now. The name is harmed once that has lasted for 30 s.
+    /// Whether over 5 % of the requests fail now. The name is harmed once that has lasted for 30 s, and until 30 s
+    /// after the last error.
     #[serde(default)]
     pub requests_fail: bool,
     /// The address family, `ipv4` or `ipv6`, that has no working address left while the other one works. The loss of

@@ -178,8 +178,7 @@ fn has_runtime_weight(region: &RegionStatus) -> bool {
 /// Builds the cell with the share of a region's requests that fail.
 fn errors(region: &RegionStatus) -> Cell {
     let tone = if region.failing_requests.is_some() { Tone::Bad } else { Tone::Plain };
-    let of_all_pools = region.balancers.and_then(|load| load.present_errors());
-    match (of_all_pools, region.failing_requests) {
+    match (region.errors_permille(), region.failing_requests) {
         (Some(permille), _) => Cell::new(tone, format_per_mille(permille)),
         (None, Some(percent)) => Cell::new(tone, format!("{percent:.1} %")),
         (None, None) => "-".into(),
@@ -340,6 +339,7 @@ n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
         let region = RegionStatus {
             site_state: None,
             level: None,
+            failed_requests: None,
             failing_requests: None,
             id: "fra".into(),
             state: HealthState::Up,

@@ -4,9 +4,9 @@
 
 use crate::capacity::balancers::KnownErrors;
 use crate::control::status::affected_names::format_names;
-use crate::outcomes::balancers::RequestRate;
 use crate::outcomes::conditions::{pools_of, with_only};
 use crate::outcomes::names::to_percent;
+use crate::outcomes::rate::RequestRate;
 use gslb_api::percent;
 use gslb_data_path::demand::{EndpointShares, endpoint_shares};
 use gslb_model::{DnsName, EndpointId};

@@ -63,6 +63,12 @@ impl SummaryInputs<'_> {
             Explanation::Fenced => format!("Fenced {}.", fences::describe(&fenced, &listed)),
             Explanation::Frozen => self.describe_frozen(&listed),
             Explanation::Kept => self.describe_kept(first, &names),
+            Explanation::Incident if self.errors_have_stopped(&names) => {
+                let share = percent(outcomes.of(first).percent);
+                format!(
+                    "For {listed}, the errors have stopped. Until just now, {share} of the requests failed."
+                )
+            }
             Explanation::Incident => {
                 let cause = self.cause_of(first).map(|cause| format!(": {cause}"));
                 let effect = outcomes.of(first).describe()?;
@@ -73,6 +79,14 @@ impl SummaryInputs<'_> {
             0 => sentence,
             1 => format!("{sentence} 1 other name is affected too (gslbctl names)."),
             count => format!("{sentence} {count} other names are affected too (gslbctl names)."),
+        })
+    }
+
+    /// Returns whether `names` are harmed only because their last errors are less than 30 s old.
+    fn errors_have_stopped(&self, names: &[&DnsName]) -> bool {
+        let mut outcomes = names.iter().map(|name| self.answers.outcomes.of(name));
+        outcomes.all(|outcome| {
+            outcome.cause == Some(OutcomeCause::FailingRequests) && !outcome.requests_fail
         })
     }
 

@@ -102,12 +102,12 @@ pub(super) fn describe_harm(
         return Some("the pool has a leader again".to_owned());
     }
 
-    let Some(ratio) = requests.and_then(|requests| requests.rate.failed_ratio()) else {
-        return Some("too few requests are counted to show errors".to_owned());
-    };
-    let share = percent(to_percent(ratio));
-    Some(match new {
-        Some(_) => format!("{share} of the requests fail"),
-        None => format!("failed requests are down to {share}"),
+    if new.is_some() {
+        let share = percent(to_percent(requests?.failing_ratio()?));
+        return Some(format!("{share} of the requests fail"));
+    }
+    Some(match requests.and_then(|requests| requests.rate.failed_ratio()) {
+        Some(ratio) => format!("failed requests are down to {}", percent(to_percent(ratio))),
+        None => "too few requests are counted to show errors".to_owned(),
     })
 }

@@ -10,9 +10,10 @@ use crate::incidents::leaders::unclear_pools;
 use crate::incidents::relapses::Recoveries;
 use crate::incidents::tracking::{Announcement, Basis, KnownIds, Phase, follow, identify};
 use crate::outcomes::Evidence;
-use crate::outcomes::balancers::RegionRates;
+use crate::outcomes::balancers::BalancerRates;
 use crate::outcomes::conditions::taken_out_since;
 use crate::outcomes::conditions::{Condition, Conditions, is_failing, pools_of};
+use crate::outcomes::destinations::Destinations;
 use crate::outcomes::requests::Requests;
 use gslb_api::AnswerState;
 use gslb_data_path::compile::{Cause, Group, Reason, changed_pools};
@@ -43,7 +44,8 @@ pub(crate) struct Recorder {
     /// The pools that had no leader, or several, at the last examination.
     unclear_pools: BTreeSet<PoolId>,
     /// The measurement that the next examination uses.
-    pub(crate) region_rates: Arc<RegionRates>,
+    pub(crate) balancer_rates: Arc<BalancerRates>,
+    destinations: Destinations,
     pub(crate) requests: Arc<Requests>,
     pub(crate) incidents: Arc<[Incident]>,
     /// The time at which `incidents` was computed.
@@ -61,6 +63,7 @@ pub(crate) struct Recorder {
 }
 
 /// The pools and names that must be examined again.
+#[derive(Default)]
 struct Changed {
     pools: BTreeSet<PoolId>,
     names: BTreeSet<DnsName>,
@@ -100,9 +103,8 @@ impl Recorder {
         first_failures: FirstFailures<'_>,
     ) -> Vec<(Option<Subject>, Record)> {
         let last = self.last.replace(Arc::clone(state));
-        let mut changed = self.changed_by_time(state, now_ms);
+        let mut changed = Changed::default();
         if last.is_none() {
-            // The old conditions were kept until here, so that failing requests stay with their names.
             self.conditions.clear();
             self.watched_since_ms = now_ms;
         }
@@ -110,7 +112,9 @@ impl Recorder {
             changed.add_differences(last.as_deref(), state);
             let splits = last.iter().flat_map(|last| splits(last, state));
             self.facts.extend(splits.map(|fact| (None, fact)));
+            self.destinations.forget(state, &changed.pools, &changed.names);
         }
+        self.add_changes_by_time(state, now_ms, &mut changed);
 
         let is_outdated = now_ms >= self.grouped_ms + REFRESH_INTERVAL_MS
             && self.incidents.iter().any(|incident| Basis::of(incident) != Basis::State);
@@ -152,23 +156,23 @@ impl Recorder {
         }
     }
 
-    /// Returns the pools and names that have changed although the state has not, because requests have begun or ceased
+    /// Adds the pools and names that have changed although the state has not, because requests have begun or ceased
     /// to fail, or the detection time of an election has ended.
-    fn changed_by_time(&mut self, state: &ServedState, now_ms: u64) -> Changed {
+    fn add_changes_by_time(&mut self, state: &ServedState, now_ms: u64, changed: &mut Changed) {
         let unclear: BTreeSet<PoolId> = unclear_pools(state, now_ms).cloned().collect();
         let mut pools = &unclear ^ &self.unclear_pools;
         if !pools.is_empty() {
             state.add_outer_pools(&mut pools);
         }
         self.unclear_pools = unclear;
+        changed.pools.extend(pools);
 
-        let rates = Arc::clone(&self.region_rates);
-        let requests = self.requests.next(rates, &self.conditions, now_ms);
-        let names = requests.differently_harmed(&self.requests).into_iter().cloned().collect();
+        let rates = &self.balancer_rates;
+        let requests = self.requests.next(state, rates, &mut self.destinations, now_ms);
+        changed.names.extend(requests.differently_harmed(&self.requests).into_iter().cloned());
         if requests != *self.requests {
             self.requests = Arc::new(requests);
         }
-        Changed { pools, names }
     }
 
     /// Notes the facts about the `changed` pools and names, and updates the conditions of the names.

@@ -8,9 +8,8 @@ use super::timeline::{Selection, new_leaders, timeline};
 use super::{DAY_MS, History, Span};
 use crate::control::tests::test_node::as_served;
 use crate::incidents::relapses::CALM_MS;
-use crate::incidents::scene::{SITES, START_MS, Scene};
+use crate::incidents::scene::{SITES, START_MS, Scene, steady_rates};
 use crate::incidents::watch::Writer;
-use crate::outcomes::balancers::{RegionRates, RequestRate};
 use gslb_api::{Availability, AvailabilityReply, OutcomeCause};
 use gslb_state::Replica;
 use gslb_state::traffic::SettledFailover;
@@ -25,15 +24,21 @@ use std::sync::Arc;
 struct Node {
     history: Arc<History>,
     writer: Writer,
+    /// The percentage of the requests of `a0` that fail in `fra`, if they are counted.
+    failed_percent: Option<f64>,
 }
 
 impl Node {
     fn start(directory: &Path) -> Self {
         let history = Arc::new(History::new(directory));
-        Self { writer: Writer::new(Arc::clone(&history)), history }
+        Self { writer: Writer::new(Arc::clone(&history)), history, failed_percent: None }
     }
 
     fn look(&mut self, scene: &Scene) {
+        if let Some(failed) = self.failed_percent {
+            let rates = steady_rates(&[("a0-fra", 100.0, failed)], scene.0.time_ms);
+            self.writer.recorder.balancer_rates = Arc::new(rates);
+        }
         let state = Arc::new(scene.0.clone());
         let failed =
             || state.health.agreed.iter().map(|(id, it)| (id.clone(), it.since_ms - 2_000));
@@ -49,11 +54,7 @@ impl Node {
 
     /// Lets a percentage of the requests of `a0` fail in `fra`.
     fn measure(&mut self, scene: &Scene, failed_percent: f64) {
-        let rate =
-            RequestRate { per_second: 100.0, failed_per_second: failed_percent, counted: 3_000 };
-        let mut rates = RegionRates::new();
-        rates.entry("a0".parse().unwrap()).or_default().insert("fra".parse().unwrap(), rate);
-        self.writer.recorder.region_rates = Arc::new(rates);
+        self.failed_percent = Some(failed_percent);
         self.look(scene);
     }
 
@@ -134,7 +135,7 @@ fn failing_requests_are_harm_in_the_report_and_can_flap() {
     let (dir, mut scene) = (tempfile::tempdir().unwrap(), Scene::new(3));
     let mut node = Node::start(dir.path());
     node.look(&scene);
-    // The harm begins after 30 s, and so lasts for 20 s.
+    // The harm begins 30 s after the first error, and ends 30 s after the last one.
     for _ in 0..ROUNDS {
         node.measure(&scene, 30.0);
         node.wait(&mut scene, 50);
@@ -146,7 +147,7 @@ fn failing_requests_are_harm_in_the_report_and_can_flap() {
     let report = node.report(&scene);
     let line = of_app(&report, "a0");
     assert_eq!((line.unhealthy_ms, line.healthy_percent), (0, Some(100.0)));
-    assert_eq!((line.harmed_ms, line.served_percent), (ROUNDS * 20_000, Some(80.0)));
+    assert_eq!((line.harmed_ms, line.served_percent), (ROUNDS * 50_000, Some(50.0)));
     let events = node.events(&scene, "a0.g.example").concat();
     assert!(events.contains("get server errors in fra | 30 % of the requests fail"), "{events}");
     let selection = Selection { name: "a0.g.example".parse().ok(), app: None };

@@ -231,6 +231,17 @@ impl Outlook {
         (shares, fallback)
     }
 
+    /// Returns the endpoints that some client gets, including the clients of the continents with a broken path.
+    pub fn reached_endpoints(&self, detours: &BTreeSet<Continent>) -> BTreeSet<&EndpointId> {
+        let mut classes = self.sample_ranks();
+        for continent in detours {
+            classes.extend(self.classes_in(*continent));
+        }
+
+        let answers = classes.iter().flat_map(|class| self.answers(class));
+        answers.flat_map(|answer| answer.endpoints).map(|(endpoint, _)| &endpoint.id).collect()
+    }
+
     /// Returns the fallback addresses of one kind that some client gets, even if the pools have no such records.
     pub(in crate::compile) fn fallback_in_use(&self, kind: Kind) -> BTreeSet<IpAddr> {
         self.sample_ranks().iter().flat_map(|class| self.answer(class, kind).addresses).collect()

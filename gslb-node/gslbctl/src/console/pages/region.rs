@@ -182,7 +182,7 @@ fn facts(region: &RegionStatus) -> String {
     if let Some(connections) = region.balancers.and_then(|load| load.connections) {
         facts.push(format!("{connections} connections"));
     }
-    if let Some(errors) = region.balancers.and_then(|load| load.present_errors()) {
+    if let Some(errors) = region.errors_permille() {
         facts.push(format!("{} errors", format_per_mille(errors)));
     }
     if let Some(part) = region.limit_percent {
