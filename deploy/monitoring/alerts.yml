@@ -157,7 +157,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "Pool {{ $labels.pool }} fails requests in region {{ $labels.region }}, which keeps {{ $value | humanizePercentage }} of its traffic"
+          summary: "Pool {{ $labels.pool }} fails requests in region {{ $labels.region }}, which keeps {{ $value | humanizePercentage }} of its movable traffic"
           description: "The clients that stay may still get errors. Look for a bad release or an overload."
           runbook: docs/runbooks/slow-region.md
       - alert: GslbRequestsAbandoned
