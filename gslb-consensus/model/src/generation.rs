@@ -192,7 +192,10 @@ generations! {
         MeasuredDrills: "The report of a drill has the answers that the nodes counted.",
         GeoIpRollbacks: "The audit trail distinguishes the rollback of GeoIP data from a rollout.",
     ]
-    TWENTY_FIRST = 21 { release: "0.10", first_kind: 301, state: 14, feed: 12, backup: 4 } []
+    TWENTY_FIRST = 21 { release: "0.10", first_kind: 301, state: 14, feed: 12, backup: 4 } [
+        FlattenedLoad: "A client of a flattened alias to a steered name counts in the region of the address that it gets. \
+            This changes forecasts, and can change load shedding.",
+    ]
 }
 
 impl Generation {

@@ -34,14 +34,12 @@ impl<'v> NestedTargets<'v> {
     fn add(&mut self, view: &'v PoolView) {
         for endpoint in &view.pool.endpoints {
             let Some(ruling) = view.rulings.0.get(&endpoint.id) else { continue };
-            match (&ruling.nesting, &endpoint.target) {
-                (Nesting::Cname, Target::Alias(name)) => {
+            match &endpoint.target {
+                Target::Alias(name) if ruling.nesting == Nesting::Cname => {
                     self.names.insert(name.wire());
                 }
-                (Nesting::Elsewhere(regions), Target::Address(address)) => {
-                    if let Some(region) = regions.get(address) {
-                        self.addresses.insert(*address, region.as_ref());
-                    }
+                Target::Address(address) if let Some(region) = view.rulings.moved(endpoint) => {
+                    self.addresses.insert(*address, region.as_ref());
                 }
                 _ => {}
             }
@@ -101,6 +99,7 @@ fn address_in(rdata: &[u8]) -> Option<IpAddr> {
 #[cfg(test)]
 mod tests {
     use crate::answer::{Identity, Meta, Staleness, Worker, answer};
+    use crate::demand::Cells;
     use crate::tests::{self, compiled, with_override};
     use crate::wire::code::rtype;
     use crate::wire::records::request;
@@ -179,6 +178,17 @@ mod tests {
 
         let [fra, iad] = counted(&state, "mixed");
         assert!(fra + iad == QUERIES && fra.abs_diff(iad) < QUERIES / 10, "{fra} {iad}");
+    }
+
+    #[test]
+    fn forecast_follows_flattened_addresses_once_the_upgrade_is_finished() {
+        // The names `www`, `both`, `flat`, `deep`, `mixed` and `cname` have one query per second each.
+        let drained = with_override(&nested(), "web-fra", OverrideKind::Drain);
+        for (generation, expected) in [(Generation::NEWEST, 6.0), (Generation::TWENTIETH, 3.0)] {
+            let state = State { generation, ..State::clone(&drained) };
+            let load = Cells::uniform(&state).loads(&state)["iad"];
+            assert!((load - expected).abs() < 1e-6, "generation {generation}: {load}");
+        }
     }
 
     #[test]

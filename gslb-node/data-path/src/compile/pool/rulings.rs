@@ -69,7 +69,7 @@ pub(crate) struct Ruling {
     pub(crate) nesting: Nesting,
 }
 
-/// Where the clients of an endpoint arrive. Only the counting of answers reads it.
+/// Where the clients of an endpoint arrive. Only counts and forecasts read it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Nesting {
     /// The clients get a CNAME to a steered name, which decides their region.
@@ -91,6 +91,22 @@ impl Rulings {
             Target::Address(address) => *ruling.addresses.get(address).unwrap_or(&ruling.whole),
             Target::Alias(_) => ruling.whole,
         }
+    }
+
+    /// Returns the final region of an entry of a resolved pool, if it differs from the region of the entry's alias.
+    pub(crate) fn moved(&self, entry: &Endpoint) -> Option<&Option<RegionId>> {
+        match (&self.0.get(&entry.id)?.nesting, &entry.target) {
+            (Nesting::Elsewhere(regions), Target::Address(address)) => regions.get(address),
+            _ => None,
+        }
+    }
+
+    /// Returns whether any entry has [`moved`](Self::moved).
+    pub(crate) fn has_moved_addresses(&self) -> bool {
+        self.0.values().any(|ruling| match &ruling.nesting {
+            Nesting::Cname => false,
+            Nesting::Elsewhere(regions) => !regions.is_empty(),
+        })
     }
 
     /// Returns a pool with one entry for each address that replaces an alias, or `None` if there are no rulings.

@@ -4,6 +4,7 @@ use super::nested::{Nested, nested_groups};
 use super::pool::PoolOutlook;
 use super::{Answer, Lineups, Shares};
 use crate::compile::pool::addresses::resolved_families;
+use crate::compile::pool::rulings::Rulings;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Contender, Group, Lineup};
 use crate::steer::{Ranks, RegionStatus, pool_parts};
@@ -30,6 +31,8 @@ pub struct Outlook {
     pub(crate) detours: BTreeMap<Continent, Self>,
     /// The steered names behind the CNAMEs, sorted by alias. Only [`Outlooks::following`] adds them.
     pub(super) nested: Vec<Nested>,
+    /// Whether the shares count some flattened addresses in another region than that of their alias.
+    has_moved_addresses: bool,
 }
 
 /// The properties of a client that determine its answers.
@@ -181,12 +184,21 @@ impl Outlook {
             missing_family: None,
             detours,
             nested: Vec::new(),
+            has_moved_addresses: false,
         })
     }
 
     /// Returns the answer source of each pool.
     pub fn sources(&self) -> impl Iterator<Item = &AnswerSource> + Clone {
         self.members.iter().map(|member| &member.outlook.source)
+    }
+
+    /// Lets the shares count each address of a flattened alias in its final region.
+    fn following_addresses(mut self, is_enabled: bool) -> Self {
+        let outlooks = self.detours.values().chain([&self]);
+        let has_moved = outlooks.flat_map(Self::rulings).any(Rulings::has_moved_addresses);
+        self.has_moved_addresses = is_enabled && has_moved;
+        self
     }
 
     /// Returns whether any pool has a region that is up.
@@ -271,6 +283,9 @@ impl Outlook {
 
     /// Returns the shares of the regions in the group's own answers to a class.
     pub(crate) fn own_shares(&self, class: &ClientClass) -> Shares {
+        if self.has_moved_addresses {
+            return self.flattened_shares(class);
+        }
         if let Some(detour) = self.detour(class) {
             return detour.own_shares(class);
         }
@@ -374,11 +389,14 @@ pub(crate) struct Outlooks<'s> {
     recent: VecDeque<Outlook>,
     /// The outlooks of nested names by statistics key, or `None` if CNAMEs are not followed.
     nested: Option<BTreeMap<u64, Rc<Outlook>>>,
+    /// Whether the addresses of flattened aliases count in their final regions.
+    follows_addresses: bool,
 }
 
 impl<'s> Outlooks<'s> {
     pub(crate) fn new(state: &'s State) -> Self {
-        Self { state, lineups: Lineups::new(state), recent: VecDeque::new(), nested: None }
+        let lineups = Lineups::new(state);
+        Self { state, lineups, recent: VecDeque::new(), nested: None, follows_addresses: false }
     }
 
     /// Like `new`, but the outlooks follow CNAMEs to steered names.
@@ -387,10 +405,11 @@ impl<'s> Outlooks<'s> {
     }
 
     /// Returns the outlooks from which the load of regions is computed. That load decides the shedding, so it follows
-    /// CNAMEs only once the upgrade is finished.
+    /// CNAMEs and flattened aliases only once the upgrade is finished.
     pub(crate) fn for_load(state: &'s State) -> Self {
         if state.steers_with(Feature::NestedLoad) {
-            Self::following(state)
+            let follows_addresses = state.steers_with(Feature::FlattenedLoad);
+            Self { follows_addresses, ..Self::following(state) }
         } else {
             Self::new(state)
         }
@@ -398,7 +417,8 @@ impl<'s> Outlooks<'s> {
 
     /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.
     pub(crate) fn create(&mut self, group: Group<'_>) -> Option<Outlook> {
-        let mut outlook = Outlook::from_shared(&self.lineups, self.state, group)?;
+        let outlook = Outlook::from_shared(&self.lineups, self.state, group)?;
+        let mut outlook = outlook.following_addresses(self.follows_addresses);
         let Some(cache) = &mut self.nested else { return Some(outlook) };
         if cache.len() > NESTED_MAX {
             cache.clear();
@@ -409,7 +429,7 @@ impl<'s> Outlooks<'s> {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => {
                     let inner = Outlook::from_shared(&self.lineups, self.state, inner_group)?;
-                    entry.insert(Rc::new(inner))
+                    entry.insert(Rc::new(inner.following_addresses(self.follows_addresses)))
                 }
             };
             outlook.nested.push(Nested { alias: alias.clone(), key, outlook: Rc::clone(inner) });

@@ -1,6 +1,8 @@
-//! Follows the CNAMEs of a group into the steered names behind them, as a resolver does.
+//! Follows the CNAMEs of a group into the steered names behind them, as a resolver does, and the addresses of its
+//! flattened aliases to their regions.
 
 use super::{ClientClass, Outlook, Shares};
+use crate::compile::pool::rulings::Rulings;
 use crate::compile::pool_view::Kind;
 use crate::compile::{Group, Steered};
 use gslb_model::{DnsName, Endpoint, Pool, RegionId, Target};
@@ -158,6 +160,33 @@ impl Outlook {
             }
         }
         departures
+    }
+
+    /// Returns the rulings for the pools and their fallback pools.
+    pub(super) fn rulings(&self) -> impl Iterator<Item = &Rulings> {
+        let views = self.sources().flat_map(|source| source.fallback.iter().chain([&source.view]));
+        views.map(|view| -> &Rulings { &view.rulings })
+    }
+
+    /// Returns the shares of the regions in the group's own answers, with each address in its final region.
+    pub(super) fn flattened_shares(&self, class: &ClientClass) -> Shares {
+        let outlook = self.detour(class).unwrap_or(self);
+        let mut by_region: BTreeMap<&RegionId, f64> = BTreeMap::new();
+        let mut total = 0.0;
+        for family in [Kind::V4, Kind::V6] {
+            for (answer, pool_part) in self.answers_by_pool(class, family) {
+                for (endpoint, share) in answer.endpoints {
+                    let moved = outlook.rulings().find_map(|rulings| rulings.moved(endpoint));
+                    if let Some(region) = moved.map_or(Some(&endpoint.region), Option::as_ref) {
+                        *by_region.entry(region).or_default() += share * pool_part;
+                    }
+                    total += share * pool_part;
+                }
+            }
+        }
+
+        by_region.retain(|_, share| *share > ROUNDING_ERROR_MAX);
+        by_region.into_iter().map(|(region, share)| (region.clone(), share / total)).collect()
     }
 
     /// Returns the shares of the regions in which the chains of a class end.
