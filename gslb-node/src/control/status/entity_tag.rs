@@ -1,5 +1,6 @@
 //! The entity tag of a status, which stays the same while only time passes.
 
+use axum::http::HeaderValue;
 use gslb_api::{Consistency, DiskPace, NodeReport, ProbeTiming, ReadLabel, StatusReply};
 use std::hash::{DefaultHasher, Hasher};
 
@@ -14,6 +15,9 @@ pub(super) fn entity_tag(reply: &StatusReply) -> String {
     for expiry in &mut content.expiries {
         expiry.left_s = 0;
     }
+    for region in &mut content.regions {
+        region.response_ms = None;
+    }
     for status in &mut content.nodes {
         status.heard_ms_ago = None;
         if let Some(report) = &mut status.report {
@@ -24,6 +28,13 @@ pub(super) fn entity_tag(reply: &StatusReply) -> String {
     let mut hasher = DefaultHasher::new();
     hasher.write(&serde_json::to_vec(&content).unwrap_or_default());
     format!("W/\"{:x}\"", hasher.finish())
+}
+
+/// Returns whether the value of an `If-None-Match` header covers a tag, by the weak comparison of RFC 9110 13.1.2.
+pub(super) fn is_listed(tag: &str, header: &HeaderValue) -> bool {
+    let opaque = tag.trim_start_matches("W/");
+    let mut listed = header.to_str().unwrap_or_default().split(',').map(str::trim);
+    listed.any(|known| known == "*" || known.trim_start_matches("W/") == opaque)
 }
 
 /// Clears the timers and gauges that move on an idle node. A value that matters causes a finding, which changes the tag.

@@ -2,7 +2,7 @@
 
 use super::clients::{Clients, CurrentAnswers, with_servfail};
 use super::endpoints::{down_endpoints, override_lines};
-use super::entity_tag::entity_tag;
+use super::entity_tag::{entity_tag, is_listed};
 use super::own_report::feed_line;
 use super::progress::Positions;
 use super::regions::{add_probe_times, regions, runtime_weight_line};
@@ -153,7 +153,7 @@ pub(crate) async fn status(
     // The slot has been filled, so `wait` does not block.
     let tag = slot.wait().tag.clone();
     let measurement = view.value.id.clone();
-    if headers.get(IF_NONE_MATCH).is_some_and(|known| *known == tag) {
+    if headers.get_all(IF_NONE_MATCH).iter().any(|known| is_listed(&tag, known)) {
         return Ok(Tagged { tag, measurement, reply: None });
     }
 

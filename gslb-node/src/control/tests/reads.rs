@@ -139,6 +139,10 @@ async fn status_keeps_its_tag_until_its_content_changes() {
         }
     }
     assert!(is_confirmed_by_new_measurement);
+    assert_eq!(poll_status(&node, "*").await.code, 304);
+    let list = format!("\"other\", {}", last.tag.trim_start_matches("W/"));
+    let listed = poll_status(&node, &list).await;
+    assert_eq!(listed.code == 304, listed.tag == last.tag);
 
     node.request_ok("POST", "/v1/changes", &drain("fra")).await;
     assert_eq!(poll_status(&node, &last.tag).await.code, 200);
