@@ -423,6 +423,16 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn voter_that_was_downgraded_too_far_has_no_disk_problem() {
+        let mut cluster = TestCluster::new(3);
+        cluster.report(3).role = "stopped".into();
+        cluster.report(3).halted = Some("a log entry cannot be read".into());
+        cluster.report(3).reads_generation = Generation::TWENTIETH;
+        let alarms = cluster.alarms();
+        assert!(alarms[0].starts_with("1 of 3 voters must be upgraded: n3"), "{alarms:#?}");
+    }
+
+    #[test]
     fn leader_behind_a_broken_link_is_not_reported_as_an_election() {
         let mut cluster = TestCluster::new(3).with_failed_link(1, 2, Miss::Silence);
         cluster.raft.quorum_age_ms = Some(45_000);

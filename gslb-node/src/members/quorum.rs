@@ -135,7 +135,12 @@ impl Members<'_> {
     /// Returns the nodes among `lost` that run, but cannot write their logs.
     fn unwritable(&self, lost: &[u64]) -> Vec<u64> {
         let reports = self.reports().filter(|it| lost.contains(&it.id) && it.cannot_write());
-        reports.map(|it| it.id).collect()
+        reports.map(|report| report.id).filter(|id| !self.is_too_old(*id)).collect()
+    }
+
+    /// Returns whether a node cannot read the cluster's log. That stops Raft just as a failed disk does.
+    fn is_too_old(&self, id: u64) -> bool {
+        self.reports().any(|report| report.id == id && report.reads_generation < self.generation)
     }
 
     fn recovery(&self, lost: &[u64], voters: usize) -> Recovery {
@@ -250,6 +255,8 @@ impl Members<'_> {
     fn margin_alarm(&self, lost: &[u64], voters: usize, spare: usize) -> Finding {
         let condition = if self.unwritable(lost) == lost {
             "cannot write to disk"
+        } else if lost.iter().all(|id| self.is_too_old(*id)) {
+            "must be upgraded"
         } else {
             "unreachable or stopped"
         };
