@@ -30,6 +30,12 @@ pub(super) fn read_pcap(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Re
             Err(nom::Err::Incomplete(Needed::Size(missing))) => missing.get(),
             _ => 0,
         };
+        // Some programs write a wrong snapshot length, so a record must exceed the length of its packet too.
+        let &[.., packet_length] = head.as_chunks::<4>().0 else { break };
+        let packet_length = read_number(packet_length, header.is_bigendian());
+        if length > header.snaplen.max(packet_length) as usize {
+            return Err(damaged("a record is longer than its packet"));
+        }
         read_entry(source, &head, length, &mut record)?;
 
         match parse(&record) {
@@ -40,6 +46,10 @@ pub(super) fn read_pcap(source: &mut dyn BufRead, sink: &mut Sink<'_>) -> io::Re
         }
     }
     Ok(())
+}
+
+fn read_number(bytes: [u8; 4], is_big_endian: bool) -> u32 {
+    if is_big_endian { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) }
 }
 
 /// The byte order and the interfaces of the current section of a pcapng file.
@@ -104,7 +114,7 @@ impl Section {
     }
 
     fn number(&self, bytes: [u8; 4]) -> u32 {
-        if self.is_big_endian { u32::from_be_bytes(bytes) } else { u32::from_le_bytes(bytes) }
+        read_number(bytes, self.is_big_endian)
     }
 
     /// Passes the messages of a packet block to `sink`. Returns `None` if the section lacks the packet's interface.

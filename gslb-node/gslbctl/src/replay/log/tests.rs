@@ -252,6 +252,7 @@ fn damaged_length_is_not_taken_for_a_truncated_file() {
 
     for log in [
         with_record(ENTRY_BYTES_MAX as u32 + 1),
+        [pcap(101, &[]), words(&[NOON, 0, 100_000, 80, 0])].concat(),
         [pcapng(&udp), words(&[6, 1 << 30, 0])].concat(),
         [pcapng(&udp), words(&[6, 16, 0, 20])].concat(),
     ] {
