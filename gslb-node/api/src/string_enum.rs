@@ -116,6 +116,7 @@ mod tests {
             crate::SwitchWord::KNOWN,
             "failure, failback, configuration, upgrade, switchover",
         );
+        assert_released(crate::DsValidation::KNOWN, "secure, insecure, bogus");
         assert_released(crate::LagState::KNOWN, "pending, behind, ahead, key");
         assert_released(crate::LossVerdict::KNOWN, "yes, until, no, unknown");
         assert_released(

@@ -40,6 +40,8 @@ pub(crate) enum NextStep<'z> {
     },
     /// DNSSEC is being disabled, and resolvers reject the zone meanwhile.
     RemoveWrongDs(&'z [u16]),
+    /// Resolvers ignore all DS records, for example because of an unknown digest type.
+    RemoveIgnoredDs(&'z [u16]),
     AwaitDsExpiry,
     AwaitUnsigning {
         until_ms: u64,
@@ -90,6 +92,13 @@ impl<'z> NextStep<'z> {
         if !line.is_served {
             return Self::NotServed;
         }
+        if let Some(parent) = parent
+            && parent.validation == Some(DsValidation::Insecure)
+            && !parent.keys.is_empty()
+        {
+            return Self::RemoveIgnoredDs(&parent.keys);
+        }
+
         let valid = parent.map(|parent| match parent.validation {
             Some(_) => &parent.valid_keys[..],
             None => &parent.keys[..],
@@ -165,9 +174,8 @@ mod tests {
     }
 
     #[test]
-    fn ignored_ds_record_counts_as_missing() {
+    fn ignored_ds_record_comes_before_the_wait_for_caches() {
         let parent = json!({ "keys": [7], "validation": "insecure", "ttl_s": 1, "seen_ms": 1 });
-        assert_eq!(NextStep::of(&zone(&parent, &json!({}))), NextStep::AwaitCaches { until_ms: 9 });
-        assert_eq!(NextStep::of(&zone(&parent, &json!({ "ds_allowed": true }))), NextStep::AddDs);
+        assert_eq!(NextStep::of(&zone(&parent, &json!({}))), NextStep::RemoveIgnoredDs(&[7]));
     }
 }

@@ -110,6 +110,9 @@ fn parent_cell(line: &SignedZoneLine) -> Cell {
         NextStep::CheckDs => ds,
         NextStep::AddDs => format!("missing: {ds}"),
         NextStep::ReplaceWrongDs(keys) => format!("replace key {}: {ds} --early", join_tags(keys)),
+        NextStep::RemoveIgnoredDs(keys) => {
+            format!("remove key {}: resolvers ignore its digest type or algorithm", join_tags(keys))
+        }
         NextStep::RemoveWrongDs(keys) => {
             format!("remove key {}: resolvers reject the zone", join_tags(keys))
         }

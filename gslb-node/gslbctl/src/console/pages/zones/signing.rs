@@ -100,6 +100,9 @@ fn describe(step: NextStep<'_>, key: Option<&ZoneKeyLine>) -> String {
         NextStep::ReplaceWrongDs(tags) => {
             format!("Replace the DS record of key {} at the parent", join_tags(tags))
         }
+        NextStep::RemoveIgnoredDs(tags) => {
+            format!("Remove the DS record of key {}, which resolvers ignore", join_tags(tags))
+        }
         NextStep::ReplacePreviousDs { tag } => {
             format!("Replace the DS record of the previous key {tag} at the parent")
         }
