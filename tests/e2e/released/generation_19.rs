@@ -11,6 +11,10 @@ pub(super) const OUTAGE: Outage =
     Outage { snapshot: "00000000000000001245-00000000000000000003-2.snp", ..generation_18::OUTAGE };
 
 pub(super) fn check(cluster: &Reopened<'_>) {
+    check_with_relearned(cluster, &["accepted", "remembered"]);
+}
+
+pub(super) fn check_with_relearned(cluster: &Reopened<'_>, relearned: &[&str]) {
     let apps = ["adopted", "kept", "legacy", "sent", "shop", "stores", "tools"];
     generation_18::check_with_apps(cluster, &apps);
     every_node_serves_the_stored_leaders_and_sites(cluster);
@@ -22,8 +26,8 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     let passing = ["elected", "leaderless", "rivals"]
         .map(|pool| snapshot.passing_as_leader(&snapshot.config.pools[pool]).len());
     assert_eq!(passing, [1, 0, 2]);
-    let relearned: Vec<&str> = snapshot.relearned.keys().map(|(pool, _)| pool.as_str()).collect();
-    assert_eq!(relearned, ["accepted", "remembered"]);
+    let pools: Vec<&str> = snapshot.relearned.keys().map(|(pool, _)| pool.as_str()).collect();
+    assert_eq!(pools, relearned);
     let absent: Vec<String> = snapshot.absent_sites.keys().map(DnsName::to_string).collect();
     assert_eq!(absent, ["absent.shop.example.", "shelved.shop.example."]);
     let unseen = &snapshot.config.names[&"unseen.shop.example".parse::<DnsName>().unwrap()];

@@ -18,7 +18,7 @@ pub(super) const OUTAGE: Outage = Outage {
 };
 
 pub(super) fn check(cluster: &Reopened<'_>) {
-    generation_19::check(cluster);
+    generation_19::check_with_relearned(cluster, &["accepted", "cleared", "remembered"]);
     every_node_serves_the_stored_split_and_leader(cluster);
 
     let Reopened { operator, snapshot, .. } = cluster;

@@ -462,7 +462,7 @@ async fn v1_replies_keep_their_fields() {
     let expected = "api heard heard_ms_ago id leads member name raft report seat version";
     assert_eq!(keys(&status["nodes"][0]), expected);
     let expected = "answers audit_missing backup_failed budget building certificate clocks_apart_s disk dns \
-                    halted id is_stranger leader name places probe_timing quorum_age_ms reads_generation \
+                    halted id instance is_stranger leader name places probe_timing quorum_age_ms reads_generation \
                     recent_queries revision role sealed served settings space stray term uptime_ms version ways";
     let (_, report) = node.request("GET", "/v1/node", "").await;
     assert_eq!(keys(&report), expected);
