@@ -24,7 +24,7 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
             .is_some_and(|it| clearly_exceeds_limit(&it, automatic_limit(accepted)))
 }
 
-/// What the measured requests show, in addition to the probes.
+/// The facts that follow from the measured requests, and that the probes lack.
 #[derive(Default)]
 pub(crate) struct KnownFromRequests {
     /// The pools and regions whose error rate and next step an incident shows.

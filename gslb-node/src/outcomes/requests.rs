@@ -1,6 +1,6 @@
 //! The requests of each name and region, and whether their errors harm clients.
 //!
-//! A load balancer counts the requests of a pool, and cannot tell its names apart. Its requests therefore belong to
+//! A load balancer counts the requests of a pool, and cannot distinguish its names. Its requests therefore belong to
 //! all names that send clients to it, and to no other name.
 
 use super::balancers::{BalancerRate, BalancerRates};
@@ -98,7 +98,7 @@ impl Requests {
         used.peek().is_some() && used.all(|balancer| !balancer.has_errors)
     }
 
-    /// Returns what the warnings about single load balancers must not repeat or contradict.
+    /// Returns the facts that the warnings about single load balancers must not repeat or contradict.
     pub(crate) fn known_errors(&self) -> KnownFromRequests {
         let mut known = KnownFromRequests::default();
         for (_, requests) in self.harmed() {
