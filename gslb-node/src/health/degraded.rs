@@ -401,7 +401,12 @@ impl<'s> DegradedGroups<'s> {
             }
         }
 
+        let usual = LazyCell::new(|| UsualAnswers::new(state));
         for Shedding { pool, region, .. } in shedding(state) {
+            // An idle standby can shed too, but has no clients to lose.
+            if usual.used_regions(pool, [region].into()).is_empty() {
+                continue;
+            }
             let in_region = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
             abandoned.extend(in_region.map(|endpoint| &endpoint.id));
         }

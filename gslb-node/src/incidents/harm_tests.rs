@@ -154,6 +154,15 @@ fn errors_of_a_drained_load_balancer_harm_nobody() {
 }
 
 #[test]
+fn shedding_opens_an_incident_only_in_a_region_with_clients() {
+    let mut lab = Measured::new(Scene::new(1));
+    lab.scene.shed("iad", 50);
+    assert_eq!(lab.incidents(), [""; 0]);
+    lab.scene.shed("fra", 50);
+    assert_eq!(lab.incidents().len(), 1);
+}
+
+#[test]
 fn errors_count_in_a_region_that_only_one_network_gets() {
     let mut file = TrafficFile::default();
     file.policy("office");

@@ -52,7 +52,9 @@ fn for_failing_requests(advisor: &Advisor<'_>, Failure { pool, region, .. }: &Fa
         return step(advice, None, SLOW_REGION);
     }
     let command = format!("drain {region} --pool {pool} --for 1h --reason \"...\" --plan");
-    step(&format!("{advice}. To move the remaining clients too"), Some(command), SLOW_REGION)
+    let clients =
+        if sheds_errors(state, pool, region) { "the remaining clients too" } else { "the clients" };
+    step(&format!("{advice}. To move {clients}"), Some(command), SLOW_REGION)
 }
 
 /// Returns the step for a region whose errors have stopped. If clients have left, that alone may have ended an overload.

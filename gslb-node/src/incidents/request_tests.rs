@@ -85,6 +85,22 @@ fn burst_harms_nobody_however_few_requests_follow() {
 }
 
 #[test]
+fn single_errors_do_not_turn_a_burst_into_harm() {
+    for gap_s in [1, 5] {
+        for burst in [60, 600] {
+            let timeline = Timeline::new(10, |second| match second {
+                105 => (0, burst),
+                130 | 155 | 180 => (0, 1),
+                _ => (u64::from(second.is_multiple_of(gap_s)), 0),
+            });
+            let context = format!("{burst} errors, gaps of {gap_s} s");
+            assert_eq!(timeline.periods(NameRequests::is_harmed), [], "{context}");
+            assert_eq!(timeline.periods(NameRequests::fail_now)[0], (110, 120), "{context}");
+        }
+    }
+}
+
+#[test]
 fn usual_errors_do_not_prolong_a_burst() {
     let timeline =
         Timeline::new(10, |second| (100, if (95..112).contains(&second) { 100 } else { 1 }));
@@ -127,6 +143,7 @@ fn harm_ends_although_no_request_follows() {
     let timeline =
         Timeline::new(10, |second| (0, if (91..=200).contains(&second) { 5 } else { 0 }));
     assert_eq!(timeline.periods(NameRequests::is_harmed), [(130, 230)]);
+    assert_eq!(timeline.periods(NameRequests::fail_now), [(100, 210)]);
 }
 
 #[test]

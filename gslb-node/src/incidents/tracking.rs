@@ -191,11 +191,16 @@ fn unique_id(incident: &Incident, taken_ids: &[String], now_ms: u64) -> String {
 }
 
 fn resolve(known: OpenIncident, current: &[Incident], now_ms: u64) -> Announcement {
+    let basis = Basis::announced(&known);
     let OpenIncident { id, cause, started_ms, .. } = known;
     let duration = format_span(now_ms.saturating_sub(started_ms) / 1_000);
     let text = match current.iter().find(|incident| incident.covers(&cause)) {
         Some(other) => {
             format!("the incident of {cause} has ended after {duration}, but {}", other.title())
+        }
+        // The errors also end for clients when these leave a region that still fails.
+        None if basis == Basis::Requests => {
+            format!("after {duration}, clients no longer get errors from {cause}")
         }
         None => format!("{cause} has recovered after {duration}"),
     };
@@ -239,6 +244,17 @@ mod tests {
         assert!(all[..all.len() - 1].windows(2).all(|pair| pair[1].0 - pair[0].0 >= 60_000));
         assert!(updates[0].1.text.starts_with("fra fails for 61 of 200 applications"));
         assert_eq!(last.text, "fra has recovered after 6 minutes");
+    }
+
+    #[test]
+    fn end_of_failing_requests_is_not_called_a_recovery() {
+        let mut scene = Scene::new(1);
+        let mut open = Vec::new();
+        let requests = scene.fail_requests(&[("fra", 40.0)]);
+        follow(&mut open, &scene.incidents_with(&requests), scene.0.time_ms);
+
+        let end = follow(&mut open, &[], scene.0.time_ms).remove(0);
+        assert_eq!(end.text, "after 30 s, clients no longer get errors from fra");
     }
 
     #[test]

@@ -140,7 +140,8 @@ struct Readings {
     /// The time and the new requests of each reading of the last 30 s, newest first.
     recent: VecDeque<(u64, RequestTotals)>,
     last_error_ms: Option<u64>,
-    requests_since_error: u64,
+    /// The time that the later readings cover.
+    without_errors_ms: u64,
 }
 
 impl Readings {
@@ -162,9 +163,9 @@ impl Readings {
 
         if added.errors > 0 {
             self.last_error_ms = Some(self.read_ms);
-            self.requests_since_error = 0;
+            self.without_errors_ms = 0;
         } else {
-            self.requests_since_error = self.requests_since_error.saturating_add(added.requests);
+            self.without_errors_ms = self.without_errors_ms.saturating_add(added.span_ms);
         }
     }
 
@@ -185,23 +186,32 @@ impl Readings {
     fn rate(&self) -> BalancerRate {
         let window_ratio = failed_ratio(self.window);
         let present = self.newest(|sum| sum.requests >= self.window.requests);
-        let ratio = failed_ratio(present).min(window_ratio);
+        let has_stopped = self.have_errors_stopped(present);
+        let ratio = if has_stopped { 0.0 } else { failed_ratio(present).min(window_ratio) };
 
         // A short span lets a region lose its weight as soon as its traffic leaves.
         let span =
             self.newest(|sum| sum.span_ms >= SPAN_MS_MIN && sum.requests >= SPAN_REQUESTS_MIN);
         let per_second = span.requests as f64 * 1e3 / span.span_ms.max(1_000) as f64;
-        let counted = if span.requests > 0 { self.window.requests } else { 0 };
 
-        let missing_errors = self.requests_since_error as f64 * window_ratio;
+        // A window with a much higher rate still holds a past burst, which is no evidence for the present rate.
+        let is_window_evidence =
+            span.requests > 0 && window_ratio <= 2.0 * ratio.max(USUAL_RATIO_MAX);
+        let counted = if is_window_evidence { self.window.requests } else { present.requests };
+
         BalancerRate {
             rate: RequestRate { per_second, failed_per_second: per_second * ratio, counted },
             read_ms: self.read_ms,
             last_error_ms: self.last_error_ms,
-            has_errors: present.errors > 0
-                && window_ratio > USUAL_RATIO_MAX
-                && missing_errors < MISSING_ERRORS_MIN,
+            has_errors: !has_stopped && window_ratio > USUAL_RATIO_MAX,
         }
+    }
+
+    /// Returns whether the `present` requests have no errors, or too many are missing at their earlier pace.
+    fn have_errors_stopped(&self, present: RequestTotals) -> bool {
+        let with_errors_ms = present.span_ms.saturating_sub(self.without_errors_ms).max(1_000);
+        let missing = present.errors as f64 * self.without_errors_ms as f64 / with_errors_ms as f64;
+        present.errors == 0 || missing >= MISSING_ERRORS_MIN
     }
 }
 

@@ -29,9 +29,9 @@ pub(crate) struct ErrorPeriod {
     /// The times of the first and the last reading with new errors.
     first_error_ms: u64,
     last_error_ms: u64,
-    /// Whether chance has been ruled out. Only the start needs that margin, so that a rate near the threshold does not
-    /// start and end all the time.
+    /// Whether the present rate exceeds the threshold by more than chance explains.
     is_clear: bool,
+    is_harm: bool,
 }
 
 impl ErrorPeriod {
@@ -44,15 +44,24 @@ impl ErrorPeriod {
 
         let mut failing = sources.clone();
         failing.retain(|_, source| source.rate.fails());
-        let last_error_ms = failing.values().filter_map(|source| source.last_error_ms).max()?;
+        let newest_ms = failing.values().filter_map(|source| source.last_error_ms).max()?;
+        let first_error_ms = before.map_or(newest_ms, |before| before.first_error_ms);
+        let last_error_ms = before.map_or(newest_ms, |before| before.last_error_ms.max(newest_ms));
+
+        // The first errors are no longer part of the rate after 30 s, so a burst cannot supply the margin. Only the
+        // start of the harm needs that margin, so that a rate near the threshold does not start and end all the time.
+        let is_clear = rate.fails_clearly();
+        let is_harm = before.is_some_and(Self::is_harm)
+            || (is_clear && last_error_ms >= first_error_ms + PRESENT_MS);
         Some(Self {
             since_ms: before.map_or(now_ms, |before| before.since_ms),
             failed_ratio: rate.ratio(),
             endpoints: failing.keys().copied().cloned().collect(),
             has_errors: failing.values().any(|source| source.has_errors),
-            first_error_ms: before.map_or(last_error_ms, |before| before.first_error_ms),
-            last_error_ms: before.map_or(0, |before| before.last_error_ms).max(last_error_ms),
-            is_clear: rate.fails_clearly() || before.is_some_and(|before| before.is_clear),
+            first_error_ms,
+            last_error_ms,
+            is_clear,
+            is_harm,
         })
     }
 
@@ -69,17 +78,18 @@ impl ErrorPeriod {
         Some(Self {
             endpoints: remaining.keys().copied().cloned().collect(),
             has_errors: remaining.values().any(|source| source.has_errors),
+            is_clear: false,
             ..*self
         })
     }
 
-    /// Returns whether the readings with new errors span 30 s.
+    /// Returns whether the readings with new errors span 30 s, and chance does not explain them.
     pub(crate) fn is_harm(&self) -> bool {
-        self.is_clear && self.last_error_ms >= self.first_error_ms + PRESENT_MS
+        self.is_harm
     }
 
     /// Returns whether more errors than chance explains continue, even if they have only just begun.
     pub(crate) fn continues(&self) -> bool {
-        self.is_clear && self.has_errors
+        self.has_errors && (self.is_clear || self.is_harm)
     }
 }
