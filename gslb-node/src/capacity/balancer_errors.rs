@@ -29,7 +29,7 @@ fn exceeds_automatic_limit(state: &State, probe: &ProbeResult, accepted: u16) ->
 pub(crate) struct KnownFromRequests {
     /// The pools and regions whose error rate and next step an incident shows.
     pub(crate) reported: BTreeSet<(PoolId, RegionId)>,
-    /// The load balancers that get no clients, or whose errors have stopped.
+    /// The load balancers that get no clients, or have too few present errors for a rate.
     pub(crate) harmless: BTreeSet<EndpointId>,
 }
 

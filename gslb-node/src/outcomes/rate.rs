@@ -20,7 +20,7 @@ pub(crate) struct RequestRate {
 }
 
 impl RequestRate {
-    /// Returns the share of the requests that fail, or `None` if there are too few requests to tell.
+    /// Returns the share of the requests that fail, or `None` if there are too few requests.
     pub(crate) fn failed_ratio(&self) -> Option<f64> {
         (self.counted >= COUNTED_MIN || self.fails_clearly()).then(|| self.ratio())
     }
@@ -39,7 +39,8 @@ impl RequestRate {
         self.per_second == 0.0
     }
 
-    pub(super) fn ratio(&self) -> f64 {
+    /// Returns the share of the requests that fail, however few they are.
+    pub(crate) fn ratio(&self) -> f64 {
         if self.is_idle() { 0.0 } else { self.failed_per_second / self.per_second }
     }
 }

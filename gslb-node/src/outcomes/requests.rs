@@ -106,7 +106,8 @@ impl Requests {
         }
         for requests in self.regions.values().flat_map(BTreeMap::values) {
             for (id, balancer) in &requests.balancers {
-                if !balancer.has_clients || !balancer.has_errors {
+                let has_rate = balancer.rate.failed_ratio().is_some();
+                if !(balancer.has_clients && balancer.has_errors && has_rate) {
                     known.harmless.insert(id.clone());
                 }
             }

@@ -151,6 +151,8 @@ impl Survey<'_> {
             None => count_of(&self.traffic.cluster_per_second, id),
         };
         let balancers = self.balancers.get(id).copied();
+        // This rate exists only with enough requests, but those can be old.
+        let latest_errors = balancers.and_then(|load| load.present_errors());
         let limit_percent = region.limits.as_ref().and_then(|limits| {
             let (ratio, _) = highest_load_ratio(limits, balancers.as_ref()?)?;
             Some((ratio * 100.0).round() as u32)
@@ -174,7 +176,7 @@ impl Survey<'_> {
             kept_per_mille: self.current.kept.under_load(state, id),
             balancers,
             limit_percent,
-            failed_requests: failed_requests(self.current, id),
+            failed_requests: latest_errors.and_then(|_| failed_requests(self.current, id)),
             failing_requests: failing_requests(self.current, id),
             response_ms: balancers.and_then(|load| load.response_ms),
         }
@@ -241,12 +243,15 @@ fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> 
     pools.filter_map(RegionRequests::failing_ratio).reduce(f64::max).map(to_percent)
 }
 
-/// Returns the percentage of failed requests at all load balancers of a region, or `None` if they have too few.
+/// Returns the present percentage of failed requests at all load balancers of a region, or `None` if this node reads
+/// none of them.
 fn failed_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
     let pools = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
-    let balancers = pools.flat_map(|requests| requests.balancers.values());
+    let mut balancers = pools.flat_map(|requests| requests.balancers.values()).peekable();
+    balancers.peek()?;
+
     let total: RequestRate = balancers.map(|balancer| balancer.rate).sum();
-    total.failed_ratio().map(to_percent)
+    Some(to_percent(total.ratio()))
 }
 
 /// Returns the pools of the applications that have an incident of their own.
