@@ -52,7 +52,7 @@ fn held(store: &EmergencyStore) -> Vec<Arc<EmergencyChange>> {
     store.held().iter().cloned().collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn damaged_or_foreign_file_is_set_aside_and_reported() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("emergency/changes");
@@ -78,7 +78,7 @@ async fn damaged_or_foreign_file_is_set_aside_and_reported() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn change_is_served_despite_a_failed_write_and_stored_later() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path());

@@ -60,7 +60,7 @@ async fn wait_for_index(broadcast: &FeedBroadcast, index: u64) {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn checksum_is_kept_only_with_followers() {
     let (broadcast, states) = start();
     wait_for_index(&broadcast, 1).await;
@@ -80,7 +80,7 @@ async fn checksum_is_kept_only_with_followers() {
     assert!(!broadcast.has_sum(), "no follower is left");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn change_during_checksum_is_not_missed() {
     let (broadcast, states) = start();
     for index in 2..50 {
@@ -99,7 +99,7 @@ async fn change_during_checksum_is_not_missed() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn lagging_follower_gets_single_delta() {
     let (broadcast, states) = start();
     let joined = broadcast.join(None).await;
@@ -121,7 +121,7 @@ async fn lagging_follower_gets_single_delta() {
     assert_eq!(*assembly.serving().unwrap().state().nodes, *state(500).nodes);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn local_changes_reach_early_and_late_followers() {
     let (broadcast, states, probes) = start_with_probes();
     let failed = Subject::from(&"e1".parse::<EndpointId>().unwrap());

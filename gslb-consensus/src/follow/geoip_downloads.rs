@@ -374,7 +374,7 @@ mod tests {
         assert!(!store.contains(&uploaded));
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn needed_files_survive_cancelled_rollouts() {
         let dir = tempfile::tempdir().unwrap();
         let store = PlaceStore::new(dir.path());

@@ -30,8 +30,6 @@ pub(crate) struct StateSaver {
     /// Whether a state is already on disk. The first state is saved without delay.
     has_saved: bool,
     last: Option<Arc<Serving>>,
-    delay: Duration,
-    jitter: Duration,
     /// The node's ID, which determines its jitter. The jitter differs between nodes and is constant for each node.
     node_id: u64,
 }
@@ -43,15 +41,7 @@ impl StateSaver {
         has_saved: bool,
         node_id: u64,
     ) -> Self {
-        Self {
-            store,
-            states,
-            has_saved,
-            last: None,
-            delay: SAVE_DELAY,
-            jitter: SAVE_JITTER,
-            node_id,
-        }
+        Self { store, states, has_saved, last: None, node_id }
     }
 
     /// Runs until `closed` completes or the state channel is closed.
@@ -100,7 +90,7 @@ impl StateSaver {
         // Fibonacci hashing: multiply by the golden ratio and take the top ten bits, which spreads consecutive IDs
         // evenly.
         let part = self.node_id.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 54;
-        self.delay + self.jitter * u32::try_from(part).unwrap_or(0) / 1024
+        SAVE_DELAY + SAVE_JITTER * u32::try_from(part).unwrap_or(0) / 1024
     }
 }
 
@@ -110,7 +100,6 @@ mod tests {
     use gslb_state::State;
     use std::path::Path;
     use tokio::sync::oneshot;
-    use tokio::time::Instant;
 
     fn serving(index: u64) -> Option<Arc<Serving>> {
         Some(Arc::new(Serving::from_state(&State { index, ..State::default() })))
@@ -122,41 +111,29 @@ mod tests {
         loaded.map(|serving| serving.mark().revision.index)
     }
 
-    async fn until_stored(dir: &Path, index: u64) {
-        let since = Instant::now();
-        while stored(dir) != Some(index) {
-            sleep(Duration::from_millis(5)).await;
-            assert!(
-                since.elapsed() < gslb_slowdown::scaled(Duration::from_secs(20)),
-                "{:?}",
-                stored(dir)
-            );
-        }
-    }
-
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn saves_first_state_immediately_then_debounces() {
         let dir = tempfile::tempdir().unwrap();
         let states = watch::Sender::new(None);
         let (close, closed) = oneshot::channel::<()>();
-        let delay = Duration::from_millis(400);
         let saver = StateSaver::new(Store::new(dir.path()), states.subscribe(), false, 1);
-        let saver = StateSaver { delay, jitter: Duration::ZERO, ..saver };
+        let delay = saver.save_delay();
         let saver = tokio::spawn(saver.run(async { drop(closed.await) }));
+        let step = Duration::from_millis(5);
+
         states.send_replace(serving(1));
-        until_stored(dir.path(), 1).await;
-        let began = Instant::now();
+        sleep(step).await;
+        assert_eq!(stored(dir.path()), Some(1));
+
         for index in 2..=50 {
             states.send_replace(serving(index));
-            sleep(Duration::from_millis(1)).await;
-            let index_on_disk = stored(dir.path());
-            assert!(
-                index_on_disk == Some(1) || began.elapsed() >= delay,
-                "{index_on_disk:?} while changes come"
-            );
+            sleep(step).await;
         }
-        until_stored(dir.path(), 50).await;
-        assert!(began.elapsed() >= delay, "{:?}", began.elapsed());
+        sleep(delay - step * 50).await;
+        assert_eq!(stored(dir.path()), Some(1), "just before the delay ends");
+        sleep(step * 2).await;
+        assert_eq!(stored(dir.path()), Some(50));
+
         states.send_replace(serving(51));
         close.send(()).unwrap();
         saver.await.unwrap();

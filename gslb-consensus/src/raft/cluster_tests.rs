@@ -1,47 +1,44 @@
-//! Tests clusters of in-process nodes that communicate over real sockets with mutual TLS.
+//! Tests clusters of in-process nodes on a simulated network and clock.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::timeout;
+use tokio::time::Instant;
 
 use super::test_cluster::{
-    STEP_TIMEOUT, TestCluster, shutdown, until, voters, wait_for_index, wait_until_founded, write,
+    STEP_TIMEOUT, TestCluster, poll_until, shutdown, until, voters, wait_for_index,
+    wait_until_founded, write,
 };
 use super::*;
-use crate::raft::disk::log::DataDir;
 use crate::raft::transport::tests::large;
-use gslb_identity::{Authority, save_founders, save_members};
-use gslb_slowdown::scaled;
-use gslb_state::KnownNode;
-use gslb_state::command::{PassTime, RemoveUser};
-use gslb_state::{Command, NodeRecord, RefusalCode, Reply};
+use gslb_state::command::PassTime;
+use gslb_state::{Command, RefusalCode, Reply};
 
 async fn pass_time(cluster: &Cluster, within: Duration) -> Result<Reply, ProposeError> {
     cluster.propose_within(Command::PassTime(PassTime {}), Origin::new("test"), within).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_added_early_does_not_take_founder_id() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     let reply = one.add_node(None, lab.record(2), Origin::new("test")).await.unwrap();
     assert!(matches!(reply, Reply::Done { id: Some(2), .. }), "{reply:?}");
     assert_eq!(one.state().nodes.keys().copied().collect::<Vec<_>>(), [1, 2]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn single_founder_keeps_writes_across_restart() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     wait_until_founded(&one).await;
     let index = write(&one).await;
     one.shutdown().await;
     // Read the state after shutdown, because the leader also writes entries on its own.
     let before = one.state();
     assert!(before.index >= index);
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     // The state is restored before `start` returns, without help from other nodes.
     assert!(one.state().index >= index);
     assert_eq!(one.state().sessions, before.sessions);
@@ -49,7 +46,7 @@ async fn single_founder_keeps_writes_across_restart() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn write_through_follower_reaches_every_node() {
     let lab = TestCluster::new();
     let nodes = lab.start_three().await;
@@ -69,7 +66,7 @@ async fn write_through_follower_reaches_every_node() {
     shutdown(nodes).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn cluster_survives_leader_loss_and_leader_catches_up() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
@@ -78,7 +75,7 @@ async fn cluster_survives_leader_loss_and_leader_catches_up() {
     let later = write(&two).await;
     assert!(later > index);
     wait_for_index(&three, later).await;
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert!(one.state().index >= index, "the committed state is available immediately");
     wait_for_index(&one, later).await;
     let last = write(&one).await;
@@ -86,7 +83,7 @@ async fn cluster_survives_leader_loss_and_leader_catches_up() {
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_transfer_and_voter_removal() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
@@ -104,177 +101,92 @@ async fn leader_transfer_and_voter_removal() {
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn removed_node_is_refused_on_existing_connection() {
-    let lab = TestCluster::new();
-    let [one, two, three] = lab.start_three().await;
-    let get = async |path: &str| two.peer(1).get(path).await.unwrap();
-    let vote = async || two.peer(1).post("/raft/v1/vote", "no vote").await.unwrap();
-    assert_eq!(get("/node/v1/who").await.0, 200);
-    assert_eq!(vote().await.0, 400, "the request is admitted");
-    three.remove_node(2, Origin::new("test")).await.unwrap();
-    until(&one, "node 2 is no member", |s, state| {
-        !state.nodes.contains_key(&2) && s.members.len() == 2
-    })
-    .await;
-    // The removed node is refused even on the connection that it opened before the removal.
-    for (status, body) in [get("/node/v1/who").await, get("/cluster/v1/clock").await, vote().await]
-    {
-        let reason = String::from_utf8_lossy(&body).into_owned();
-        assert_eq!((status, reason.as_str()), (403, "node 2 was removed from this cluster"));
-    }
-    shutdown([one, two, three]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_without_quorum_refuses_writes_and_keeps_state() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
     let index = write(&one).await;
     wait_for_index(&three, index).await;
     shutdown([one, two]).await;
-    let error = pass_time(&three, scaled(STEP_TIMEOUT)).await.unwrap_err();
+    let error = pass_time(&three, STEP_TIMEOUT).await.unwrap_err();
     assert!(
         matches!(error, ProposeError::NoQuorum { .. } | ProposeError::Unknown { .. }),
         "{error:?}"
     );
     // The node has now detected the loss of the quorum, so it refuses the next write immediately.
-    let error = pass_time(&three, scaled(STEP_TIMEOUT)).await.unwrap_err();
+    let error = pass_time(&three, STEP_TIMEOUT).await.unwrap_err();
     assert!(matches!(error, ProposeError::NoQuorum { .. }), "{error:?}");
     assert!(three.linearizable().await.is_err());
     assert!(three.state().index >= index);
     three.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn late_joiner_catches_up_by_snapshot() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     for _ in 0..20 {
         write(&one).await;
     }
     let index = write(&one).await;
     one.purge_for_test().await;
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     until(&two, "it votes", |s, _| voters(s) == [1, 2]).await;
     wait_for_index(&two, index).await;
     assert!(std::fs::read_dir(lab.data(2).join("snapshots")).unwrap().count() > 0);
     // The state received in the snapshot survives a restart.
     two.shutdown().await;
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     assert!(two.state().index >= index);
     shutdown([one, two]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn large_command_is_purged_after_snapshot() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     write(&one).await;
-    let reply =
-        one.propose_within(large(150), Origin::new("test"), scaled(STEP_TIMEOUT)).await.unwrap();
+    let reply = one.propose_within(large(150), Origin::new("test"), STEP_TIMEOUT).await.unwrap();
     let Reply::Done { revision, .. } = reply else { panic!("{reply:?}") };
     one.purged_for_test(revision.index).await;
     // The configuration survives a restart from the snapshot, and reaches a node that joins later.
     let before = one.state();
     one.shutdown().await;
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert_eq!(one.state().config, before.config);
     write(&one).await;
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     wait_for_index(&two, revision.index).await;
     assert_eq!(two.state().config, before.config);
     shutdown([one, two]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn wiped_node_cannot_rejoin_with_old_id() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
     let index = write(&one).await;
     wait_for_index(&three, index).await;
     three.shutdown().await;
-    let mut gone = one.peer(3).get("/node/v1/who").await.unwrap_err();
-    if matches!(gone, PeerError::Unanswered(_)) {
-        // The request used an old connection that has since closed, so retry it.
-        gone = one.peer(3).get("/node/v1/who").await.unwrap_err();
-    }
-    assert!(matches!(gone, PeerError::Refused(_)), "{gone}");
     std::fs::remove_dir_all(lab.data(3)).unwrap();
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     // The other nodes keep working, and replicate nothing to the wiped node.
     let index = write(&two).await;
     wait_for_index(&one, index).await;
     assert_eq!(three.state().index, 0);
     assert_eq!(three.status().term, 0);
-    let mut status = three.status_changes();
-    let detected = timeout(
-        scaled(Duration::from_secs(20)),
-        status.wait_for(|status| status.has_wrong_data_folder),
-    );
-    drop(
-        detected
-            .await
-            .expect("the node detects that its data directory is not the expected one")
-            .unwrap(),
-    );
+    until(&three, "the node detects the wrong data directory", |s, _| s.has_wrong_data_folder)
+        .await;
     assert!(!one.status().has_wrong_data_folder);
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn non_members_and_operators_cannot_call_raft_routes() {
-    let lab = TestCluster::new();
-    let one = lab.start(1);
-    let client = |authority: &Authority, name| {
-        let dir = lab.dir.path().join(name);
-        authority.issue_admin(name).unwrap().save(&dir).unwrap();
-        let admin = gslb_identity::AdminIdentity::load(&dir).unwrap();
-        reqwest::Client::builder()
-            .tls_backend_preconfigured(admin.client_config().unwrap())
-            .resolve("n1.lab.gslb.internal", lab.address(1).parse().unwrap())
-            .build()
-            .unwrap()
-    };
-    let url = |path: &str| format!("https://n1.lab.gslb.internal:{}{path}", lab.ports[1]);
-    let theirs = client(&Authority::create("lab").unwrap(), "eve");
-    theirs.get(url("/node/v1/who")).send().await.unwrap_err();
-    let ours = client(&lab.authority, "ann");
-    let who = ours.get(url("/node/v1/who")).send().await.unwrap().text().await.unwrap();
-    assert_eq!(who, "admin ann");
-    let vote = ours.post(url("/raft/v1/vote")).body("x").send().await.unwrap();
-    assert_eq!(vote.status(), 403);
-    // A removed user is refused too, even on a connection opened before the removal.
-    let remove = RemoveUser {
-        with_tokens: false,
-        name: "ann".to_owned(),
-        expect: None,
-        reason: String::new(),
-    };
-    one.propose(Command::RemoveUser(remove), Origin::new("bob")).await.unwrap();
-    let refused = ours.get(url("/node/v1/who")).send().await.unwrap();
-    assert_eq!(refused.status(), 403);
-    one.shutdown().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn shutdown_releases_port_and_data_directory() {
-    let lab = TestCluster::new();
-    let one = lab.start(1);
-    assert!(matches!(DataDir::open(&lab.data(1), &lab.identity(1)), Err(OpenError::Locked { .. })));
-    one.shutdown().await;
-    assert_eq!(one.status().role, Role::Stopped);
-    let error = pass_time(&one, scaled(STEP_TIMEOUT)).await.unwrap_err();
-    assert!(matches!(error, ProposeError::Stopped { .. }), "{error:?}");
-    lab.start(1).shutdown().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn raft_restarts_after_disk_failure() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     wait_until_founded(&one).await;
     let index = write(&one).await;
     one.fail_disk_for_test();
@@ -291,10 +203,10 @@ async fn raft_restarts_after_disk_failure() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn unknown_command_halts_and_is_never_skipped() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     let index = write(&one).await;
     one.poison_for_test();
     let halted =
@@ -305,20 +217,20 @@ async fn unknown_command_halts_and_is_never_skipped() {
     assert!(one.state().index >= index);
     one.shutdown().await;
     // After a restart, the node again halts at the unknown command, and serves the state from before that command.
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert!(one.state().index >= index);
     assert!(halted(&one.status()), "{:?}", one.status());
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn command_refused_by_gate_is_not_committed() {
     let lab = TestCluster::new();
     let gate: Gate = Arc::new(|_, proposal| match &proposal.command {
         Command::AddNode(_) => Err(Reply::refused(RefusalCode::Invalid, "not here")),
         _ => Ok(()),
     });
-    let one = lab.start_with(1, Some(gate)).unwrap();
+    let one = lab.start_with(1, Some(gate)).await.unwrap();
     wait_until_founded(&one).await;
     let index = write(&one).await;
     let reply = one.add_node(None, lab.record(2), Origin::new("x")).await.unwrap();
@@ -327,95 +239,40 @@ async fn command_refused_by_gate_is_not_committed() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn founder_with_lost_data_refuses_to_start() {
     let lab = TestCluster::new();
-    lab.start(1).shutdown().await;
+    lab.start(1).await.shutdown().await;
     std::fs::remove_dir_all(lab.data(1)).unwrap();
-    let Err(error) = lab.start_with(1, None) else {
+    let Err(error) = lab.start_with(1, None).await else {
         panic!("the founder started a second cluster")
     };
     assert!(matches!(error, StartError::Open(OpenError::Missing { .. })), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn node_is_reachable_after_address_change() {
-    let mut lab = TestCluster::new();
-    let [one, two, three] = lab.start_three().await;
-    three.shutdown().await;
-    lab.ports[3] = lab.ports[0];
-    lab.advertised[3] = lab.ports[3];
-    let three = lab.start(3);
-    let address = lab.address(3);
-    until(&one, "the new address is committed", |s, state| {
-        state.nodes[&3].raft == address && s.members.iter().any(|m| m.id == 3 && m.raft == address)
-    })
-    .await;
-    let index = write(&three).await;
-    wait_for_index(&one, index).await;
-    let index = write(&one).await;
-    wait_for_index(&three, index).await;
-    shutdown([one, two, three]).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn initial_members_announce_changed_ports() {
-    let mut lab = TestCluster::new();
-    let known = |id| {
-        let NodeRecord { name, raft, api } = lab.record(id);
-        KnownNode { id, name, raft, api }
-    };
-    let first: Vec<KnownNode> = (1..=3).map(known).collect();
-    let dir = |id: u64| lab.dir.path().join(format!("identity-{id}"));
-    save_founders(&first, &dir(1)).unwrap();
-    for id in [2, 3] {
-        save_members(&first, &dir(id)).unwrap();
-    }
-    for (id, free) in [(2, 0), (3, 4)] {
-        lab.ports[id] = lab.ports[free];
-        lab.advertised[id] = lab.ports[id];
-    }
-    let nodes = [3, 2, 1].map(|id| lab.start(id));
-    for node in &nodes {
-        until(node, "all three nodes vote at their new addresses", |s, state| {
-            let is_recorded = |id: u64| state.nodes.get(&id) == Some(&lab.record(id));
-            (1..=3).all(is_recorded) && voters(s) == [1, 2, 3]
-        })
-        .await;
-    }
-    shutdown(nodes).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_transfers_leadership_on_shutdown() {
     let lab = TestCluster::new();
-    let [mut one, two, three] = lab.start_three().await;
-    // Repeat the shutdown until the leadership transfer succeeds. On a busy machine, the leader may consider the other
-    // voters unhealthy and skip the transfer, which causes a normal election.
-    for attempt in 1.. {
-        let index = write(&one).await;
-        wait_for_index(&two, index).await;
-        wait_for_index(&three, index).await;
-        until(&one, "it leads", |s, _| s.role == Role::Leader).await;
-        let term = one.status().term;
-        one.shutdown().await;
-        until(&two, "another one leads", |s, _| s.leader.is_some_and(|id| id != 1)).await;
-        assert!(write(&two).await > index);
-        if two.status().term == term + 1 {
-            break;
-        }
-        assert!(attempt < 5, "the handover never completed in one term");
-        one = lab.start(1);
-        until(&one, "it is back", |s, _| s.leader.is_some()).await;
-        two.transfer_leader(1).await.unwrap();
-    }
+    let [one, two, three] = lab.start_three().await;
+    let index = write(&one).await;
+    wait_for_index(&two, index).await;
+    wait_for_index(&three, index).await;
+    let term = one.status().term;
+
+    let stopping = Instant::now();
+    one.shutdown().await;
+    until(&two, "another node leads", |s, _| s.leader.is_some_and(|id| id != 1)).await;
+    assert!(write(&two).await > index);
+    assert_eq!(two.status().term, term + 1);
+    // An ordinary election would first wait for several missing heartbeats.
+    assert!(stopping.elapsed() < two.timers().heartbeat() * 2, "{:?}", stopping.elapsed());
     shutdown([two, three]).await;
 }
 
 /// 400 days, in ms.
 const FAR_MS: i64 = 400 * 86_400_000;
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_with_skewed_clock_expires_nothing_and_steps_down() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
@@ -453,11 +310,5 @@ async fn leader_with_skewed_clock_expires_nothing_and_steps_down() {
 }
 
 async fn until_any(nodes: &[&Cluster], condition: &str, done: impl Fn(&RaftStatus) -> bool) {
-    let mut changes = nodes[0].status_changes();
-    let waited = timeout(scaled(STEP_TIMEOUT), async {
-        while !nodes.iter().any(|node| done(&node.status())) {
-            let _ = timeout(Duration::from_millis(100), changes.changed()).await;
-        }
-    });
-    assert!(waited.await.is_ok(), "not in time: {condition}");
+    poll_until(nodes[0], condition, || nodes.iter().any(|node| done(&node.status()))).await;
 }

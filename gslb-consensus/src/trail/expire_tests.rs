@@ -19,7 +19,7 @@ fn aged(number: u64) -> Cutoff {
     Cutoff { through: 0, before_ms: number + 10, by_age_through: 600 }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn expired_records_are_deleted_and_the_chain_continues() {
     let (all, audit) = chain(1_600);
     // With an age-based cutoff, the newest expired record is kept as proof of the expiry. Records that the state still
@@ -39,7 +39,7 @@ async fn expired_records_are_deleted_and_the_chain_continues() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn few_expired_records_do_not_trigger_rewrite() {
     let (dir, own) = trail(&chain(100).0, 8 << 20);
     for (cutoff, first) in [(0, 1), (9, 1), (10, 11)] {
@@ -48,7 +48,7 @@ async fn few_expired_records_do_not_trigger_rewrite() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn excess_deletion_is_detected_and_repaired() {
     let (all, audit) = chain(1_600);
     let (_dir, other) = trail(&all, 50_000);
@@ -61,7 +61,7 @@ async fn excess_deletion_is_detected_and_repaired() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn backdated_record_cannot_justify_deletion() {
     let (mut all, audit) = chain(1_600);
     let mut forged = AuditEntry { at_ms: 0, ..AuditEntry::clone(&all[550]) };
@@ -85,7 +85,7 @@ async fn backdated_record_cannot_justify_deletion() {
     );
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn new_or_returning_node_fetches_retained_records() {
     let (all, audit) = chain(1_600);
     for cutoff in [through(300), aged(301)] {
@@ -102,7 +102,7 @@ async fn new_or_returning_node_fetches_retained_records() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn restore_fork_point_is_kept_until_restore_expires() {
     let (all, _) = chain(60);
     let mut restored = chain(20).1;

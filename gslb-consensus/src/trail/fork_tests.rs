@@ -65,7 +65,7 @@ impl Node {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn survivor_continues_its_files() {
     let (node, state) = (Node::start(tempfile::tempdir().unwrap()), cluster(5));
     node.publish(&state).await;
@@ -73,7 +73,7 @@ async fn survivor_continues_its_files() {
     assert_eq!(node.replaced(1), None);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn diverged_files_are_kept_beside_the_new_chain() {
     let (node, common) = (Node::start(tempfile::tempdir().unwrap()), cluster(5));
     node.publish(&with_more_records(common.clone(), 4)).await;
@@ -95,7 +95,7 @@ async fn diverged_files_are_kept_beside_the_new_chain() {
     assert_eq!((node.replaced(1), node.replaced(2)), (Some(9), Some(9)));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn records_that_the_state_has_evicted_are_fetched_again() {
     let [returning, survivor] = [(); 2].map(|()| Node::start(tempfile::tempdir().unwrap()));
     let common = cluster(5);

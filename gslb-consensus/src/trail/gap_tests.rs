@@ -61,7 +61,7 @@ pub(super) fn numbers(dir: &Path) -> Vec<u64> {
     all.iter().map(|entry| entry.number).collect()
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn gaps_are_filled_from_complete_trail() {
     let (all, audit) = chain(1_600);
     let (_whole, other) = trail(&all, 100_000);
@@ -97,7 +97,7 @@ async fn gaps_are_filled_from_complete_trail() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn forged_page_is_refused_and_not_written() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
@@ -149,7 +149,7 @@ async fn forged_page_is_refused_and_not_written() {
     assert!(numbers(dir.path()).into_iter().eq(1..=300));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn page_must_link_to_local_records() {
     let (all, _) = chain(300);
     let (_whole, other) = trail(&all, 1 << 20);
@@ -167,7 +167,7 @@ async fn page_must_link_to_local_records() {
     assert!(refused.contains("record 21 does not continue the local records"), "{refused}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn page_requires_matching_number_and_hash() {
     let (all, _) = chain(40);
     let (_dir, own) = trail(&all, 1 << 20);
@@ -182,7 +182,7 @@ async fn page_requires_matching_number_and_hash() {
     assert!(returned.into_iter().eq(1..=10));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn page_skips_records_abandoned_by_restore() {
     let (all, mut audit) = chain(30);
     // A restored cluster continues the chain after record 20.

@@ -190,7 +190,7 @@ fn late_joiner_starts_at_oldest_record_in_state() {
     assert_eq!((verdict.broken, verdict.first, verdict.last), (None, 201, 1_200));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn verify_waits_for_trail_to_catch_up() {
     let dir = tempfile::tempdir().unwrap();
     let trail = Trail::open(&dir.path().join("audit")).unwrap();

@@ -4,6 +4,7 @@ use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::raft::leader::wall_clock::ms;
 use crate::raft::test_cluster::{
     STEP_TIMEOUT, TestCluster, shutdown, until, wait_for_index, wait_until_founded, write,
 };
@@ -11,7 +12,6 @@ use crate::raft::types::LogData;
 use crate::raft::*;
 use gslb_model::limits::CHUNK_BYTES_MAX;
 use gslb_model::{Config, zone};
-use gslb_slowdown::scaled;
 use gslb_state::command::{PutConfig, StageChunk};
 use gslb_state::{Command, Envelope, Reply};
 
@@ -32,7 +32,7 @@ fn config(records: u32, first: u8) -> PutConfig {
 
 async fn put(cluster: &Cluster, put: &PutConfig) -> u64 {
     let command = Command::PutConfig(put.clone());
-    match cluster.propose_within(command, Origin::new("ann"), scaled(STEP_TIMEOUT)).await {
+    match cluster.propose_within(command, Origin::new("ann"), STEP_TIMEOUT).await {
         Ok(Reply::Done { revision, .. }) => revision.index,
         other => panic!("{other:?}"),
     }
@@ -51,27 +51,18 @@ async fn with_max_quorum_age<T>(node: &Cluster, done: impl Future<Output = T>) -
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn large_config_is_chunked_and_then_sent_as_delta() {
     let lab = TestCluster::new();
     let nodes = lab.start_three().await;
     for node in &nodes {
         wait_until_founded(node).await;
     }
-    let limit_ms = Timers::Patient.election().as_millis() as u64;
-    let mut number = 0;
-    // A busy machine can delay heartbeats too, so retry a few times before failing.
-    let (first, index) = loop {
-        number += 1;
-        let (before, next) = (write(&nodes[0]).await, config(60_000, number));
-        let (index, max_age_ms) = with_max_quorum_age(&nodes[2], put(&nodes[1], &next)).await;
-        println!("{} entries, heartbeats at most {max_age_ms} ms apart", index - before);
-        assert!(index - before > 8, "{before} {index}");
-        if max_age_ms < limit_ms {
-            break (next, index);
-        }
-        assert!(number < 4, "no heartbeat for {max_age_ms} ms");
-    };
+    let before = write(&nodes[0]).await;
+    let first = config(60_000, 1);
+    let (index, max_age_ms) = with_max_quorum_age(&nodes[2], put(&nodes[1], &first)).await;
+    assert!(index - before > 8, "{before} {index}");
+    assert!(max_age_ms < ms(nodes[2].timers().election()), "no heartbeat for {max_age_ms} ms");
     for node in &nodes {
         until(node, "the node has the whole configuration", |_, state| state.index >= index).await;
         assert_eq!(node.state().config, first.config);
@@ -79,7 +70,7 @@ async fn large_config_is_chunked_and_then_sent_as_delta() {
         let largest = node.largest_command_for_test().await;
         assert!((CHUNK_BYTES_MAX / 2..CHUNK_BYTES_MAX + 1_000).contains(&largest), "{largest}");
     }
-    let next = config(60_001, number);
+    let next = config(60_001, 1);
     let later = put(&nodes[0], &next).await;
     assert_eq!(later, index + 2, "one chunk, and the command that puts it");
     let again = put(&nodes[2], &next).await;
@@ -91,10 +82,10 @@ async fn large_config_is_chunked_and_then_sent_as_delta() {
     shutdown(nodes).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn staged_chunks_are_reused_after_interruption() {
     let lab = TestCluster::new();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     wait_until_founded(&one).await;
     let before = write(&one).await;
     let large = config(60_000, 1);
@@ -108,7 +99,7 @@ async fn staged_chunks_are_reused_after_interruption() {
     assert_eq!(one.state().staged.len(), prestaged.len());
     // Staged chunks survive a restart, in the log or in a snapshot.
     one.shutdown().await;
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert_eq!(one.state().staged.len(), prestaged.len());
     until(&one, "it leads", |s, _| s.role == Role::Leader).await;
     let staged = one.state().index;
@@ -119,7 +110,7 @@ async fn staged_chunks_are_reused_after_interruption() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn concurrent_large_configs_are_serialized() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
@@ -136,25 +127,24 @@ async fn concurrent_large_configs_are_serialized() {
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn config_refused_by_trial_is_not_staged() {
     let lab = TestCluster::new();
     let gate: Gate = Arc::new(|_, proposal| match &proposal.command {
         Command::PutConfig(_) => Err(Reply::refused(gslb_state::RefusalCode::Invalid, "no")),
         _ => Ok(()),
     });
-    let one = lab.start_with(1, Some(gate)).unwrap();
+    let one = lab.start_with(1, Some(gate)).await.unwrap();
     wait_until_founded(&one).await;
     let before = write(&one).await;
     let command = Command::PutConfig(config(30_000, 1));
-    let reply =
-        one.propose_within(command, Origin::new("ann"), scaled(STEP_TIMEOUT)).await.unwrap();
+    let reply = one.propose_within(command, Origin::new("ann"), STEP_TIMEOUT).await.unwrap();
     assert_matches!(reply, Reply::Refused { .. });
     assert_eq!(write(&one).await, before + 1);
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn a_follower_applies_the_prepared_configuration_and_reaches_the_same_state() {
     let lab = TestCluster::new();
     let [leader, prepared, unprepared] = lab.start_three().await;

@@ -4,12 +4,14 @@ use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::raft::test_cluster::{TestCluster, until, wait_for_index, wait_until_founded, write};
+use crate::raft::test_cluster::{
+    TestCluster, commit, until, wait_for_index, wait_until_founded, write,
+};
 use crate::raft::*;
 use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::{Command, Proposal, RefusalCode, Reply};
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn retry_of_applied_command_returns_original_reply() {
     let lab = TestCluster::new();
     // The leader's check (the gate) refuses the command once the flag is set. This mimics a configuration whose
@@ -22,7 +24,7 @@ async fn retry_of_applied_command_returns_original_reply() {
         }
         _ => Ok(()),
     });
-    let one = lab.start_with(1, Some(gate)).unwrap();
+    let one = lab.start_with(1, Some(gate)).await.unwrap();
     write(&one).await;
     let (command, origin) = (Command::PassTime(PassTime {}), Origin::new("ann"));
     let first = one.propose(command.clone(), origin.clone()).await.unwrap();
@@ -34,36 +36,7 @@ async fn retry_of_applied_command_returns_original_reply() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn commands_commit_during_config_trial() {
-    let lab = TestCluster::new();
-    let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
-    let gate: Gate = Arc::new(move |_, proposal| {
-        if matches!(proposal.command, Command::PutConfig(_)) {
-            let (finish, finished) = std::sync::mpsc::channel::<()>();
-            started.send(finish).unwrap();
-            let _ = finished.recv();
-        }
-        Ok(())
-    });
-    let one = lab.start_with(1, Some(gate)).unwrap();
-    write(&one).await;
-    let put = Command::PutConfig(PutConfig::new(Arc::default()));
-    let meanwhile = async {
-        let _finish = has_started.recv().await.unwrap();
-        one.propose(Command::PassTime(PassTime {}), Origin::new("bob")).await
-    };
-    let replies = tokio::join!(meanwhile, one.propose(put, Origin::new("ann")));
-    let (Ok(Reply::Done { revision: first, .. }), Ok(Reply::Done { revision: second, .. })) =
-        replies
-    else {
-        panic!("{replies:?}")
-    };
-    assert!(first < second);
-    one.shutdown().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_applies_the_app_configuration_that_its_gate_compiled() {
     let lab = TestCluster::new();
     let (seen, checked) = std::sync::mpsc::channel();
@@ -73,7 +46,7 @@ async fn leader_applies_the_app_configuration_that_its_gate_compiled() {
         }
         Ok(())
     });
-    let one = lab.start_with(1, Some(gate)).unwrap();
+    let one = lab.start_with(1, Some(gate)).await.unwrap();
     wait_until_founded(&one).await;
     let text = r#"monitors = [{ id = "ping", kind = "tcp", port = 80 }]"#;
     let own = gslb_model::document::read_new(text, None, &|_| Err(String::new())).unwrap().config;
@@ -87,16 +60,48 @@ async fn leader_applies_the_app_configuration_that_its_gate_compiled() {
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn node_with_full_disk_forwards_changes() {
     let mut lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
     two.close().await;
     lab.full = vec![2];
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     until(&two, "Raft is halted", |status, _| status.halted.is_some()).await;
     write(&two).await;
     for node in [one, two, three] {
         node.close().await;
+    }
+}
+
+mod live {
+    use super::*;
+
+    /// The gate blocks its thread, and a simulation has only one.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn commands_commit_during_config_trial() {
+        let lab = TestCluster::live();
+        let (started, mut has_started) = tokio::sync::mpsc::unbounded_channel();
+        let gate: Gate = Arc::new(move |_, proposal| {
+            if matches!(proposal.command, Command::PutConfig(_)) {
+                let (finish, finished) = std::sync::mpsc::channel::<()>();
+                drop(started.send(finish));
+                let _ = finished.recv();
+            }
+            Ok(())
+        });
+        let one = lab.start_with(1, Some(gate)).await.unwrap();
+        write(&one).await;
+
+        let put = Command::PutConfig(PutConfig::new(Arc::default()));
+        let meanwhile = async {
+            let _finish = has_started.recv().await.unwrap();
+            // Only the first trial waits, in case the configuration must be proposed again.
+            drop(has_started);
+            write(&one).await
+        };
+        let (written, committed) = tokio::join!(meanwhile, commit(&one, put));
+        assert!(written < committed.index);
+        one.shutdown().await;
     }
 }

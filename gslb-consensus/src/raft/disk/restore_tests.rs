@@ -46,7 +46,7 @@ fn restored(
     })
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn new_cluster_starts_from_backup_with_higher_history() {
     let old = TestCluster::new();
     let [one, two, three] = old.start_three().await;
@@ -58,7 +58,7 @@ async fn new_cluster_starts_from_backup_with_higher_history() {
     let done = restored(&lab, 1, &saved, false).unwrap();
     assert_eq!((done.revision.history, done.before), (1, None));
     assert!(!verify_data(&lab.data(1)).unwrap().has(Verdict::Damaged));
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert!(one.state().revision() > saved.about.revision(), "{:?}", one.state().revision());
     assert_eq!(one.state().sessions, saved.state.sessions);
     let restored = restore_audit_entry(&one, &saved);
@@ -68,17 +68,17 @@ async fn new_cluster_starts_from_backup_with_higher_history() {
         .await;
     assert!(write(&one).await > index);
     // Node IDs from the backup are not reused, and a new node receives the whole state.
-    let two = lab.start(4);
+    let two = lab.start(4).await;
     one.add_node(Some(4), lab.record(4), Origin::new("test")).await.unwrap();
     until(&two, "it has the new history", |_, state| state.history == 1).await;
     shutdown([one, two]).await;
     // The restored state survives a restart.
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert_eq!(one.state().history, 1);
     one.shutdown().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn confirmed_restore_on_survivor_keeps_old_data() {
     let lab = TestCluster::new();
     let [one, two, three] = lab.start_three().await;
@@ -97,7 +97,7 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
         let done = restored(&lab, 3, &saved, true).unwrap();
         assert_eq!(done.revision.history, history, "each restore raises the history number");
         assert!(done.before.unwrap().join("log.redb").exists());
-        let three = lab.start(3);
+        let three = lab.start(3).await;
         let restored = restore_audit_entry(&three, &saved);
         let expected = format!("history {}, a log up to {}.", history - 1, history - 1);
         assert!(restored.before.starts_with(&expected), "{restored:?}");
@@ -112,7 +112,8 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
     }
     // A node from before the restore is started by mistake. That node and the restored node do not accept each other as
     // members.
-    let (two, three) = (lab.start(2), lab.start(3));
+    let two = lab.start(2).await;
+    let three = lab.start(3).await;
     until(&three, "it leads", |s, _| s.role == Role::Leader).await;
     write(&three).await;
     assert_eq!(two.state().history, 0);
@@ -145,11 +146,11 @@ fn generation_1_backup() -> Backup {
     backup_of(state)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn restored_generation_1_is_raised_once() {
     let lab = TestCluster::new();
     restored(&lab, 1, &generation_1_backup(), true).unwrap();
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     let raised = |state: &State| state.generation == Generation::LAST_AUTOMATIC;
     until(&one, "it is raised", |_, state| raised(state)).await;
     let upgrade_records = |state: &State| {
@@ -157,7 +158,7 @@ async fn restored_generation_1_is_raised_once() {
     };
     one.purge_for_test().await;
     one.shutdown().await;
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert!(raised(&one.state()), "it is kept by the snapshot");
     write(&one).await;
     assert_eq!(upgrade_records(&one.state()), 1, "no later leader raises the generation again");

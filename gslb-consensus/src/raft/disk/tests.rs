@@ -109,12 +109,12 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, Disk> for Builder {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn stores_pass_openraft_suite() {
     Suite::<TypeConfig, LogStore, StateMachine, Builder, Disk>::test_all(Builder).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn log_survives_reopening() {
     let disk = Disk::new();
     let (data_dir, mut store) = disk.open().unwrap();
@@ -140,7 +140,7 @@ async fn log_survives_reopening() {
     assert_eq!(store.try_get_log_entries(..).await.unwrap(), wanted);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn append_with_gap_is_refused() {
     let disk = Disk::new();
     let (_folder, mut store) = disk.open().unwrap();
@@ -171,7 +171,7 @@ fn missing_log_is_refused() {
     assert_matches!(disk.refused(), OpenError::Missing { .. });
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn an_old_copy_of_the_log_is_refused() {
     let disk = Disk::new();
     let (data_dir, mut store) = disk.open().unwrap();
@@ -200,7 +200,7 @@ fn foreign_data_directory_is_refused() {
     assert!(matches!(error, OpenError::Foreign { .. }), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn corrupt_log_entry_is_detected() {
     let disk = Disk::new();
     let (data_dir, mut store) = disk.open().unwrap();
@@ -220,7 +220,7 @@ async fn corrupt_log_entry_is_detected() {
     assert!(matches!(error, OpenError::Damaged { .. }), "{error}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn opening_makes_log_and_snapshots_private() {
     use std::os::unix::fs::PermissionsExt;
     let disk = Disk::new();
@@ -236,7 +236,7 @@ async fn opening_makes_log_and_snapshots_private() {
     assert_eq!((mode(&log), mode(&snapshot)), (0o600, 0o600));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn truncated_snapshot_is_never_installed() {
     let disk = Disk::new();
     let (data_dir, _store) = disk.open().unwrap();

@@ -1,4 +1,4 @@
-//! Tests emergency changes between in-process members and observers, over real connections.
+//! Tests emergency changes between in-process members and observers.
 
 use std::assert_matches;
 use std::collections::BTreeMap;
@@ -7,18 +7,16 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use crate::emergency::{Delivery, EmergencyError, EmergencyReceipt};
 use crate::raft::test_cluster::{
-    STEP_TIMEOUT, TestCluster, add_observer, shutdown, until, voters, wait_for_index,
-    wait_until_founded, write,
+    LinkFault, TestCluster, commit, eventually, finish, id_of, shutdown, until, voters,
+    wait_for_index, wait_until_founded, write,
 };
 use crate::raft::{Cluster, EmergencyRequest, Origin};
-use gslb_slowdown::scaled;
 use gslb_state::command::{AddWitness, ClearOverride, PutConfig, SetOverride};
 use gslb_state::emergency::{DropCause, EmergencyView, Outcome};
-use gslb_state::{Caller, Command, OverrideKind, OverrideTarget, Proof, Reply, State};
+use gslb_state::{Caller, Command, OverrideKind, OverrideTarget, Proof, State};
 use gslb_test_traffic::TrafficFile;
 
 const HOUR_MS: u64 = 3_600_000;
@@ -44,15 +42,6 @@ fn admin() -> Origin {
 
 fn is_drained(state: &State, id: &str) -> bool {
     state.overrides.get(&region(id)).is_some_and(|set| set.kind == OverrideKind::Drain)
-}
-
-/// Commits a command, and returns the ID that it assigned, if any.
-async fn commit(cluster: &Cluster, command: Command) -> Option<u64> {
-    write(cluster).await;
-    match cluster.propose(command, Origin::new("ann")).await {
-        Ok(Reply::Done { id, .. }) => id,
-        other => panic!("{other:?}"),
-    }
 }
 
 /// Starts three voters with a configuration of the regions `fra` and `iad`.
@@ -89,8 +78,7 @@ async fn watch_views(cluster: &Cluster, mut visit: impl FnMut(Arc<EmergencyView>
 }
 
 async fn until_view(cluster: &Cluster, condition: &str, done: impl Fn(&EmergencyView) -> bool) {
-    let waited = timeout(scaled(STEP_TIMEOUT), watch_views(cluster, |view| done(&view))).await;
-    assert!(waited.is_ok(), "not in time: {condition}: {:?}", cluster.emergency_view().changes);
+    finish(cluster, condition, watch_views(cluster, |view| done(&view))).await;
 }
 
 /// Reports every view of the nodes as served, as the daemon does, until the result is dropped.
@@ -118,12 +106,13 @@ fn deliveries(receipt: &EmergencyReceipt) -> Vec<&'static str> {
     kinds.collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn last_node_and_its_observers_serve_a_drain_until_it_is_committed() {
     let lab = TestCluster::new();
     let [one, two, three] = start_configured(&lab).await;
-    let dialed = add_observer(&lab, &three, "dialed", true).await;
-    let polling = add_observer(&lab, &three, "polling", false).await;
+    let dialed = lab.add_observer(&three, "dialed").await;
+    let polling = lab.add_observer(&three, "polling").await;
+    lab.network().set_fault(id_of(&polling), LinkFault::Closed);
     assert!(three.confirms_quorum().await);
     shutdown([one, two]).await;
     assert!(!three.confirms_quorum().await);
@@ -152,8 +141,8 @@ async fn last_node_and_its_observers_serve_a_drain_until_it_is_committed() {
 
     drop(serving);
     three.shutdown().await;
-    let three = lab.start(3);
-    let one = lab.start(1);
+    let three = lab.start(3).await;
+    let one = lab.start(1).await;
     let has_no_gap = |view: &EmergencyView| {
         assert!(is_drained(&view.state, "fra") && !is_drained(&view.state, "iad"));
         view.changes.is_empty()
@@ -167,12 +156,12 @@ async fn last_node_and_its_observers_serve_a_drain_until_it_is_committed() {
     shutdown([one, three, dialed, polling]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn majority_wins_against_a_returning_node_with_a_wrong_clock() {
     let lab = TestCluster::new();
     shutdown(start_configured(&lab).await).await;
     lab.ahead_ms[3].store(48 * HOUR_MS as i64, Ordering::Relaxed);
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     let mut ids = Vec::new();
     for id in ["fra", "iad"] {
         let receipt = three.submit_emergency(drain_request(id, HOUR_MS)).await.unwrap();
@@ -181,9 +170,10 @@ async fn majority_wins_against_a_returning_node_with_a_wrong_clock() {
     }
     three.shutdown().await;
 
-    let (one, two) = (lab.start(1), lab.start(2));
+    let one = lab.start(1).await;
+    let two = lab.start(2).await;
     commit(&one, set("fra", OverrideKind::ForceUp, HOUR_MS)).await;
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     for node in [&one, &two, &three] {
         until(node, "both are settled", |_, state| state.emergencies.outcome(ids[1]).is_some())
             .await;
@@ -204,7 +194,7 @@ async fn majority_wins_against_a_returning_node_with_a_wrong_clock() {
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn takeover_commits_the_change_without_a_gap() {
     let lab = TestCluster::new();
     let [one, two, three] = start_configured(&lab).await;
@@ -222,10 +212,10 @@ async fn takeover_commits_the_change_without_a_gap() {
     shutdown([three]).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn witness_relays_a_change_that_expires_in_a_second_outage() {
     let lab = TestCluster::new();
-    let nodes = [1, 2, 3, 4].map(|id| lab.start(id));
+    let nodes = [lab.start(1).await, lab.start(2).await, lab.start(3).await, lab.start(4).await];
     wait_until_founded(&nodes[0]).await;
     nodes[0].add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
     commit(&nodes[0], Command::AddWitness(AddWitness { record: lab.record(3) })).await;
@@ -238,21 +228,21 @@ async fn witness_relays_a_change_that_expires_in_a_second_outage() {
     shutdown(nodes).await;
 
     // Two of the four voters have no quorum, and nodes 1 and 2 never run at the same time.
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     let id = one.submit_emergency(drain_request("fra", HOUR_MS)).await.unwrap().plan.change.id;
-    let witness = lab.start(3);
+    let witness = lab.start(3).await;
     until_view(&witness, "the witness has the change", |view| is_drained(&view.state, "fra")).await;
     one.shutdown().await;
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     until_view(&two, "node 2 has the change", |view| view.pending(id).is_some()).await;
-    let four = lab.start(4);
+    let four = lab.start(4).await;
     until(&two, "the change is committed", |_, state| state.emergencies.outcome(id).is_some())
         .await;
     shutdown([witness, four, two]).await;
 
     // A node that starts without a quorum follows its own clock. It holds no change, as a minute after the commit.
     std::fs::remove_dir_all(lab.data(2).join("emergency")).unwrap();
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     until_view(&two, "the drain is loaded", |view| is_drained(&view.state, "fra")).await;
     lab.ahead_ms[2].store(2 * HOUR_MS as i64, Ordering::Relaxed);
     until_view(&two, "the drain expires", |view| !is_drained(&view.state, "fra")).await;
@@ -260,28 +250,17 @@ async fn witness_relays_a_change_that_expires_in_a_second_outage() {
     shutdown([two]).await;
 }
 
-/// Returns a stopped cluster whose node 1 has an unconfirmed drain of `iad` in its log.
-async fn stopped_with_unconfirmed_drain() -> TestCluster {
-    // On a slow machine, node 1 can lose its leadership before the request arrives.
-    for _ in 0..5 {
-        let lab = TestCluster::new();
-        let [one, two, three] = start_configured(&lab).await;
-        tokio::join!(two.close(), three.close());
-        let drain = set("iad", OverrideKind::Drain, HOUR_MS);
-        one.propose_within(drain, admin(), scaled(Duration::from_secs(1))).await.unwrap_err();
-        let is_logged = !one.unconfirmed_changes().is_empty();
-        one.shutdown().await;
-        if is_logged {
-            return lab;
-        }
-    }
-    panic!("node 1 never reported the unconfirmed drain");
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn unconfirmed_drain_is_listed_and_can_be_cleared_before_a_takeover() {
-    let lab = stopped_with_unconfirmed_drain().await;
-    let one = lab.start(1);
+    let lab = TestCluster::new();
+    let [one, two, three] = start_configured(&lab).await;
+    tokio::join!(two.close(), three.close());
+    let drain = set("iad", OverrideKind::Drain, HOUR_MS);
+    one.propose_within(drain, admin(), Duration::from_secs(1)).await.unwrap_err();
+    assert_eq!(one.unconfirmed_changes().len(), 1);
+    one.shutdown().await;
+
+    let one = lab.start(1).await;
     assert!(
         is_drained(&one.state_with_unconfirmed(), "iad") && !is_drained(&one.served_state(), "iad")
     );
@@ -301,4 +280,20 @@ async fn unconfirmed_drain_is_listed_and_can_be_cleared_before_a_takeover() {
     assert_eq!(plan.unconfirmed, ["drain region iad (by ann)"]);
     assert_eq!(one.state().emergencies.outcome(id), Some(Outcome::Applied));
     shutdown([one]).await;
+}
+
+mod live {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn member_dials_an_observer_at_its_recorded_address() {
+        let lab = TestCluster::live();
+        let one = lab.start(1).await;
+        wait_until_founded(&one).await;
+        let edge = lab.add_observer(&one, "edge").await;
+
+        let offer = async || one.core.send_offer(id_of(&edge), None).await.ok();
+        assert_eq!(eventually(&one, "the observer replies", offer).await.node, id_of(&edge));
+        shutdown([edge, one]).await;
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::raft::test_cluster::{TestCluster, until, write};
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn leader_short_of_disk_transfers_to_voter_with_space() {
     for next_leader in [2, 3] {
         let mut lab = TestCluster::new();

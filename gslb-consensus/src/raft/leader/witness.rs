@@ -71,10 +71,12 @@ mod tests {
         assert!(found(2, &[1, 2, 3]).is_empty());
     }
 
-    #[tokio::test(flavor = "multi_thread")]
+    #[tokio::test(start_paused = true)]
     async fn witness_with_the_newest_log_passes_it_on_and_hands_over() {
         let lab = TestCluster::new();
-        let (one, two, witness) = (lab.start(1), lab.start(2), lab.start(WITNESS));
+        let one = lab.start(1).await;
+        let two = lab.start(2).await;
+        let witness = lab.start(WITNESS).await;
         wait_until_founded(&one).await;
         one.add_node(Some(2), lab.record(2), Origin::new("test")).await.unwrap();
         let add = Command::AddWitness(AddWitness { record: lab.record(WITNESS) });
@@ -88,7 +90,7 @@ mod tests {
         let newest = write(&one).await;
         one.close().await;
         // Node 2 lacks an entry that the witness has, so only the witness can win the election.
-        let two = lab.start(2);
+        let two = lab.start(2).await;
         until(&two, "node 2 leads with the newest entry", |status, state| {
             status.role == Role::Leader && state.index >= newest
         })

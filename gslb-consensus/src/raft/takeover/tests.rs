@@ -5,17 +5,13 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use tokio::time::timeout;
-
 use super::branch::Branch;
 use super::coordinator::FreezeRequest;
 use crate::raft::disk::log::{DataDir, reset_log};
 use crate::raft::test_cluster::{
-    STEP_TIMEOUT, TestCluster, add_observer, shutdown, until, voters, wait_for_index,
-    wait_until_founded, write,
+    TestCluster, poll_until, shutdown, until, voters, wait_for_index, wait_until_founded, write,
 };
 use crate::raft::{Cluster, Origin, Role, TakeoverError, TakeoverStatus, Verdict, verify_data};
-use gslb_slowdown::scaled;
 use gslb_state::command::PutToken;
 use gslb_state::takeover::{Author, ConflictReason, TakeoverRequest};
 use gslb_state::{Caller, Command, Grant, Proof, RefusalCode, Reply};
@@ -70,19 +66,8 @@ async fn choose(via: &Cluster, node: &str) -> Result<super::ChoicePlan, Takeover
     via.choose_side(node.to_owned(), admin(), "sites reunited".to_owned()).await
 }
 
-/// Waits for a condition that has no change notification.
-async fn poll_until(condition: &str, done: impl Fn() -> bool) {
-    let mut ticks = tokio::time::interval(Duration::from_millis(50));
-    let waited = timeout(scaled(STEP_TIMEOUT), async {
-        while !done() {
-            ticks.tick().await;
-        }
-    });
-    assert!(waited.await.is_ok(), "not in time: {condition}");
-}
-
 async fn until_status(node: &Cluster, done: impl Fn(&TakeoverStatus) -> bool) -> TakeoverStatus {
-    poll_until("the takeover status has changed", || done(&node.takeover_status())).await;
+    poll_until(node, "the takeover status has changed", || done(&node.takeover_status())).await;
     node.takeover_status()
 }
 
@@ -99,18 +84,16 @@ async fn assert_united(nodes: &[&Cluster]) {
         })
         .await;
     }
-    // Use a write as the barrier. A linearizable read needs a response within one heartbeat interval, which a busy
-    // machine can miss for seconds.
     let index = write(nodes[0]).await;
     let is_united =
         |node: &&Cluster| node.state().index >= index && node.state() == nodes[0].state();
-    poll_until("the states are equal", || nodes.iter().all(is_united)).await;
+    poll_until(nodes[0], "the states are equal", || nodes.iter().all(is_united)).await;
     for node in nodes {
         assert_eq!(node.takeover_status(), TakeoverStatus::default());
     }
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn survivor_takes_over_and_lost_nodes_rejoin() {
     let lab = TestCluster::new();
     let [one, two, three] = start_three(&lab).await;
@@ -134,21 +117,23 @@ async fn survivor_takes_over_and_lost_nodes_rejoin() {
 
     // The lost nodes form a quorum of their own before they meet the survivor.
     kill([three]).await;
-    let (one, two) = (lab.start(1), lab.start(2));
+    let one = lab.start(1).await;
+    let two = lab.start(2).await;
     write(&one).await;
-    let (three, four) = (lab.start(3), lab.start(4));
+    let three = lab.start(3).await;
+    let four = lab.start(4).await;
     assert_united(&[&one, &two, &three, &four]).await;
     assert_eq!(changes(&one), ["after", "before"]);
     shutdown([one, two, three, four]).await;
     assert!(!verify_data(&lab.data(1)).unwrap().has(Verdict::Damaged));
-    assert_eq!(changes(&lab.start(1)), ["after", "before"]);
+    assert_eq!(changes(&lab.start(1).await), ["after", "before"]);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn takeover_uses_the_newest_log_and_can_be_repeated() {
     let lab = TestCluster::new();
     let [one, two, three] = start_three(&lab).await;
-    let four = lab.start(4);
+    let four = lab.start(4).await;
     one.add_node(Some(4), lab.record(4), admin()).await.unwrap();
     until(&four, "node 4 votes", |status, _| voters(status) == [1, 2, 3, 4]).await;
     kill([four]).await;
@@ -173,7 +158,8 @@ async fn takeover_uses_the_newest_log_and_can_be_repeated() {
     assert_eq!(changes(&three), ["committed"]);
     // Restart node 3, so that it no longer leads and cannot replicate to node 4.
     kill([three]).await;
-    let (three, four) = (lab.start(3), lab.start(4));
+    let three = lab.start(3).await;
+    let four = lab.start(4).await;
 
     let done = four.take_over(admin(), "site lost".to_owned()).await.unwrap();
     assert_eq!((done.source, done.survivors.len(), done.pending.len()), (3, 2, 0));
@@ -182,24 +168,26 @@ async fn takeover_uses_the_newest_log_and_can_be_repeated() {
 
     kill([four]).await;
     take_over(&three).await;
-    let (one, two, four) = (lab.start(1), lab.start(2), lab.start(4));
+    let one = lab.start(1).await;
+    let two = lab.start(2).await;
+    let four = lab.start(4).await;
     assert_united(&[&one, &two, &three, &four]).await;
     assert_eq!(one.state().lineage().0.len(), 2);
     shutdown([one, two, three, four]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn wiped_voter_is_no_quorum_and_removed_lost_node_stops_raft() {
     let lab = TestCluster::new();
     let [one, two, three] = start_three(&lab).await;
     kill([one, two]).await;
     std::fs::remove_dir_all(lab.data(2)).unwrap();
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     take_over(&three).await;
     three.remove_node(1, admin()).await.unwrap();
     assert_united(&[&two, &three]).await;
 
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     assert_eq!(until_status(&one, |status| status.is_removed).await.discarded, None);
     let removed = TakeoverError::Removed { node: "node-1".to_owned() };
     assert_eq!(one.plan_takeover(admin()).await, Err(removed));
@@ -215,18 +203,19 @@ async fn split(lab: &TestCluster) -> [Cluster; 2] {
     take_over(&three).await;
     change(&three, "new").await;
     kill([three]).await;
-    let (one, two) = (lab.start(1), lab.start(2));
+    let one = lab.start(1).await;
+    let two = lab.start(2).await;
     change(&one, "old").await;
     [one, two]
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unsafe_return_waits_for_a_choice_and_saves_the_changes() {
     let lab = TestCluster::new();
     let [one, two] = split(&lab).await;
-    let observer = add_observer(&lab, &one, "edge", false).await;
+    let observer = lab.add_observer(&one, "edge").await;
     wait_for_index(&two, observer.state().index).await;
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     for node in [&one, &two, &three] {
         assert_eq!(conflict_reason(node).await, ConflictReason::MissingChanges { count: 2 });
     }
@@ -254,7 +243,7 @@ async fn unsafe_return_waits_for_a_choice_and_saves_the_changes() {
     shutdown([one, two, three, observer]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn removed_node_that_took_over_stays_removed() {
     let lab = TestCluster::new();
     let [one, two] = split(&lab).await;
@@ -262,7 +251,7 @@ async fn removed_node_that_took_over_stays_removed() {
     for node in [&one, &two] {
         until(node, "node 3 is removed", |status, _| status.members.len() == 2).await;
     }
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     for node in [&one, &two, &three] {
         assert_eq!(conflict_reason(node).await, ConflictReason::RemovedNode { id: 3 });
     }
@@ -284,7 +273,7 @@ async fn removed_node_that_took_over_stays_removed() {
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn rival_takeovers_end_in_one_cluster_after_a_choice() {
     let lab = TestCluster::new();
     let [one, two, three] = start_three(&lab).await;
@@ -294,25 +283,25 @@ async fn rival_takeovers_end_in_one_cluster_after_a_choice() {
     kill([three]).await;
     // All nodes are down for an hour, during which cluster time stood still.
     lab.ahead_ms.iter().for_each(|ahead| ahead.store(3_600_000, Ordering::Relaxed));
-    let one = lab.start(1);
+    let one = lab.start(1).await;
     let before_ms = one.core.time.clock.ms();
     take_over(&one).await;
     assert!(one.state().takeovers.records[0].by.at_ms >= before_ms);
     change(&one, "first").await;
-    let three = lab.start(3);
+    let three = lab.start(3).await;
     for node in [&one, &three] {
         assert_eq!(conflict_reason(node).await, ConflictReason::RivalTakeovers);
     }
     let rival = three.state().history;
     choose(&three, "node-1").await.unwrap();
-    let two = lab.start(2);
+    let two = lab.start(2).await;
     assert_united(&[&one, &two, &three]).await;
     assert!(three.state().history > rival);
     assert_eq!(changes(&three), ["first"]);
     shutdown([one, two, three]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn frozen_nodes_continue_if_the_coordinator_dies() {
     let lab = TestCluster::new();
     let [one, two, three] = start_three(&lab).await;
@@ -330,11 +319,11 @@ async fn frozen_nodes_continue_if_the_coordinator_dies() {
     shutdown([one, two]).await;
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn switch_is_completed_after_a_crash_at_any_step() {
     for finished_steps in 0..3 {
         let lab = TestCluster::new();
-        let one = lab.start(1);
+        let one = lab.start(1).await;
         wait_until_founded(&one).await;
         change(&one, "kept").await;
         let base = (*one.state()).clone();
@@ -361,11 +350,11 @@ async fn switch_is_completed_after_a_crash_at_any_step() {
             std::fs::remove_file(snapshots.newest().unwrap().unwrap().2.path).unwrap();
         }
         assert!(!verify_data(&lab.data(1)).unwrap().has(Verdict::Damaged), "{finished_steps}");
-        let one = lab.start(1);
+        let one = lab.start(1).await;
         assert_eq!(*one.state(), state, "{finished_steps}");
         change(&one, "later").await;
         shutdown([one]).await;
-        let one = lab.start(1);
+        let one = lab.start(1).await;
         assert_eq!(changes(&one), ["kept", "later"], "{finished_steps}");
         let stale = gslb_state::State::default();
         assert_eq!(one.core.branch(), Branch(7));

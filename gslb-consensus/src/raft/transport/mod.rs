@@ -22,6 +22,8 @@ pub(in crate::raft) mod upload;
 pub(in crate::raft) mod wire;
 
 #[cfg(test)]
-pub(in crate::raft) mod slow_link;
+mod live;
+#[cfg(test)]
+mod proxy;
 #[cfg(test)]
 pub(in crate::raft) mod tests;

@@ -77,7 +77,7 @@ fn damaged(good: &[u8], rng: &mut Rng) -> (Vec<u8>, String) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn corrupt_log_is_rejected_or_reads_unchanged() {
     let (_dir, data, _) = populated_data_dir().await;
     let good = fs::read(data.join("log.redb")).unwrap();
@@ -101,7 +101,7 @@ async fn corrupt_log_is_rejected_or_reads_unchanged() {
     assert!(found > 50, "{found}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn corrupt_small_file_is_detected_and_named() {
     let (_dir, data, _) = populated_data_dir().await;
     let report = verify_data(&data).unwrap();
@@ -130,7 +130,7 @@ async fn corrupt_small_file_is_detected_and_named() {
     assert!(!verify_data(&data).unwrap().has(Verdict::Damaged));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn verify_reports_missing_and_foreign_files_without_writing() {
     let (_dir, data, _) = populated_data_dir().await;
     let verdicts = || -> Vec<(String, Verdict)> {
@@ -170,7 +170,7 @@ async fn verify_reports_missing_and_foreign_files_without_writing() {
     assert!((files(&data), files(&data.join("snapshots"))) == before, "something was written");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test(start_paused = true)]
 async fn verify_skips_log_of_running_node() {
     let (_dir, data, node_identity) = populated_data_dir().await;
     let data_dir = DataDir::open(&data, &node_identity).unwrap();
@@ -182,7 +182,7 @@ async fn verify_skips_log_of_running_node() {
     assert!(!verify_data(&data).unwrap().has(Verdict::Unchecked));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn interrupted_first_start_is_retried() {
     let whole = tempfile::tempdir().unwrap();
     let node_identity = identity(whole.path(), &Authority::create("test").unwrap(), 1);
