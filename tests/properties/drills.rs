@@ -82,55 +82,59 @@ fn invariants(state: &State) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..Default::default() })]
+mod long {
+    use super::*;
 
-    #[test]
-    fn drills_are_deterministic_timely_and_sealed(mut tape in tape(1500)) {
-        let mut configs: Vec<Arc<Config>> = Vec::new();
-        configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
-        let mut one = State { generation: Generation::NEWEST, ..State::default() };
-        let mut clock = 1_000_000;
-        let first = [
-            Command::SetGeneration(SetGeneration { to: Generation::NEWEST }),
-            put_first_config(&configs),
-        ];
-        for (index, command) in (1..).zip(first) {
-            one.apply(index, &admin(index, clock, command));
-        }
-        let mut other = one.clone();
-        for index in 3..=70 {
-            clock = if tape.one_in(8) { clock - tape.number(2_000) } else { clock + tape.number(900) };
-            let command = drill_command(&mut tape, &configs);
-            let mut envelope = admin(index, clock, command);
-            envelope.proposal.override_safety = tape.one_in(9).then(|| "why".to_owned());
-            if tape.one_in(3) {
-                envelope.actor = name(&mut tape);
-                // Never leave the envelope without a caller. It would then be encoded in the old log format, which has
-                // no drill commands.
-                envelope.caller = caller(&mut tape).or(envelope.caller);
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 150, failure_persistence: None, ..Default::default() })]
+
+        #[test]
+        fn drills_are_deterministic_timely_and_sealed(mut tape in tape(1500)) {
+            let mut configs: Vec<Arc<Config>> = Vec::new();
+            configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
+            let mut one = State { generation: Generation::NEWEST, ..State::default() };
+            let mut clock = 1_000_000;
+            let first = [
+                Command::SetGeneration(SetGeneration { to: Generation::NEWEST }),
+                put_first_config(&configs),
+            ];
+            for (index, command) in (1..).zip(first) {
+                one.apply(index, &admin(index, clock, command));
             }
-            let read = Envelope::decode(&envelope.encode());
-            let before = one.clone();
-            let reply = one.apply(index, &envelope);
-            if let Ok(read) = read {
-                prop_assert_eq!(&read, &envelope);
-                prop_assert_eq!(other.apply(index, &read), reply.clone());
-            } else {
-                prop_assert!(false, "the envelope cannot be decoded");
+            let mut other = one.clone();
+            for index in 3..=70 {
+                clock = if tape.one_in(8) { clock - tape.number(2_000) } else { clock + tape.number(900) };
+                let command = drill_command(&mut tape, &configs);
+                let mut envelope = admin(index, clock, command);
+                envelope.proposal.override_safety = tape.one_in(9).then(|| "why".to_owned());
+                if tape.one_in(3) {
+                    envelope.actor = name(&mut tape);
+                    // Never leave the envelope without a caller. It would then be encoded in the old log format, which has
+                    // no drill commands.
+                    envelope.caller = caller(&mut tape).or(envelope.caller);
+                }
+                let read = Envelope::decode(&envelope.encode());
+                let before = one.clone();
+                let reply = one.apply(index, &envelope);
+                if let Ok(read) = read {
+                    prop_assert_eq!(&read, &envelope);
+                    prop_assert_eq!(other.apply(index, &read), reply.clone());
+                } else {
+                    prop_assert!(false, "the envelope cannot be decoded");
+                }
+                if matches!(reply, Reply::Refused { .. }) {
+                    prop_assert_eq!(&one.rules, &before.rules);
+                    // A refused command still advances the time, at which a temporary weight may expire.
+                    let has_expired = before.weights.expiries().any(|(_, expiry)| expiry.at_ms <= one.time_ms);
+                    prop_assert!(has_expired || one.weights == before.weights);
+                    prop_assert_eq!(&one.config, &before.config);
+                }
+                if tape.one_in(5) {
+                    other = State::decode(&other.encode()).unwrap();
+                }
+                prop_assert_eq!(one.encode(), other.encode());
+                invariants(&one)?;
             }
-            if matches!(reply, Reply::Refused { .. }) {
-                prop_assert_eq!(&one.rules, &before.rules);
-                // A refused command still advances the time, at which a temporary weight may expire.
-                let has_expired = before.weights.expiries().any(|(_, expiry)| expiry.at_ms <= one.time_ms);
-                prop_assert!(has_expired || one.weights == before.weights);
-                prop_assert_eq!(&one.config, &before.config);
-            }
-            if tape.one_in(5) {
-                other = State::decode(&other.encode()).unwrap();
-            }
-            prop_assert_eq!(one.encode(), other.encode());
-            invariants(&one)?;
         }
     }
 }

@@ -75,52 +75,56 @@ names = [{{ name = "www.z.example", pool = "a" }}]"#
     same_answers(&voter, &observer).unwrap();
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..Default::default() })]
+mod long {
+    use super::*;
 
-    #[test]
-    fn deltas_match_full_transfer_and_voter(mut tape in tape(1500)) {
-        let mut configs: Vec<Arc<Config>> = vec![Arc::default()];
-        configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
-        let mut voter = State { generation: Generation::NEWEST, ..State::default() };
-        let mut sent = voter.clone();
-        let mut sum = Serving::from_state(&voter).mark().sum;
-        let mut assembly = Assembly::default();
-        // A stream starts with a full transfer, here of the empty state.
-        send(&mut assembly, &Serving::from_state(&voter).frames());
-        let mut clock = 1_000_000;
-        for index in 1..=40 {
-            clock += tape.number(900);
-            let envelope = Envelope {
-                client: u128::from(tape.number(3)),
-                seq: tape.number(30),
-                actor: name(&mut tape),
-                caller: caller(&mut tape),
-                stamp_ms: clock,
-                proposal: if tape.one_in(8) { observer(&mut tape) } else { command(&mut tape, &configs) }.into(),
-            };
-            voter.apply(index, &envelope);
-            if tape.one_in(4) {
-                // Skip this delta, so that several changes are sent together in the next one.
-                continue;
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 100, failure_persistence: None, ..Default::default() })]
+
+        #[test]
+        fn deltas_match_full_transfer_and_voter(mut tape in tape(1500)) {
+            let mut configs: Vec<Arc<Config>> = vec![Arc::default()];
+            configs.extend((0..3).map(|_| Arc::new(configs::config(&mut tape))));
+            let mut voter = State { generation: Generation::NEWEST, ..State::default() };
+            let mut sent = voter.clone();
+            let mut sum = Serving::from_state(&voter).mark().sum;
+            let mut assembly = Assembly::default();
+            // A stream starts with a full transfer, here of the empty state.
+            send(&mut assembly, &Serving::from_state(&voter).frames());
+            let mut clock = 1_000_000;
+            for index in 1..=40 {
+                clock += tape.number(900);
+                let envelope = Envelope {
+                    client: u128::from(tape.number(3)),
+                    seq: tape.number(30),
+                    actor: name(&mut tape),
+                    caller: caller(&mut tape),
+                    stamp_ms: clock,
+                    proposal: if tape.one_in(8) { observer(&mut tape) } else { command(&mut tape, &configs) }.into(),
+                };
+                voter.apply(index, &envelope);
+                if tape.one_in(4) {
+                    // Skip this delta, so that several changes are sent together in the next one.
+                    continue;
+                }
+                let change = Difference::between(&sent, &voter, &mut sum);
+                let mark = Serving::from_state(&voter).mark();
+                prop_assert_eq!(mark.sum, sum);
+                let begin = Frame::Begin { from: Some(sent.revision()) };
+                let state = send(&mut assembly, &change.frames(begin, mark)).unwrap();
+                sent = voter.clone();
+                same_answers(&voter, &state)?;
+                // The observer's state must equal the part of the voter's state that affects answers, and must have the
+                // same checksum.
+                let serving = Serving::from_state(&voter);
+                prop_assert_eq!(&*state, serving.state());
+                prop_assert_eq!(Serving::from_state(&state).mark(), mark);
             }
-            let change = Difference::between(&sent, &voter, &mut sum);
-            let mark = Serving::from_state(&voter).mark();
-            prop_assert_eq!(mark.sum, sum);
-            let begin = Frame::Begin { from: Some(sent.revision()) };
-            let state = send(&mut assembly, &change.frames(begin, mark)).unwrap();
-            sent = voter.clone();
-            same_answers(&voter, &state)?;
-            // The observer's state must equal the part of the voter's state that affects answers, and must have the
-            // same checksum.
-            let serving = Serving::from_state(&voter);
-            prop_assert_eq!(&*state, serving.state());
-            prop_assert_eq!(Serving::from_state(&state).mark(), mark);
+            let mut fresh = Assembly::default();
+            let all = Difference::between(&State::default(), &sent, &mut Sum::default());
+            let full = all.frames(Frame::Begin { from: None }, Serving::from_state(&sent).mark());
+            let state = send(&mut fresh, &full).unwrap();
+            prop_assert_eq!(Some(&*state), assembly.serving().map(Serving::state));
         }
-        let mut fresh = Assembly::default();
-        let all = Difference::between(&State::default(), &sent, &mut Sum::default());
-        let full = all.frames(Frame::Begin { from: None }, Serving::from_state(&sent).mark());
-        let state = send(&mut fresh, &full).unwrap();
-        prop_assert_eq!(Some(&*state), assembly.serving().map(Serving::state));
     }
 }

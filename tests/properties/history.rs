@@ -49,34 +49,42 @@ proptest! {
             prop_assert_eq!(check::check_next(&previous, &next), check::check(&next));
         }
     }
+}
 
-    #[test]
-    fn undo_and_restore_give_previous_config(mut tape in tape(2_000)) {
-        let mut state = State { generation: Generation::NEWEST, ..State::default() };
-        let mut all: Vec<(Revision, Arc<Config>)> = vec![(state.revision(), Arc::default())];
-        for _ in 0..4 {
-            let put = PutConfig {
-                overrules: true,
-                reason: "x".to_owned(),
-                ..PutConfig::new(Arc::new(config(&mut tape)))
-            };
-            let before = Arc::clone(&state.config);
-            let applied = apply_ok(&mut state, Command::PutConfig(put));
-            if state.config != before {
-                let mut undone = state.clone();
-                apply_ok(&mut undone, revert(RevertTarget::Undo(applied)));
-                prop_assert_eq!(&undone.config, &before);
-                undone = State::decode(&undone.encode()).unwrap();
-                let undo = undone.revision();
-                apply_ok(&mut undone, revert(RevertTarget::Undo(undo)));
-                prop_assert_eq!(&undone.config, &state.config);
+mod long {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 200, failure_persistence: None, ..Default::default() })]
+
+        #[test]
+        fn undo_and_restore_give_previous_config(mut tape in tape(2_000)) {
+            let mut state = State { generation: Generation::NEWEST, ..State::default() };
+            let mut all: Vec<(Revision, Arc<Config>)> = vec![(state.revision(), Arc::default())];
+            for _ in 0..4 {
+                let put = PutConfig {
+                    overrules: true,
+                    reason: "x".to_owned(),
+                    ..PutConfig::new(Arc::new(config(&mut tape)))
+                };
+                let before = Arc::clone(&state.config);
+                let applied = apply_ok(&mut state, Command::PutConfig(put));
+                if state.config != before {
+                    let mut undone = state.clone();
+                    apply_ok(&mut undone, revert(RevertTarget::Undo(applied)));
+                    prop_assert_eq!(&undone.config, &before);
+                    undone = State::decode(&undone.encode()).unwrap();
+                    let undo = undone.revision();
+                    apply_ok(&mut undone, revert(RevertTarget::Undo(undo)));
+                    prop_assert_eq!(&undone.config, &state.config);
+                }
+                all.push((applied, Arc::clone(&state.config)));
             }
-            all.push((applied, Arc::clone(&state.config)));
-        }
-        for (revision, config) in all.iter().filter(|(revision, _)| *revision >= state.applied.since()) {
-            let mut restored = state.clone();
-            apply_ok(&mut restored, revert(RevertTarget::At(*revision)));
-            prop_assert_eq!(&restored.config, config, "{}", revision);
+            for (revision, config) in all.iter().filter(|(revision, _)| *revision >= state.applied.since()) {
+                let mut restored = state.clone();
+                apply_ok(&mut restored, revert(RevertTarget::At(*revision)));
+                prop_assert_eq!(&restored.config, config, "{}", revision);
+            }
         }
     }
 }

@@ -36,10 +36,14 @@ const SEEDS: Range<u64> = 0..45;
 /// The number of states that are checked in each scenario.
 const STAGES: usize = 5;
 
-#[test]
-fn answers_scopes_and_explain_follow_the_model() {
-    let failed: Vec<u64> = seeds(SEEDS).filter(|seed| !passes(*seed)).take(10).collect();
-    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+mod long {
+    use super::*;
+
+    #[test]
+    fn answers_scopes_and_explain_follow_the_model() {
+        let failed: Vec<u64> = seeds(SEEDS).filter(|seed| !passes(*seed)).take(10).collect();
+        assert!(failed.is_empty(), "failed seeds: {failed:?}");
+    }
 }
 
 /// Runs the scenario of a seed. If a check fails, prints the scenario and returns `false`.
