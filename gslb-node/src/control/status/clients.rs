@@ -82,9 +82,18 @@ struct Steady {
 }
 
 impl CurrentAnswers {
-    /// Computes the answers from a state alone, assuming equal demand from every country.
+    /// Computes the answers from a state alone.
+    #[cfg(test)]
     pub(crate) fn from_state(state: &ServedState) -> Self {
-        let inputs = Inputs { served: state.clone(), ..Inputs::default() };
+        Self::with_own_verdicts(state, BTreeMap::new())
+    }
+
+    /// Computes the answers for equal demand from every country. `own_verdicts` is empty for a member with a quorum.
+    pub(super) fn with_own_verdicts(
+        state: &ServedState,
+        own_verdicts: BTreeMap<Subject, bool>,
+    ) -> Self {
+        let inputs = Inputs { served: state.clone(), own_verdicts, ..Inputs::default() };
         inputs.answers(None, now_ms(state), |state| Arc::new(Cells::uniform(state)))
     }
 

@@ -193,7 +193,7 @@ impl SummaryInputs<'_> {
     }
 
     /// Describes the worst outage or move of clients, if there is any.
-    fn client_impact(&self) -> Option<String> {
+    pub(super) fn client_impact(&self) -> Option<String> {
         self.without_key()
             .or_else(|| self.zone_servfail())
             .or_else(|| self.harm())

@@ -73,6 +73,7 @@ pub struct Coverage {
     commands: HashMap<Discriminant<Command>, String>,
     /// The number of plans that needed each exception.
     exceptions: BTreeMap<Exception, usize>,
+    names: usize,
     compared_names: usize,
     reasons: BTreeSet<Reason>,
 }
@@ -83,10 +84,10 @@ fn read(path: &str) -> String {
 
 impl std::fmt::Display for Coverage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { compared_names, exceptions, .. } = self;
+        let Self { names, compared_names, exceptions, .. } = self;
         write!(
             f,
-            "{compared_names} compared with and without a quorum; plans with each exception: {exceptions:?}"
+            "{names} names; {compared_names} compared with and without a quorum; plans with each exception: {exceptions:?}"
         )
     }
 }
@@ -104,6 +105,7 @@ impl Coverage {
             self.commands.entry(discriminant(command)).or_insert_with(|| format!("{command:?}"));
         }
         run.exceptions.iter().for_each(|it| *self.exceptions.entry(*it).or_default() += 1);
+        self.names += run.names().count();
         self.compared_names += run.compared_names;
         self.reasons.extend(&run.reasons);
     }

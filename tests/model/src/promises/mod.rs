@@ -12,7 +12,7 @@
 //! `elections` has pools whose servers elect a leader.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
 //!
-//! A failing plan is shrunk and printed as an example (`notation`).
+//! A failing plan is shrunk and printed as an example (`notation`). `examples` plays such examples from files.
 //! `coverage` fails if a steering field or command is never drawn.
 
 mod active_site;
@@ -21,8 +21,7 @@ pub mod coverage;
 pub mod edits;
 #[cfg(test)]
 mod elections;
-#[cfg(test)]
-mod examples;
+pub mod examples;
 pub mod judge;
 pub mod nodes;
 pub mod notation;
@@ -39,11 +38,12 @@ pub mod world;
 
 use coverage::Coverage;
 use gslb_tools::random::Random;
-use judge::Promise;
 use plan::Plan;
 use run::{FurtherCheck, Run, Violation};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::thread;
 
 /// The plans from this seed on have `single_site` and switchovers.
 pub const FIRST_DATABASE_SEED: u64 = 1_000_000;
@@ -54,10 +54,10 @@ pub const FIRST_PATH_SEED: u64 = 3_000_000;
 /// The plans from this seed on have databases, and edits of their file.
 pub const FIRST_EDIT_SEED: u64 = 4_000_000;
 
-/// The first seeds. `tests/properties/status.rs` runs more, together with the checks that need the daemon.
+/// The first seeds. `tests/properties/status` runs more, together with the checks that need the daemon.
 #[test]
 fn promises_are_kept() {
-    check_seeds(gslb_tools::random::seeds(0..50), |_, _| Ok(()));
+    check_seeds(gslb_tools::random::seeds(0..50), |_| Ok(()));
 }
 
 /// Draws the plan of a seed, and starts its cluster.
@@ -75,30 +75,41 @@ pub fn start(seed: u64) -> (Run, Plan) {
     plans.find_map(|plan| Some((Run::new(&plan).ok()?, plan))).unwrap()
 }
 
-/// Plays the plan of each seed, and panics if any breaks a promise.
-pub fn check_seeds(seeds: impl Iterator<Item = u64>, further: FurtherCheck) -> Coverage {
-    let (mut coverage, mut names, mut broken) =
-        (Coverage::default(), 0, BTreeMap::<Promise, Vec<u64>>::new());
-    for seed in seeds {
-        let (mut run, plan) = start(seed);
-        if let Err(violation) = run.play(&plan.events, further) {
-            let is_first = broken.is_empty();
-            broken.entry(violation.promise).or_default().push(seed);
-            // Shrinking takes seconds.
-            if is_first {
-                let (plan, Violation { promise, detail }) = shrink(plan, violation, further);
-                eprintln!(
-                    "== GSLB_TEST_SEEDS={seed}..{}: {promise:?}\n# {detail}\n{plan}",
-                    seed + 1
-                );
-            }
+/// Plays the plan of each seed on all cores, and panics if any breaks a promise.
+pub fn check_seeds(seeds: impl Iterator<Item = u64> + Send, further: FurtherCheck) -> Coverage {
+    let seeds = Mutex::new(seeds);
+    let coverage = Mutex::new(Coverage::default());
+    let violations = Mutex::new(BTreeMap::new());
+    thread::scope(|scope| {
+        for _ in 0..thread::available_parallelism().unwrap().get() {
+            scope.spawn(|| {
+                loop {
+                    let Some(seed) = seeds.lock().unwrap().next() else { break };
+                    let (mut run, plan) = start(seed);
+                    if let Err(violation) = run.play(&plan.events, further) {
+                        violations.lock().unwrap().insert(seed, violation);
+                    }
+                    coverage.lock().unwrap().add(&run);
+                }
+            });
         }
-        names += run.names().count();
-        coverage.add(&run);
-    }
-    eprintln!("{names} names; {coverage}");
-    assert!(broken.is_empty(), "seeds that break each promise: {broken:?}");
+    });
+
+    let coverage = coverage.into_inner().unwrap();
+    eprintln!("{coverage}");
+    assert_no_violations(violations.into_inner().unwrap(), further);
     coverage
+}
+
+/// Panics with the violation of each seed. Prints only the first seed as an example, because shrinking takes seconds.
+fn assert_no_violations(mut violations: BTreeMap<u64, Violation>, further: FurtherCheck) {
+    let lines = violations.iter().map(|(seed, violation)| format!("seed {seed}: {violation}\n"));
+    let lines = String::from_iter(lines);
+    let Some((seed, violation)) = violations.pop_first() else { return };
+
+    let (plan, violation) = shrink(start(seed).1, violation, further);
+    eprintln!("== GSLB_TEST_SEEDS={seed}..{}\n# {violation}\n{plan}", seed + 1);
+    panic!("these seeds break a promise:\n{lines}");
 }
 
 /// Removes events, objects and fields for as long as the same promise stays broken.

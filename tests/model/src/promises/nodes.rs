@@ -445,13 +445,29 @@ impl Nodes {
             }
             return is_done;
         }
-        let (view, stamp_ms) = (self.view(), self.fixture.now_ms);
-        let own_verdicts = &self
-            .facts
-            .results
-            .iter()
-            .map(|(id, it)| (id.clone(), it.failure().is_none()))
-            .collect();
+        self.send_emergency(proposal).is_ok()
+    }
+
+    /// Returns whether each subject passes the probes of node 1, or `None` while the node has a quorum.
+    pub fn own_verdicts(&self) -> Option<BTreeMap<Subject, bool>> {
+        if !self.is_alone() {
+            return None;
+        }
+
+        let mut verdicts = BTreeMap::new();
+        for (subject, result) in &self.facts.results {
+            if result.outcome != CheckOutcome::Works(Some(Degradation::NoVerdict)) {
+                verdicts.insert(subject.clone(), result.failure().is_none());
+            }
+        }
+        Some(verdicts)
+    }
+
+    /// Makes an emergency change on node 1, which must have no quorum.
+    pub fn send_emergency(&mut self, proposal: Proposal) -> Result<(), Reply> {
+        let view = self.view();
+        let stamp_ms = self.fixture.now_ms;
+        let own_verdicts = &self.own_verdicts().unwrap();
         let rehearsal = view.served.rehearse_emergency(
             Sender { name: "ann", caller: None },
             &proposal,
@@ -473,11 +489,11 @@ impl Nodes {
         };
         let submission =
             Submission { envelope, node: 1, node_name: "n1", own_verdicts, recent_requests: &[] };
-        let Ok(change) = view.accept(submission) else { return false };
+        let change = view.accept(submission)?;
         self.emergency.push(Arc::new(change));
         self.advance();
         self.rehearsed.clone_from(&preview);
         self.previewed = Some([preview.unwrap(), State::clone(&self.view().served)]);
-        true
+        Ok(())
     }
 }

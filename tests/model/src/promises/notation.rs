@@ -197,7 +197,13 @@ impl Display for Plan {
             (self.layout == Layout::Witness, " witness"),
         ];
         writeln!(f, "--{}", String::from_iter(options.iter().filter(|it| it.0).map(|it| it.1)))?;
-        self.events.iter().try_for_each(|event| writeln!(f, "{event}"))
+        for event in &self.events {
+            writeln!(f, "{event}")?;
+        }
+        if let Some(failure) = &self.known_failure {
+            writeln!(f, "fails {failure}")?;
+        }
+        Ok(())
     }
 }
 
@@ -223,6 +229,8 @@ pub fn read(text: &str) -> Result<Vec<(usize, Plan)>, String> {
             has_events = true;
         } else if !has_events {
             file.extend([line, "\n"]);
+        } else if let Some(failure) = code.strip_prefix("fails ") {
+            plans.last_mut().unwrap().1.known_failure = Some(failure.to_owned());
         } else if !code.is_empty() {
             plans.last_mut().unwrap().1.events.push(code.parse().map_err(at)?);
         }
@@ -238,6 +246,7 @@ fn with_options(service: Value, options: &str) -> Result<Plan, String> {
         is_ranked: false,
         generation: Generation::NEWEST,
         layout: Layout::TwoSites,
+        known_failure: None,
     };
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "")) {
@@ -246,6 +255,7 @@ fn with_options(service: Value, options: &str) -> Result<Plan, String> {
             ("three-sites", "") => plan.layout = Layout::ThreeSites,
             ("witness", "") => plan.layout = Layout::Witness,
             ("generation", number) => plan.generation = parse(number)?,
+            ("seed", number) => plan = super::start(parse(number)?).1,
             _ => return Err(format!("there is no option `{option}`")),
         }
     }
@@ -262,7 +272,8 @@ pub fn played(file: &str, events: &[&str]) -> World {
 #[test]
 fn printed_plan_is_read_back() {
     for seed in 0..200 {
-        let plan = Plan::generate(&mut gslb_tools::random::Random::new(seed), 12);
+        let mut plan = Plan::generate(&mut gslb_tools::random::Random::new(seed), 12);
+        plan.known_failure = (seed % 2 == 0).then(|| "Stable: on an observer".to_owned());
         assert_eq!(read(&format!("== title\n{plan}").replace('\n', "\r\n")).unwrap()[0].1, plan);
     }
     for line in [
@@ -271,6 +282,7 @@ fn printed_plan_is_read_back() {
         "undo site=fra",
         "drain place=fra",
         "expect",
+        "fails",
         "expect a 1.2",
         "-- x",
     ] {

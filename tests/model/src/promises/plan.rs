@@ -111,6 +111,8 @@ pub struct Plan {
     pub is_ranked: bool,
     pub generation: Generation,
     pub layout: Layout,
+    /// The start of the violation that the plan must give, until the product is repaired.
+    pub known_failure: Option<String>,
 }
 
 /// The sites of the three voters.
@@ -146,7 +148,15 @@ impl Plan {
         draft.add_cluster_events(&mut events);
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
-        Self { service, events, is_signed, is_ranked, generation: Generation::NEWEST, layout }
+        Self {
+            service,
+            events,
+            is_signed,
+            is_ranked,
+            generation: Generation::NEWEST,
+            layout,
+            known_failure: None,
+        }
     }
 
     /// Turns about half of the failures and planned moves into the events of `degrade = "auto"`.

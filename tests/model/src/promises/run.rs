@@ -17,6 +17,7 @@ use gslb_model::{DnsName, SteeredName, Target};
 use gslb_state::feed::Serving;
 use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
 /// The number of queries for each name, client and address family.
@@ -28,8 +29,14 @@ pub struct Violation {
     pub detail: String,
 }
 
-/// A check of the answers after the last event.
-pub type FurtherCheck = fn(&Run, &Answers) -> Result<(), Violation>;
+impl Display for Violation {
+    fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "{:?}: {}", self.promise, self.detail)
+    }
+}
+
+/// A check that runs after the last event, and before each event that restores the quorum.
+pub type FurtherCheck = fn(&Run) -> Result<(), Violation>;
 
 type Question = (DnsName, Client, bool);
 pub type Answers = BTreeMap<Question, Counts>;
@@ -97,38 +104,24 @@ impl Run {
     }
 
     /// Plays and checks the events, and then repairs everything.
+    ///
+    /// A violation of `further` is returned only if all other checks pass, so that a known one hides none of them.
     pub fn play(&mut self, events: &[Event], further: FurtherCheck) -> Result<(), Violation> {
-        let (mut first, initial) = (self.check(true)?, self.world.served());
+        let mut first = self.check(true)?;
+        let initial = self.world.served();
+
+        let mut without_quorum = Ok(());
         for event in events {
-            match event {
-                Event::Expect(expected) => {
-                    self.expect(expected)?;
-                    continue;
-                }
-                Event::Briefly(event) => {
-                    self.start(event)?;
-                    continue;
-                }
-                _ => {}
+            if self.world.nodes.is_alone() && matches!(event, Event::RegainQuorum | Event::TakeOver)
+            {
+                without_quorum = without_quorum.and(further(self));
             }
-            for has_started in [false, true] {
-                let before = active_site::sites(&self.world);
-                if has_started {
-                    self.twin.iter_mut().chain([&mut self.world]).for_each(World::settle);
-                } else {
-                    self.start(event)?;
-                }
-                let broken = active_site::broken_rule(&self.world, &before, event);
-                require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
-                self.check_single_sites(&before, if has_started { &Event::Wait } else { event })?;
-            }
-            self.check_failovers()?;
-            let answers = self.check(false)?;
-            self.compare_with_quorum(&answers)?;
+            self.play_event(event)?;
         }
         let last = self.current_answers();
         self.check_causes()?;
-        further(self, &last)?;
+        let at_end = further(self);
+
         // An observer and a restarted member compile from scratch.
         let committed = self.world.committed();
         let restarted = State::decode(&committed.encode()).unwrap();
@@ -137,13 +130,40 @@ impl Run {
         })?;
         let observed = self.world.nodes.on_observer(Serving::from_state(committed).state().clone());
         same(&last, &self.answers_in(&observed), "on an observer")?;
+
         self.world.repair();
         // A takeover changes the random draws.
         let history = self.world.committed().draw_history();
         if history != initial.draw_history() {
             first = self.answers_in(&State { history, ..State::clone(&initial) });
         }
-        same(&first, &self.check(true)?, "after the repair")
+        same(&first, &self.check(true)?, "after the repair")?;
+
+        at_end.and(without_quorum)
+    }
+
+    fn play_event(&mut self, event: &Event) -> Result<(), Violation> {
+        match event {
+            Event::Expect(expected) => return self.expect(expected),
+            Event::Briefly(event) => return self.start(event),
+            _ => {}
+        }
+
+        for has_started in [false, true] {
+            let before = active_site::sites(&self.world);
+            if has_started {
+                self.twin.iter_mut().chain([&mut self.world]).for_each(World::settle);
+            } else {
+                self.start(event)?;
+            }
+            let broken = active_site::broken_rule(&self.world, &before, event);
+            require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
+            self.check_single_sites(&before, if has_started { &Event::Wait } else { event })?;
+        }
+
+        self.check_failovers()?;
+        let answers = self.check(false)?;
+        self.compare_with_quorum(&answers)
     }
 
     pub fn check(&mut self, is_all_well: bool) -> Result<Answers, Violation> {

@@ -1,0 +1,158 @@
+//! Checks the incidents and messages of `status` for small services.
+
+use gslb_node::Fuzzing;
+use gslb_test_model::promises::notation::{played, read};
+use gslb_test_model::promises::run::Run;
+use std::sync::Arc;
+
+const NESTED: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [{ id = "e1", region = "fra", address = "192.0.2.1" }] },
+    { id = "b", monitor = "http", endpoints = [{ id = "e2", region = "iad", address = "192.0.2.2" }] },
+    { id = "top", endpoints = [
+        { id = "top-eu", region = "europe", alias = "eu.z.example" },
+        { id = "top-us", region = "overseas", alias = "us.z.example" },
+    ] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [
+    { name = "eu.z.example", policy = "p", pool = "a" },
+    { name = "us.z.example", policy = "p", pool = "b" },
+    { name = "www.z.example", policy = "p", pool = "top" },
+]
+"#;
+
+pub(super) const TWO_POOLS: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [
+        { id = "e1", region = "fra", address = "192.0.2.1" },
+        { id = "e2", region = "iad", address = "192.0.2.2" },
+    ] },
+    { id = "b", monitor = "http", endpoints = [
+        { id = "e3", region = "fra", address = "192.0.2.3" },
+        { id = "e4", region = "iad", address = "192.0.2.4" },
+    ] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [{ name = "www.z.example", policy = "p", pools = [{ pool = "a", weight = 50 }, { pool = "b", weight = 50 }] }]
+"#;
+
+const ALIAS: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [
+        { id = "e1", region = "fra", address = "192.0.2.1" },
+        { id = "e2", region = "iad", address = "192.0.2.2" },
+    ] },
+    { id = "top", endpoints = [{ id = "top-eu", region = "europe", alias = "eu.z.example" }] },
+]
+policies = [{ id = "p", filters = [{ kind = "proximity" }] }]
+names = [
+    { name = "eu.z.example", policy = "p", pool = "a" },
+    { name = "www.z.example", policy = "p", pool = "top" },
+]
+"#;
+
+/// Returns the title and the number of names of each incident, and the messages of `status`.
+fn diagnose(file: &str, events: &[&str]) -> (Vec<String>, Vec<String>) {
+    let (incidents, messages) = Fuzzing::diagnose(&played(file, events).served(), None);
+    (incidents.iter().map(|it| format!("{}: {}", it.title, it.name_count)).collect(), messages)
+}
+
+#[test]
+fn dispute_behind_an_alias_shortens_the_outer_ttl() {
+    let mut state = played(NESTED, &[]).committed().clone();
+    Arc::make_mut(&mut state.disputed).insert("e1".parse().unwrap());
+    assert_eq!(
+        ["a", "b", "top"].map(|id| state.unsettled(&state.config.pools[id]).is_some()),
+        [true, false, true]
+    );
+}
+
+#[test]
+fn stopping_a_standby_pool_opens_no_incident_although_the_brake_engages() {
+    let world = played(&TWO_POOLS.replacen("weight = 50", "weight = 0", 1), &["missing pool=a"]);
+    let state = &world.served();
+    assert_eq!((state.brakes.pools.len(), Fuzzing::diagnose(state, None).0), (1, Vec::new()));
+}
+
+#[test]
+fn status_names_the_cause_behind_an_alias() {
+    let (incidents, messages) = diagnose(NESTED, &["drill site=fra"]);
+    assert!(
+        incidents.is_empty() && messages[0].ends_with("fra is out of service for a drill."),
+        "{messages:?}"
+    );
+    assert!(diagnose(NESTED, &["drain site=fra"]).0.is_empty());
+    assert_eq!(diagnose(NESTED, &["refusing site=fra"]).0, ["fra is down: 2"]);
+}
+
+#[test]
+fn status_names_the_outer_name_of_a_failover_and_the_end_of_a_harmful_force() {
+    let (incidents, messages) = diagnose(ALIAS, &["refusing site=fra"]);
+    assert_eq!(incidents, ["fra is down: 2"]);
+    assert!(messages[0].contains("and 1 more name get iad instead of fra"), "{messages:?}");
+
+    let (_, messages) = diagnose(ALIAS, &["refusing site=fra", "force-up site=fra"]);
+    assert!(messages[0].contains("fra was forced up"), "{messages:?}");
+    assert!(messages[1].ends_with(": gslbctl clear fra"), "{messages:?}");
+}
+
+#[test]
+fn status_reports_neither_harm_nor_other_regions_for_clients_that_have_left_a_pool() {
+    let events = ["missing pool=a", "flaky endpoint=e1"];
+    for events in [&events[..1], &events] {
+        let line = &diagnose(TWO_POOLS, events).1[0];
+        assert!(!line.contains("failed endpoints") && !line.contains("instead of"), "{line}");
+    }
+}
+
+#[test]
+fn forced_alias_does_not_hide_the_failure_behind_it() {
+    let line =
+        &diagnose(&ALIAS.replace("europe", "fra"), &["force-up site=fra", "refusing site=fra"]).1
+            [0];
+    assert!(line.contains("www.z.example get endpoints that fail"), "{line}");
+}
+
+#[test]
+fn failure_of_a_drained_single_site_opens_an_incident() {
+    let manual =
+        ALIAS.replace(r#""proximity""#, r#""failover", order = ["fra", "iad"], resume = "manual""#);
+    let single = manual.replace(r#"pool = "a""#, r#"pool = "a", single_site = true"#);
+    let incidents =
+        |file: String| diagnose(&file, &["drain site=fra", "refusing site=fra"]).0.len();
+    assert_eq!([manual, single].map(incidents), [0, 1]);
+}
+
+#[test]
+fn broken_path_is_reported_with_its_clients() {
+    let diagnose = |events: &str| {
+        let (_, plan) =
+            read(&format!("== path{ONE_POOL}-- three-sites\n{events}")).unwrap().remove(0);
+        let mut run = Run::new(&plan).unwrap();
+        plan.events.iter().for_each(|it| run.world.play(it));
+        let (incidents, messages) = Fuzzing::diagnose(&run.world.served(), None);
+        (Vec::from_iter(incidents.into_iter().map(|it| it.title)), messages.join("\n"))
+    };
+    for (events, incidents, effect) in [
+        ("cut site=fra", &["fra is unreachable from Europe"][..], "get iad instead of fra"),
+        ("cut site=fra\ndrain site=iad", &["fra is unreachable from Europe"], "still get fra"),
+        ("cut site=iad", &[], "cannot fail over to iad"),
+    ] {
+        let (titles, text) = diagnose(events);
+        assert_eq!(titles, incidents);
+        assert!(
+            text.contains(&format!("www.z.example in Europe {effect}, which is unreachable")),
+            "{text}"
+        );
+    }
+}
+
+const ONE_POOL: &str = r#"
+pools = [{ id = "a", monitor = "http", endpoints = [
+    { id = "e1", region = "fra", address = "192.0.2.1" },
+    { id = "e2", region = "iad", address = "192.0.2.2" },
+] }]
+policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
+names = [{ name = "www.z.example", policy = "p", pool = "a" }]
+"#;
