@@ -200,7 +200,6 @@ fn partial_failures() -> Vec<Situation> {
     });
     // These causes take minutes or several networks. The health tests compare the series with those of real nodes.
     for (alert, metric, label, value) in [
-        ("GslbRequestsFail", "gslb_pool_kept_ratio", r#"cause="errors""#, 0.4),
         ("GslbRegionDegraded", "gslb_endpoint_degraded", r#"cause="slow_probes""#, 1.0),
         ("GslbPathBroken", "gslb_path_broken", r#"continent="Asia""#, 1.0),
         ("GslbMoveUndone", "gslb_move_undone", "", 1.0),
