@@ -106,7 +106,7 @@ pub(crate) fn write_metrics(state: &State, out: &mut Exposition<'_>) -> fmt::Res
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_state::command::PutConfig;
     use gslb_state::history::Rollback;
     use gslb_state::{Command, Generation, Proposal};

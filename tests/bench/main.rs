@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     if options.xdp || options.peers {
         // Build the binaries first, because the namespaces have no network.
         let _ = programs::gslb_node();
-        return standalone::run("load", || measure(&options));
+        return standalone::run(|| measure(&options));
     }
     if measure(&options) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

@@ -119,7 +119,7 @@ fn file(name: &str) -> String {
 #[test]
 fn record_types_match_bind_nsd_and_knot() {
     let needed = ["named-compilezone", "nsd-checkzone", "knotd", "dig"];
-    let Some(()) = programs::need(&needed) else { return };
+    programs::need(&needed);
     let types = file("types.zone");
     let ours = read(&fs::read_to_string(&types).unwrap());
     assert_same_records(&ours, &read_by_bind(&types), "BIND");
@@ -130,7 +130,7 @@ fn record_types_match_bind_nsd_and_knot() {
 
 #[test]
 fn bind_specific_syntax_matches_bind() {
-    let Some(()) = programs::need(&["named-compilezone"]) else { return };
+    programs::need(&["named-compilezone"]);
     let more = file("bind.zone");
     assert_same_records(&read(&fs::read_to_string(&more).unwrap()), &read_by_bind(&more), "BIND");
 }

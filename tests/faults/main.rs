@@ -43,7 +43,7 @@ mod scene;
 mod sick;
 
 use clap::Parser as _;
-use gslb_tests::standalone;
+use gslb_tests::{programs, standalone};
 use options::Options;
 use std::process::ExitCode;
 
@@ -55,15 +55,13 @@ fn main() -> ExitCode {
         let tests = ["faults".to_owned()].into_iter().chain(sick::default_names());
         return options.passed.print_list(tests);
     } else if let Some(name) = options.sick_scenarios() {
-        if let Some(reason) = gslb_tests::programs::missing(&["strace", "prlimit", "sysctl"]) {
-            gslb_tests::programs::skip("sick", &reason);
-            return ExitCode::SUCCESS;
-        }
-        return standalone::run("sick", || sick::run(name, options.timers()));
+        programs::need(&["strace", "prlimit", "sysctl"]);
+        return standalone::run(|| sick::run(name, options.timers()));
     } else if faults.is_empty() {
         return options.passed.print_list(fault::ALL.iter().map(|fault| fault.name));
     }
-    standalone::run("faults", || {
+    programs::need(&["strace", &programs::libfaketime()]);
+    standalone::run(|| {
         let report = scene::play(&options, &faults);
         print!("{report}");
         report.passed()

@@ -11,8 +11,8 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::hosts::Hosts;
 use gslb_tests::operator::{Operator, list};
 use gslb_tests::registers::{Client, Register, Registers, first, only};
+use gslb_tests::traffic;
 use gslb_tests::wait;
-use gslb_tests::{programs, traffic};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -135,13 +135,9 @@ impl Scene<'_> {
                 if round > 0 && begin.elapsed() >= options.duration() {
                     return rows;
                 }
-                match fault.missing() {
-                    Some(reason) if round == 0 => programs::skip(fault.name, &reason),
-                    Some(_) => {}
-                    None => rows.push(self.run_fault(fault, options.recovery_limit())),
-                }
+                rows.push(self.run_fault(fault, options.recovery_limit()));
             }
-            if rows.is_empty() || begin.elapsed() >= options.duration() {
+            if begin.elapsed() >= options.duration() {
                 break;
             }
         }

@@ -28,9 +28,10 @@ impl Source {
             ["geo", "gslb-consensus", "gslb-node"].map(|directory| tree::files(directory, ".rs"));
         let files = files.iter().flatten().filter(|path| !declared_for_tests(path));
         let sources = files.map(|path| Self::read(path));
-        sources
-            .filter(|source| !source.path.contains("/tests/") && !source.path.contains("/benches/"))
-            .collect()
+        let is_product = |source: &Self| {
+            !["/tests/", "/live/", "/benches/"].iter().any(|name| source.path.contains(name))
+        };
+        sources.filter(is_product).collect()
     }
 }
 

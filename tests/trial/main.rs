@@ -71,7 +71,7 @@ fn main() -> ExitCode {
         print!("{plan}");
         return ExitCode::SUCCESS;
     }
-    standalone::run("trial", || match run::run(&plan, &options) {
+    standalone::run(|| match run::run(&plan, &options) {
         Ok(summary) => {
             println!("{summary}\ntrial of seed {}: ok", options.seed);
             true

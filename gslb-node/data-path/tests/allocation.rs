@@ -68,21 +68,6 @@ fn no_query_of_any_kind_allocates() {
     assert_eq!(ALLOCATIONS.get(), before + 1, "the allocator counts allocations");
 }
 
-#[test]
-fn ranking_maximum_regions_does_not_allocate() {
-    let mut queries = Vec::new();
-    let names =
-        ranked_world::RANKED.into_iter().flat_map(|(name, _)| [("", name), ("pools.", name)]);
-    for (prefix, name) in names {
-        let query = ask::ask(&format!("{prefix}{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
-        let subnets = ["10.1.2.0/24", "10.2.0.0/24", "10.9.0.0/24", "2001:db8::/56"];
-        queries.extend(subnets.map(|subnet| (name, query.clone().subnet(subnet))));
-        queries.push((name, query));
-    }
-    let published = ranked_world::published(REGIONS_MAX as u8);
-    assert_no_allocation(Engine { published, ..Engine::new() }, queries);
-}
-
 fn assert_no_allocation(mut engine: Engine, kinds: Vec<(&str, Ask)>) {
     let mut buffer = vec![0; 65_535];
     for (kind, query) in kinds {
@@ -137,4 +122,23 @@ fn detours_do_not_allocate() {
     );
     queries.push(("no ECS", query));
     assert_no_allocation(Engine { published, ..Engine::new() }, queries);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn ranking_maximum_regions_does_not_allocate() {
+        let mut queries = Vec::new();
+        let names =
+            ranked_world::RANKED.into_iter().flat_map(|(name, _)| [("", name), ("pools.", name)]);
+        for (prefix, name) in names {
+            let query = ask::ask(&format!("{prefix}{name}.z.example"), rtype::A).opt(1232, 0, 0x80);
+            let subnets = ["10.1.2.0/24", "10.2.0.0/24", "10.9.0.0/24", "2001:db8::/56"];
+            queries.extend(subnets.map(|subnet| (name, query.clone().subnet(subnet))));
+            queries.push((name, query));
+        }
+        let published = ranked_world::published(REGIONS_MAX as u8);
+        assert_no_allocation(Engine { published, ..Engine::new() }, queries);
+    }
 }

@@ -62,7 +62,7 @@ fn region_note(region: &RegionId, shares: BTreeMap<&EndpointId, u16>) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_api::BalancerLoad;
 
     fn notes_for(permille: u16, count: u64) -> Vec<Finding> {

@@ -127,7 +127,7 @@ pub(super) fn accepted_notes(state: &State) -> Vec<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_api::LatestErrors;
 
     fn warnings_for(errors_permille: Option<u16>, latest: u16, is_idle: bool) -> Vec<Finding> {

@@ -195,10 +195,10 @@ fn pool_histories(steps: &[Step<'_>], region: &str) -> Vec<PoolHistory> {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use crate::capacity::history_files::LoadHistory;
-    use crate::control::tests::test_node::TestNode;
+    use crate::control::live::test_node::TestNode;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn load_history_has_steps_and_gaps() {

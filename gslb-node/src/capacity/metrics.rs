@@ -51,7 +51,7 @@ pub(crate) fn write_balancers(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use crate::telemetry::{Metrics, Source};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;

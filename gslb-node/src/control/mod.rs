@@ -29,7 +29,7 @@ pub(crate) mod status;
 mod warnings;
 
 #[cfg(test)]
-pub(crate) mod tests;
+pub(crate) mod live;
 
 pub(crate) use http::listener::{serve_plain, serve_tls};
 pub(crate) use routes::{operator_routes, peer_routes, probe_routes};

@@ -176,7 +176,7 @@ pub(crate) fn describe_servfail(reason: &str) -> String {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_api::{NodeLine, NodeReport};
 
     fn node(name: &str, heard: bool, failing_zones: usize) -> NodeStatus {

@@ -71,7 +71,7 @@ fn shares(state: &State, name: &SteeredName) -> Vec<(PoolId, f64)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_data_path::demand::ClientPrefix;
     use gslb_test_traffic::TrafficFile;
 

@@ -158,8 +158,8 @@ impl Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::as_served;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::as_served;
+    use crate::control::live::test_node::{declared, traffic_file};
     use geo::PlaceTable;
     use gslb_data_path::answer::{Meta, Staleness};
     use gslb_data_path::compile::Compiler;

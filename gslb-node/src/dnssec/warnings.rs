@@ -133,7 +133,7 @@ fn kept_key_warning(signed: &SignedZone, zone: &DnsName, valid_keys: &[u16]) -> 
 pub(crate) mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use crate::dnssec::parent_watch::tests::{line, mistyped_ds, right_ds};
     use gslb_dns_client::keys::Ds;
     use gslb_model::SigningAlgorithm;

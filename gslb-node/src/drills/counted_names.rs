@@ -70,7 +70,7 @@ fn leads_to_drilled_pool(drill: &Drill, state: &State, endpoint: &Endpoint) -> b
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_model::DnsName;
     use gslb_state::command::PutConfig;
     use gslb_state::{Command, Generation};

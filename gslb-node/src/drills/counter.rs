@@ -151,7 +151,7 @@ impl Counter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_data_path::compile::Steered;
     use gslb_model::DnsName;
 

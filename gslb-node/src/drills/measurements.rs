@@ -187,7 +187,7 @@ fn reasons_to_stay(state: &ServedState, drill: &Drill) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_api::{NodeLine, NodeReport};
     use gslb_state::Revision;
     use gslb_state::drill::TakenStep;

@@ -149,15 +149,19 @@ fn partial_state_uses_stored_structure() {
     assert!(fallback.failed_parts(&configured(&old_file(), 12)).is_empty());
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn builds_do_not_wait_for_a_disk_that_hangs() {
-    let (data, fallback) = serving(&Arc::new(configured(&old_file(), 5)));
-    // Opening a named pipe blocks until it has a reader.
-    let pipe = data.path().join("serving.new");
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let begin = || fallback.begin(Arc::new(without_f2(9)), Priority::Normal);
+mod live {
+    use super::*;
 
-    assert!(begin().await.unwrap().is_none());
-    let second = futures::FutureExt::now_or_never(begin());
-    assert!(matches!(second, Some(Ok(None))), "the second build has waited");
+    #[tokio::test(flavor = "multi_thread")]
+    async fn builds_do_not_wait_for_a_disk_that_hangs() {
+        let (data, fallback) = serving(&Arc::new(configured(&old_file(), 5)));
+        // Opening a named pipe blocks until it has a reader.
+        let pipe = data.path().join("serving.new");
+        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        let begin = || fallback.begin(Arc::new(without_f2(9)), Priority::Normal);
+
+        assert!(begin().await.unwrap().is_none());
+        let second = futures::FutureExt::now_or_never(begin());
+        assert!(matches!(second, Some(Ok(None))), "the second build has waited");
+    }
 }

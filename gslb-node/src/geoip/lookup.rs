@@ -153,36 +153,8 @@ fn disk_error(error: io::Error) -> ApiError {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::TestNode;
+    use crate::control::live::test_node::TestNode;
     use std::fs;
-
-    #[tokio::test]
-    async fn body_is_split_by_lengths() {
-        let directory = tempfile::tempdir().unwrap();
-        let body = || {
-            let pieces = ["ab", "", "cde", "f"].map(Ok::<_, io::Error>);
-            Upload::from_stream(futures::stream::iter(pieces))
-        };
-        let paths = save_files(body(), &[3, 0, 3], directory.path()).await.unwrap();
-        let contents: Vec<_> = paths.iter().map(|path| fs::read_to_string(path).unwrap()).collect();
-        assert_eq!(contents, ["abc", "", "def"]);
-        for lengths in [[3, 1], [3, 2], [3, 4]] {
-            let error = save_files(body(), &lengths, directory.path()).await.unwrap_err();
-            assert_eq!(error.message(), wrong_length().message());
-        }
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn a_refused_diff_leaves_no_file() {
-        let node = TestNode::start().await;
-        let path = "/v1/place-data/diff?lengths=4";
-        let message = node.request_refused("POST", path, "junk", (400, "bad_request")).await;
-        assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
-        assert_eq!(
-            fs::read_dir(node.control.features.geoip.store.directory().unwrap()).unwrap().count(),
-            0
-        );
-    }
 
     #[test]
     fn files_must_leave_the_reserved_disk_space_free() {
@@ -195,5 +167,40 @@ mod tests {
             disk_error(io::ErrorKind::StorageFull.into()).body.code,
             gslb_api::ErrorCode::NoSpace
         );
+    }
+
+    mod live {
+        use super::*;
+
+        #[tokio::test]
+        async fn body_is_split_by_lengths() {
+            let directory = tempfile::tempdir().unwrap();
+            let body = || {
+                let pieces = ["ab", "", "cde", "f"].map(Ok::<_, io::Error>);
+                Upload::from_stream(futures::stream::iter(pieces))
+            };
+            let paths = save_files(body(), &[3, 0, 3], directory.path()).await.unwrap();
+            let contents: Vec<_> =
+                paths.iter().map(|path| fs::read_to_string(path).unwrap()).collect();
+            assert_eq!(contents, ["abc", "", "def"]);
+            for lengths in [[3, 1], [3, 2], [3, 4]] {
+                let error = save_files(body(), &lengths, directory.path()).await.unwrap_err();
+                assert_eq!(error.message(), wrong_length().message());
+            }
+        }
+
+        #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+        async fn a_refused_diff_leaves_no_file() {
+            let node = TestNode::start().await;
+            let path = "/v1/place-data/diff?lengths=4";
+            let message = node.request_refused("POST", path, "junk", (400, "bad_request")).await;
+            assert!(message.starts_with("a file: is not a valid MaxMind DB file"), "{message}");
+            assert_eq!(
+                fs::read_dir(node.control.features.geoip.store.directory().unwrap())
+                    .unwrap()
+                    .count(),
+                0
+            );
+        }
     }
 }

@@ -130,7 +130,7 @@ fn missing<'k>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use geo::{PlacePatch, Prefix};
     use gslb_test_traffic::TrafficFile;
 

@@ -154,7 +154,7 @@ fn losses<'s>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_api::ProbeLine;
     use gslb_state::{ProbingNode, Vote};
     use gslb_test_traffic::TrafficFile;

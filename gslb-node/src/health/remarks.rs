@@ -305,7 +305,7 @@ fn keeps_failing(probe: &ProbeLine) -> bool {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_state::Vote;
     use std::sync::Arc;
 

@@ -302,7 +302,7 @@ impl Split<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_state::Generation;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;

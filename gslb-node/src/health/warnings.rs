@@ -189,7 +189,7 @@ fn pause_warnings(state: &State, now_ms: u64) -> Vec<Finding> {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use crate::members::alarms::tests::node;
     use gslb_state::{NodeRecord, ProbingNode, Vote};
     use std::sync::Arc;

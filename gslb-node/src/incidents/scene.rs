@@ -2,7 +2,7 @@
 
 use super::grouping::{Incident, group};
 use crate::capacity::balancers::ProbeResult;
-use crate::control::tests::test_node::declared;
+use crate::control::live::test_node::declared;
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::outcomes::balancers::{BalancerRate, BalancerRates};

@@ -82,7 +82,7 @@ impl Progress {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
 
     fn with_next_table() -> Arc<State> {

@@ -238,7 +238,7 @@ fn records_of<'s>(state: &'s State, apex: &DnsName, name: &'s DnsName) -> Vec<Re
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use crate::members::alarms::tests::node;
     use gslb_api::{AnycastReport, Way};
     use gslb_test_traffic::TrafficFile;

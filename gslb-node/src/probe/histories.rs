@@ -98,7 +98,7 @@ impl Histories {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use crate::probe::usual_time::UsualTime;
     use crate::probe::{parse_config, targets};

@@ -88,7 +88,7 @@ impl Network {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use crate::probe::ReferenceHosts;
     use crate::probe::parse_config;

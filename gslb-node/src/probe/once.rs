@@ -199,25 +199,6 @@ mod tests {
         port
     }
 
-    #[tokio::test]
-    async fn failure_is_retried_exactly_once() {
-        let prober = OneOffProber::new(ReferenceHosts::new(Vec::new()), Arc::default());
-        let jobs = [job(server(&["no", "ok"]).await), job(server(&["no", "no", "ok"]).await)];
-        let outcomes = prober.run(&jobs).await;
-        assert!(matches!(outcomes[..], [Outcome::Passed(_), Outcome::Failed(_)]), "{outcomes:?}");
-    }
-
-    #[tokio::test]
-    async fn failures_need_a_reachable_reference() {
-        let prober = OneOffProber::new(ReferenceHosts::lost(), Arc::default());
-        let jobs = [job(server(&["ok"]).await), job(server(&["no", "no"]).await)];
-        let outcomes = prober.run(&jobs).await;
-        assert!(
-            matches!(outcomes[..], [Outcome::Passed(_), Outcome::Inconclusive(_)]),
-            "{outcomes:?}"
-        );
-    }
-
     #[test]
     fn only_observed_failures_count() {
         for (evidence, lacks_secrets, counts) in [
@@ -242,5 +223,31 @@ mod tests {
     fn duration_is_one_probe_and_one_retry() {
         assert_eq!(job(80).duration_max(), Duration::from_secs(6));
         assert_eq!(Job { is_brief: true, ..job(80) }.duration_max(), BRIEF_LIMIT);
+    }
+
+    mod live {
+        use super::*;
+
+        #[tokio::test]
+        async fn failure_is_retried_exactly_once() {
+            let prober = OneOffProber::new(ReferenceHosts::new(Vec::new()), Arc::default());
+            let jobs = [job(server(&["no", "ok"]).await), job(server(&["no", "no", "ok"]).await)];
+            let outcomes = prober.run(&jobs).await;
+            assert!(
+                matches!(outcomes[..], [Outcome::Passed(_), Outcome::Failed(_)]),
+                "{outcomes:?}"
+            );
+        }
+
+        #[tokio::test]
+        async fn failures_need_a_reachable_reference() {
+            let prober = OneOffProber::new(ReferenceHosts::lost(), Arc::default());
+            let jobs = [job(server(&["ok"]).await), job(server(&["no", "no"]).await)];
+            let outcomes = prober.run(&jobs).await;
+            assert!(
+                matches!(outcomes[..], [Outcome::Passed(_), Outcome::Inconclusive(_)]),
+                "{outcomes:?}"
+            );
+        }
     }
 }

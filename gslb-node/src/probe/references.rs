@@ -159,7 +159,7 @@ async fn best(mut tries: FuturesUnordered<impl Future<Output = Reach>>) -> Reach
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
 
     /// A host name that cannot be resolved.

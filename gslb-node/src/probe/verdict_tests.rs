@@ -270,25 +270,6 @@ fn false_verdicts(random: &mut u64, known: &mut HashMap<Vec<u64>, Effect>) -> [V
 }
 
 #[test]
-fn week_with_one_percent_of_failed_probes_moves_traffic_at_most_once() {
-    let (mut random, mut known, mut alone, mut moves) = (7, HashMap::new(), 0, 0);
-    for _ in 0..1_000 {
-        let [a, b, c] = false_verdicts(&mut random, &mut known);
-        alone += a.len() + b.len() + c.len();
-        for (one, other) in [(&a, &b), (&a, &c), (&b, &c)] {
-            let overlaps =
-                |x: &&Range<u64>| other.iter().any(|y| x.start < y.end && y.start < x.end);
-            moves += one.iter().filter(overlaps).count();
-        }
-    }
-    // Three failures in a row alone occur about 250 times.
-    assert!(
-        moves <= 1 && (150..400).contains(&alone),
-        "{moves} moves, {alone} verdicts of one site"
-    );
-}
-
-#[test]
 fn restart_keeps_failed_requests_until_new_requests_decide() {
     for (requests, errors, readings) in [(5, 5, 30), (0, 0, 7), (100, 0, 1)] {
         let mut target = Target::healthy(|monitor| monitor.degrade.errors_per_mille = Some(20));
@@ -424,4 +405,27 @@ fn automatic_limit_degrades_only_a_load_balancer_that_fails_most_requests() {
     target.counts = Some((0, 0));
     let causes = [800, 810, 101, 100].map(|errors| target.serve(50, 1_000, errors));
     assert_eq!(causes, [None, Some(RequestErrors), Some(RequestErrors), None]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn week_with_one_percent_of_failed_probes_moves_traffic_at_most_once() {
+        let (mut random, mut known, mut alone, mut moves) = (7, HashMap::new(), 0, 0);
+        for _ in 0..1_000 {
+            let [a, b, c] = false_verdicts(&mut random, &mut known);
+            alone += a.len() + b.len() + c.len();
+            for (one, other) in [(&a, &b), (&a, &c), (&b, &c)] {
+                let overlaps =
+                    |x: &&Range<u64>| other.iter().any(|y| x.start < y.end && y.start < x.end);
+                moves += one.iter().filter(overlaps).count();
+            }
+        }
+        // Three failures in a row alone occur about 250 times.
+        assert!(
+            moves <= 1 && (150..400).contains(&alone),
+            "{moves} moves, {alone} verdicts of one site"
+        );
+    }
 }

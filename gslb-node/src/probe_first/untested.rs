@@ -67,8 +67,8 @@ fn reason(config: &Config, pool: &Pool, endpoint: &Endpoint) -> Option<&'static 
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+mod live {
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use gslb_test_traffic::TrafficFile;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

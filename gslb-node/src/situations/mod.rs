@@ -129,20 +129,6 @@ fn report(outcomes: &mut [Outcome]) {
 }
 
 #[test]
-fn automatic_moves_help_clients_in_random_situations() {
-    let mut outcomes = Vec::from_iter(seeds(0..100).map(Situation::draw).map(Outcome::of));
-    report(&mut outcomes);
-    let mean = |figure: fn(&Outcome) -> f64| {
-        outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
-    };
-    let worst = outcomes[0].describe();
-    assert!(mean(|it| it.is_clearly_worse().into()) <= 0.02, "{worst}");
-    assert!(mean(|it| it.failed_s[0]) < mean(|it| it.failed_s[1]) * 0.9, "{worst}");
-    let longest = outcomes.iter().max_by(|a, b| a.needless_s.total_cmp(&b.needless_s)).unwrap();
-    assert!(mean(|it| it.needless_s) < 35.0, "{}", longest.describe());
-}
-
-#[test]
 fn clients_leave_a_bad_release_and_return_however_often_its_balancer_is_reloaded() {
     for seed in seeds(0..5) {
         for reload_s in [None, Some(2), Some(5), Some(10), Some(15), Some(36)] {
@@ -182,5 +168,23 @@ fn steady_cluster_writes_nothing() {
             run.timeline,
             run.last_write_s
         );
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn automatic_moves_help_clients_in_random_situations() {
+        let mut outcomes = Vec::from_iter(seeds(0..100).map(Situation::draw).map(Outcome::of));
+        report(&mut outcomes);
+        let mean = |figure: fn(&Outcome) -> f64| {
+            outcomes.iter().map(figure).sum::<f64>() / outcomes.len() as f64
+        };
+        let worst = outcomes[0].describe();
+        assert!(mean(|it| it.is_clearly_worse().into()) <= 0.02, "{worst}");
+        assert!(mean(|it| it.failed_s[0]) < mean(|it| it.failed_s[1]) * 0.9, "{worst}");
+        let longest = outcomes.iter().max_by(|a, b| a.needless_s.total_cmp(&b.needless_s)).unwrap();
+        assert!(mean(|it| it.needless_s) < 35.0, "{}", longest.describe());
     }
 }

@@ -277,36 +277,46 @@ fn run_all(situations: impl Iterator<Item = Situation>) -> Vec<Run> {
     runs
 }
 
-#[test]
-fn critical_alerts_follow_the_clients_in_random_situations() {
-    let Some(()) = programs::need(&["promtool"]) else { return };
-    let draws = [Situation::draw, Situation::draw_planned, Situation::draw_harmless];
-    let mut runs = run_all(draws.into_iter().flat_map(|draw| seeds(0..20).map(draw)));
-    let count = runs.len() / draws.len();
-    let harmless = runs.split_off(2 * count);
-    let planned = runs.split_off(count);
-    let mut unplanned = runs;
-    unplanned.sort_by_cached_key(|run| Reverse(run.badness()));
+mod long {
+    use super::*;
 
-    print_rates("unplanned", &unplanned);
-    print_rates("planned", &planned);
-    let paged = harmless.iter().filter(|run| !run.firing.is_empty());
-    eprintln!("\nshort errors, or none for clients: {} paged", rate(paged.clone().count(), count));
-    print_timelines("short or without clients, but paged", paged);
-    print_timelines("latest alert", unplanned.iter().filter(|run| run.badness().is_some()));
-    print_timelines("planned, but paged", planned.iter().filter(|run| !run.firing.is_empty()));
-    print_timelines("harmless, but paged", unplanned.iter().filter(|run| run.pages_without_harm()));
+    #[test]
+    fn critical_alerts_follow_the_clients_in_random_situations() {
+        programs::need(&["promtool"]);
+        let draws = [Situation::draw, Situation::draw_planned, Situation::draw_harmless];
+        let mut runs = run_all(draws.into_iter().flat_map(|draw| seeds(0..20).map(draw)));
+        let count = runs.len() / draws.len();
+        let harmless = runs.split_off(2 * count);
+        let planned = runs.split_off(count);
+        let mut unplanned = runs;
+        unplanned.sort_by_cached_key(|run| Reverse(run.badness()));
 
-    for run in &unplanned {
-        let is_missed = run.visible_incidents().iter().any(Incident::is_clearly_missed);
-        assert!(!is_missed, "no critical alert fired in time: {}", run.describe());
-    }
-    for run in &planned {
-        assert!(run.has_moved_clients, "planned work moved no clients: {}", run.describe());
-        assert!(run.is_harmless(), "planned work harmed clients: {}", run.describe());
-        assert!(run.firing.is_empty(), "planned work paged: {}", run.describe());
-    }
-    for run in &harmless {
-        assert!(run.firing.is_empty(), "harmless errors paged: {}", run.describe());
+        print_rates("unplanned", &unplanned);
+        print_rates("planned", &planned);
+        let paged = harmless.iter().filter(|run| !run.firing.is_empty());
+        eprintln!(
+            "\nshort errors, or none for clients: {} paged",
+            rate(paged.clone().count(), count)
+        );
+        print_timelines("short or without clients, but paged", paged);
+        print_timelines("latest alert", unplanned.iter().filter(|run| run.badness().is_some()));
+        print_timelines("planned, but paged", planned.iter().filter(|run| !run.firing.is_empty()));
+        print_timelines(
+            "harmless, but paged",
+            unplanned.iter().filter(|run| run.pages_without_harm()),
+        );
+
+        for run in &unplanned {
+            let is_missed = run.visible_incidents().iter().any(Incident::is_clearly_missed);
+            assert!(!is_missed, "no critical alert fired in time: {}", run.describe());
+        }
+        for run in &planned {
+            assert!(run.has_moved_clients, "planned work moved no clients: {}", run.describe());
+            assert!(run.is_harmless(), "planned work harmed clients: {}", run.describe());
+            assert!(run.firing.is_empty(), "planned work paged: {}", run.describe());
+        }
+        for run in &harmless {
+            assert!(run.firing.is_empty(), "harmless errors paged: {}", run.describe());
+        }
     }
 }

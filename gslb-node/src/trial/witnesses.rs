@@ -50,7 +50,7 @@ fn stored_bytes(state: &State, config: &Config) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_api::Budget;
     use gslb_state::NodeRecord;
     use gslb_test_traffic::TrafficFile;

@@ -115,7 +115,10 @@ fn isolate(options: &Options) -> Result<bool, String> {
         return Err(format!("{} does not exist; check --binaries", path.display()));
     }
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    Hosts::run_inside(&arguments).map_err(|reason| format!("{reason}; the benchmark needs root"))
+    let mut command =
+        Hosts::rerun().map_err(|reason| format!("{reason}; the benchmark needs root"))?;
+    let status = command.args(arguments).status().map_err(|error| format!("unshare: {error}"))?;
+    Ok(status.success())
 }
 
 /// Performs the runs, and prints the median of the valid ones. Returns whether all runs were valid.

@@ -19,7 +19,7 @@ fn renew_node(cluster: &Cluster, node: &Node, flags: &str) {
 
 #[test]
 fn steps_of_rotate_ca_recover_from_an_expired_ca() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::init(&["n1", "n2"], &Setup::default());
     let clock = Clock::new(&cluster, "clock");
     cluster.operator.clock = Some(clock.0.clone());
@@ -66,7 +66,7 @@ fn create_own_certificate(node: &Node) {
 
 #[test]
 fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
-    let Some(()) = programs::need(&["openssl"]).and(programs::need_libfaketime()) else { return };
+    programs::need(&["openssl", &programs::libfaketime()]);
     let (mut cluster, receiver) = (Cluster::init(&["n1"], &Setup::default()), Receiver::start());
     let clock = Clock::new(&cluster, "clock");
     (cluster.nodes[0].clock, cluster.operator.clock) =
@@ -147,7 +147,7 @@ fn status_for(caller: &Node, address: &str, request: &str) -> String {
 
 #[test]
 fn removed_nodes_are_refused_on_every_port() {
-    let Some(()) = programs::need(&["curl"]).and(programs::need_libfaketime()) else { return };
+    programs::need(&["curl", &programs::libfaketime()]);
     let setup = Setup { geoip_files: Vec::new(), ..Setup::default() };
     let (mut cluster, edge, _) = mixed_cluster(&["n1", "n2"], &setup);
     let far = cluster.add_observer("far", &setup, &[edge.raft()], &[]);
@@ -205,11 +205,9 @@ mod older_releases {
     use super::*;
 
     /// Starts a cluster of release 0.6, and restarts it with the new binaries on `day`.
-    fn upgraded_on(day: i64) -> Option<(Cluster, Node)> {
-        programs::need_libfaketime()?;
-        let old = old::release(RELEASED[5])
-            .inspect_err(|reason| programs::skip(RELEASED[5], reason))
-            .ok()?;
+    fn upgraded_on(day: i64) -> (Cluster, Node) {
+        programs::need(&[&programs::libfaketime()]);
+        let old = old::release(RELEASED[5]);
         let setup = Setup { programs: old, geoip_files: Vec::new(), ..Setup::default() };
         let (mut cluster, mut edge, clock) = mixed_cluster(&["n1"], &setup);
         cluster.apply(&traffic::file(&[]));
@@ -221,12 +219,12 @@ mod older_releases {
             node.program = Programs::built().node();
             node.start();
         }
-        Some((cluster, edge))
+        (cluster, edge)
     }
 
     #[test]
     fn ca_key_recovers_a_cluster_whose_certificates_have_all_expired() {
-        let Some((cluster, edge)) = upgraded_on(1_830) else { return };
+        let (cluster, edge) = upgraded_on(1_830);
         let operator = &cluster.operator;
         renew_admin(&cluster);
         wait::until_matches(
@@ -247,7 +245,7 @@ mod older_releases {
 
     #[test]
     fn steps_of_doctor_give_an_old_cluster_long_certificates() {
-        let Some((cluster, edge)) = upgraded_on(1) else { return };
+        let (cluster, edge) = upgraded_on(1);
         let (operator, doctor) = (&cluster.operator, "doctor --no-delegation --json");
         wait_for_all_nodes(operator);
         let steps = ["node renew n1 ", "node renew edge ", "cluster issuer", "90-day certificates"];

@@ -75,9 +75,7 @@ impl Site {
 
 #[test]
 fn signed_cluster_runs_for_ten_years() {
-    let Some(()) = programs::need(&["unbound", "nsd"]).and(programs::need_libfaketime()) else {
-        return;
-    };
+    programs::need(&["unbound", "nsd", &programs::libfaketime()]);
     let mut site = Site::start();
     let operator = site.cluster.operator.clone();
     site.go_to(0);
@@ -129,7 +127,7 @@ fn signed_cluster_runs_for_ten_years() {
 
 #[test]
 fn status_is_critical_while_signatures_are_invalid() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::init(&["n1"], &Setup::default());
     let clock = Clock::new(&cluster, "clock");
     cluster.nodes[0].clock = Some(clock.0.clone());
@@ -148,7 +146,7 @@ fn status_is_critical_while_signatures_are_invalid() {
 
 #[test]
 fn gslbctl_reports_signatures_that_are_invalid_by_its_own_clock() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
     let clock = Clock::new(&cluster, "clock");
     cluster.nodes.iter_mut().take(2).for_each(|node| node.clock = Some(clock.0.clone()));
@@ -170,7 +168,7 @@ fn gslbctl_reports_signatures_that_are_invalid_by_its_own_clock() {
 
 #[test]
 fn failover_time_excludes_a_corrected_clock_error() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let (mut cluster, servers) = (Cluster::init(&["n1"], &Setup::default()), traffic::servers());
     let clock = Clock::new(&cluster, "clock");
     cluster.nodes[0].clock = Some(clock.0.clone());
@@ -193,7 +191,7 @@ fn failover_time_excludes_a_corrected_clock_error() {
 
 #[test]
 fn durations_and_freezes_are_right_after_a_corrected_clock_error() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::init(&["n1"], &Setup::default());
     let clock = Clock::new(&cluster, "clock");
     cluster.nodes[0].clock = Some(clock.0.clone());

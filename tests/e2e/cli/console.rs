@@ -74,7 +74,7 @@ impl Visitor {
 
 #[test]
 fn console_shows_and_changes_cluster_with_user_rights() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let (cluster, _servers) = traffic::probed(1);
     let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
     viewer_can_preview_but_not_change(&cluster);
@@ -248,7 +248,7 @@ fn team_members_sign_in_with_their_own_roles(cluster: &Cluster) {
 
 #[test]
 fn browser_drains_region_and_shows_live_updates() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let (mut cluster, servers) = traffic::probed(1);
     let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
     let browser = Browser::start(cluster.directory());

@@ -71,10 +71,7 @@ impl<'b> Checker<'b> {
 
 #[test]
 fn every_page_is_accessible_and_fits_a_phone() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
-    else {
-        return;
-    };
+    programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()]);
     let mut scene = Scene::start(Size::Small, 1);
     let (operator, site) = (&scene.cluster.operator, &scene.visitor.site);
     operator.run("drill start sin --pool img --for 1h --reason test", &[]);

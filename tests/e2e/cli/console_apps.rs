@@ -14,7 +14,7 @@ names = [{ name = "team.shop.example", pool = "blue" }]
 
 #[test]
 fn a_team_does_its_job_within_its_app() {
-    let Some(()) = gslb_tests::programs::need(&["curl"]) else { return };
+    gslb_tests::programs::need(&["curl"]);
     let cluster = crate::traffic::cluster(1);
     cluster.operator.run("apply --app shop -f", &[&cluster.write("shop.toml", SHOP)]);
     token(&cluster, "ci", "operator --app shop");

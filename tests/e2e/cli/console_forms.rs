@@ -61,7 +61,7 @@ fn every_form_is_tested() {
 
 #[test]
 fn every_form_commits_once() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut scene = Scene::start(Size::Small, 1);
     let link = scene.use_link();
 
@@ -91,7 +91,7 @@ fn every_form_commits_once() {
 
 #[test]
 fn acknowledgement_commits_once() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut scene = Scene::start(Size::Small, 3);
     let link = scene.use_link();
     scene.cluster.nodes[1].kill();
@@ -113,7 +113,7 @@ fn acknowledgement_commits_once() {
 
 #[test]
 fn form_starts_from_the_present_weight_and_returns_after_a_refusal() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let scene = Scene::start(Size::Small, 1);
     let (browser, operator) = (&scene.browser, &scene.cluster.operator);
     operator.run("set-weight iad 40 --for 3h --reason test", &[]);

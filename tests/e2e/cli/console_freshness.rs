@@ -44,7 +44,7 @@ fn wait_until_current(browser: &Browser) {
 
 #[test]
 fn every_page_turns_grey_within_5_s_if_the_node_is_slow_hangs_or_fails() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut scene = Scene::start(Size::Small, 1);
     let link = scene.use_link();
     let (browser, operator) = (&scene.browser, &scene.cluster.operator);
@@ -77,7 +77,7 @@ fn every_page_turns_grey_within_5_s_if_the_node_is_slow_hangs_or_fails() {
 
 #[test]
 fn notices_follow_the_state_of_the_cluster() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let scene = Scene::start(Size::Small, 1);
     let (browser, operator) = (&scene.browser, &scene.cluster.operator);
     scene.open("/?done=9.999");
@@ -98,7 +98,7 @@ fn notices_follow_the_state_of_the_cluster() {
 
 #[test]
 fn page_is_rendered_again_only_after_a_change() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let cluster = traffic::cluster(1);
     let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
     visitor.request(&visitor.address, &[]);
@@ -121,7 +121,7 @@ fn page_is_rendered_again_only_after_a_change() {
 
 #[test]
 fn cut_off_node_shows_the_lost_quorum_and_ends_a_revoked_session_when_it_returns() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut cluster = traffic::cluster(3);
     let secret = token(&cluster, "ann", "operator");
     let context = context_with_server(&cluster, &cluster.nodes[0].api());
@@ -156,10 +156,7 @@ fn cut_off_node_shows_the_lost_quorum_and_ends_a_revoked_session_when_it_returns
 
 #[test]
 fn open_page_reports_that_its_session_has_expired() {
-    let Some(()) = programs::need(&["chromium", "chromedriver"]).and(programs::need_libfaketime())
-    else {
-        return;
-    };
+    programs::need(&["chromium", "chromedriver", &programs::libfaketime()]);
     let cluster = traffic::cluster(1);
     let secret = token(&cluster, "ann", "operator");
     let clock = Clock::new(&cluster, "clock");
@@ -179,7 +176,7 @@ fn open_page_reports_that_its_session_has_expired() {
 
 #[test]
 fn node_that_was_cut_off_leaves_two_events() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let mut cluster = traffic::cluster(3);
     let context = context_with_server(&cluster, &cluster.nodes[0].api());
     let visitor = Visitor::start(&context, cluster.directory());

@@ -59,7 +59,7 @@ fn row(page: &str, region: &str) -> String {
 
 #[test]
 fn charts_have_the_queries_and_probes_of_other_members() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let mut cluster = crate::traffic::cluster(3);
     cluster.nodes[2].restart_with(|text| format!("site = \"far\"\n{text}"));
     let server = Endpoint::start(loopback::fresh());

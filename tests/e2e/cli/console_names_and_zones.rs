@@ -51,11 +51,7 @@ impl Viewer {
 
 #[test]
 fn viewer_browses_names_and_zones_with_and_without_a_quorum() {
-    let Some(()) =
-        programs::need(&["chromium", "chromedriver", "curl", "dig", &programs::axe_script()])
-    else {
-        return;
-    };
+    programs::need(&["chromium", "chromedriver", "curl", "dig", &programs::axe_script()]);
     let mut cluster = Cluster::form(&Setup { nodes: 3, ..Setup::default() });
     let silent_primary = UdpSocket::bind("127.0.0.1:0").unwrap();
     cluster.apply(&traffic_file(silent_primary.local_addr().unwrap()));

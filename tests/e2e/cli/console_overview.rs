@@ -58,7 +58,7 @@ fn write_picture(browser: &Browser, name: &str) {
 
 #[test]
 fn first_screen_has_the_traffic_and_the_actions_and_an_incident_is_one_card() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let scene = Scene::start(Size::Small, 3);
     let browser = &scene.browser;
     // With capacities, a figure would be unknown until the load of a whole day is recorded.
@@ -89,10 +89,7 @@ fn first_screen_has_the_traffic_and_the_actions_and_an_incident_is_one_card() {
 
 #[test]
 fn sixty_regions_stay_readable_during_an_incident() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()])
-    else {
-        return;
-    };
+    programs::need(&["chromium", "chromedriver", "curl", &programs::axe_script()]);
     let scene = Scene::start(Size::Large, 1);
     let browser = &scene.browser;
     browser.resize(1440, 1196);
@@ -162,7 +159,7 @@ fn sixty_regions_stay_readable_during_an_incident() {
 
 #[test]
 fn ramp_is_one_entry_of_the_history() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let scene = Scene::start(Size::Small, 1);
     let browser = &scene.browser;
     scene.cluster.operator.run("drill start fra --for 1h --ramp 8s --reason DR-1", &[]);
@@ -185,7 +182,7 @@ fn ramp_is_one_entry_of_the_history() {
 
 #[test]
 fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut scene = Scene::start(Size::European, 3);
     let browser = &scene.browser;
     browser.resize(1440, 1012);
@@ -236,7 +233,7 @@ fn three_european_regions_fill_the_map_and_the_grid_shows_their_paths() {
 
 #[test]
 fn three_regions_are_shown_correctly_without_a_quorum() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "curl"]) else { return };
+    programs::need(&["chromium", "chromedriver", "curl"]);
     let mut scene = Scene::start(Size::Small, 3);
     scene.browser.resize(1440, 1012);
     scene.cluster.nodes[0].restart_with_dns("when_stale = \"failover\"");

@@ -34,7 +34,7 @@ fn start_nginx(cluster: &Cluster, site: &str) -> (Process, String) {
 
 #[test]
 fn console_works_behind_reverse_proxy() {
-    let Some(()) = programs::need(&["chromium", "chromedriver", "nginx"]) else { return };
+    programs::need(&["chromium", "chromedriver", "nginx"]);
     let (cluster, servers) = traffic::probed(1);
     let secret = token(&cluster, "ann", "operator");
     let (_console, inner) = team_console(&cluster);

@@ -41,7 +41,7 @@ pub(super) fn demo(temp_dir: &Path) -> Command {
 
 #[test]
 fn suggested_commands_work_as_pasted() {
-    let Some(()) = programs::need(&["dig", "curl"]) else { return };
+    programs::need(&["dig", "curl"]);
     let _lock = lock_demo();
     let (dir, log) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut demo = Process::start("demo", &mut demo(dir.path()), &log.path().join("log.txt"));

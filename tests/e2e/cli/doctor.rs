@@ -138,7 +138,7 @@ fn doctor_works_without_any_api(cluster: &mut Cluster, parent: &Cluster, line: &
     ];
     wait_for_findings(&outsider, &format!("{line} --zone shop.example"), 1, &wanted);
     cluster.nodes.iter_mut().for_each(|node| node.kill());
-    let mut later = programs::with_fake_time(programs::gslbctl(), "+6y").unwrap();
+    let mut later = programs::with_fake_time(programs::gslbctl(), "+6y");
     later.args(["doctor", "--context"]).arg(ours);
     let output = CommandOutput::from_output(&later.output().unwrap());
     for text in [

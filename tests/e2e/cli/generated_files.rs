@@ -14,7 +14,7 @@ const NAME: &str = "www.gslb.example.com";
 
 #[test]
 fn generated_files_work_and_doctor_warns_about_the_checklist() {
-    let Some(()) = programs::need(&["openssl"]) else { return };
+    programs::need(&["openssl"]);
     let temporary = tempfile::tempdir().unwrap();
     let dir = temporary.path();
     let path = |name: &str| dir.join(name).display().to_string();

@@ -35,10 +35,11 @@ fn replay(operator: &Operator, log: &Path, more: &str) -> String {
     operator.run(&format!("replay {} --places {} {more}", log.display(), geoip.display()), &[]).out
 }
 
-/// Starts tcpdump to capture the queries to the node. Returns `None` if capturing is not possible.
-fn capture(cluster: &Cluster, file: &Path) -> Option<Process> {
+/// Starts tcpdump to capture the queries to the node.
+fn capture(cluster: &Cluster, file: &Path) -> Process {
+    programs::need(&["tcpdump"]);
     let (server, log) = (cluster.nodes[0].dns(), file.with_extension("log"));
-    let mut command = Command::new(programs::find("tcpdump")?);
+    let mut command = Command::new(programs::find("tcpdump").unwrap());
     command.args(["-i", "lo", "-n", "-p", "-U", "-s", "600", "--immediate-mode", "-w"]).arg(file);
     command.args(["-Z", "root"]).arg(format!(
         "dst host {} and dst port {}",
@@ -50,7 +51,10 @@ fn capture(cluster: &Cluster, file: &Path) -> Option<Process> {
     wait::until_true("tcpdump to start", || {
         is_listening(&tcpdump) || tcpdump.exit_status().is_some()
     });
-    is_listening(&tcpdump).then_some(tcpdump)
+    if !is_listening(&tcpdump) {
+        programs::lacking(&tcpdump.log());
+    }
+    tcpdump
 }
 
 #[test]
@@ -61,7 +65,7 @@ fn replay_matches_log_and_reports_changes() {
     cluster.apply(&traffic::file(&[]));
     let (operator, data) = (&cluster.operator, cluster.nodes[0].directory.join("data"));
     let (lines, pcap) = (data.join("queries/queries.jsonl"), cluster.directory().join("dns.pcap"));
-    let tcpdump = capture(&cluster, &pcap);
+    let _tcpdump = capture(&cluster, &pcap);
     send_queries(&cluster);
     let read = || std::fs::read_to_string(&lines).unwrap_or_default();
     let logged =
@@ -99,15 +103,7 @@ fn replay_matches_log_and_reports_changes() {
     assert!(changed.starts_with(first) && changed.lines().count() == 11, "{changed}");
 
     let offline = Operator::new(Path::new("none.toml"));
-    let mut logs = vec![data.join("dnstap/dnstap.fstrm")];
-    match tcpdump {
-        Some(_) => logs.push(pcap),
-        None => programs::skip(
-            &programs::current_test_name(),
-            "tcpdump cannot capture: no pcap file is replayed",
-        ),
-    }
-    for log in logs {
+    for log in [data.join("dnstap/dnstap.fstrm"), pcap] {
         let line = format!("{candidate} --against {same}");
         let geoip = tree::data("place/lab/lab-city.mmdb");
         let line = format!("replay {} --places {} {line}", log.display(), geoip.display());

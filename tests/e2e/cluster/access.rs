@@ -85,18 +85,17 @@ fn token_works_until_removed(cluster: &Cluster) -> Operator {
     ci.run("audit", &[]);
     assert_eq!(ci.attempt("set-weight fra 1", &[]).code, 1);
     // A token works without gslbctl, over plain HTTPS.
-    if programs::missing(&["curl"]).is_none() {
-        let url = format!("https://{}/v1/whoami", cluster.nodes[1].api());
-        let whoami = |bearer: &str| {
-            let header = format!("authorization: Bearer {bearer}");
-            let ca = path.join("ca.pem");
-            let mut curl = Command::new("curl");
-            curl.args(["-sS", "-H", &header, "--cacert"]).arg(ca).arg(&url);
-            String::from_utf8(curl.output().unwrap().stdout).unwrap()
-        };
-        assert!(whoami(secret.trim()).contains("\"name\":\"ci\""), "{}", whoami(secret.trim()));
-        assert!(whoami("gslb_ci_00").contains("\"code\":\"unauthorized\""));
-    }
+    programs::need(&["curl"]);
+    let url = format!("https://{}/v1/whoami", cluster.nodes[1].api());
+    let whoami = |bearer: &str| {
+        let header = format!("authorization: Bearer {bearer}");
+        let ca = path.join("ca.pem");
+        let mut curl = Command::new("curl");
+        curl.args(["-sS", "-H", &header, "--cacert"]).arg(ca).arg(&url);
+        String::from_utf8(curl.output().unwrap().stdout).unwrap()
+    };
+    assert!(whoami(secret.trim()).contains("\"name\":\"ci\""), "{}", whoami(secret.trim()));
+    assert!(whoami("gslb_ci_00").contains("\"code\":\"unauthorized\""));
     let shown = cluster.operator.run("token add once --role viewer", &[]);
     assert!(shown.out.contains("gslb_once_"), "{shown:?}");
     assert!(!cluster.operator.run("token list --json", &[]).out.contains("gslb_"));

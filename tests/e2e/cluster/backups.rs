@@ -25,42 +25,6 @@ fn revision(value: &Value) -> (u64, u64) {
     (history.parse().unwrap(), index.parse().unwrap())
 }
 
-#[test]
-fn backup_is_saved_inspected_and_restored() {
-    let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
-    // Add an otherwise unused monitor that has a secret header.
-    let monitor = "[[monitors]]\nid = \"inner\"\nkind = \"http\"\n";
-    let headers = "headers = [\"authorization: Bearer s3cr3t-w0rd\"]\n";
-    cluster.apply(&format!("{}\n{monitor}{headers}", traffic::file(&[])));
-    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    cluster.operator.run("set-weight iad 7 --wait", &[]);
-    add_and_remove_nodes(&cluster);
-    let file = cluster.directory().join("lab.gslb");
-    let saved = cluster
-        .operator
-        .run("snapshot save --consistency linearizable --json", &[&path_string(&file)])
-        .json();
-    let output = gslbctl(&["snapshot", "inspect", &path_string(&file)]);
-    assert_eq!(output.code, 0, "{output:?}");
-    for part in [saved["sha256"].as_str().unwrap(), "1 weights", "3", "intact"] {
-        assert!(output.out.contains(part), "{part}: {}", output.out);
-    }
-    // The backup contains no keys or secrets in plain text.
-    let bytes = fs::read(&file).unwrap();
-    for secret in ["PRIVATE KEY", "BEGIN", "s3cr3t-w0rd"] {
-        assert!(!bytes.windows(secret.len()).any(|w| w == secret.as_bytes()), "{secret}");
-    }
-    let mut corrupt = bytes.clone();
-    corrupt[bytes.len() / 2] ^= 1;
-    let refused = gslbctl(&["snapshot", "inspect", &cluster.write("bad.gslb", corrupt)]);
-    assert_eq!((refused.code, refused.err.contains("damaged")), (1, true), "{refused:?}");
-
-    restore_continues_old_cluster_in_new_history(&mut cluster, &file, revision(&saved["revision"]));
-    restore_starts_new_cluster(&cluster, &file);
-    restore_starts_new_cluster_of_three(&cluster, &file);
-    damaged_data_directory_is_reported_and_refused(&mut cluster);
-}
-
 /// Adds and removes two nodes, and installs a key for issuing node certificates. A cluster restored from the backup
 /// must inherit neither: it must number its nodes from 1 again and use its own issuing key.
 fn add_and_remove_nodes(cluster: &Cluster) {
@@ -255,4 +219,48 @@ fn backups_are_listed_and_fetched(dir: &Path, newest: &str) {
     assert!(fetched.status.success() && fetched.stdout == bytes, "{fetched:?}");
     let refused = gslbctl(&["snapshot", "cat", &path_string(&other)]);
     assert_eq!((refused.code, refused.out.as_str()), (1, ""), "{refused:?}");
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn backup_is_saved_inspected_and_restored() {
+        let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+        // Add an otherwise unused monitor that has a secret header.
+        let monitor = "[[monitors]]\nid = \"inner\"\nkind = \"http\"\n";
+        let headers = "headers = [\"authorization: Bearer s3cr3t-w0rd\"]\n";
+        cluster.apply(&format!("{}\n{monitor}{headers}", traffic::file(&[])));
+        cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+        cluster.operator.run("set-weight iad 7 --wait", &[]);
+        add_and_remove_nodes(&cluster);
+        let file = cluster.directory().join("lab.gslb");
+        let saved = cluster
+            .operator
+            .run("snapshot save --consistency linearizable --json", &[&path_string(&file)])
+            .json();
+        let output = gslbctl(&["snapshot", "inspect", &path_string(&file)]);
+        assert_eq!(output.code, 0, "{output:?}");
+        for part in [saved["sha256"].as_str().unwrap(), "1 weights", "3", "intact"] {
+            assert!(output.out.contains(part), "{part}: {}", output.out);
+        }
+        // The backup contains no keys or secrets in plain text.
+        let bytes = fs::read(&file).unwrap();
+        for secret in ["PRIVATE KEY", "BEGIN", "s3cr3t-w0rd"] {
+            assert!(!bytes.windows(secret.len()).any(|w| w == secret.as_bytes()), "{secret}");
+        }
+        let mut corrupt = bytes.clone();
+        corrupt[bytes.len() / 2] ^= 1;
+        let refused = gslbctl(&["snapshot", "inspect", &cluster.write("bad.gslb", corrupt)]);
+        assert_eq!((refused.code, refused.err.contains("damaged")), (1, true), "{refused:?}");
+
+        restore_continues_old_cluster_in_new_history(
+            &mut cluster,
+            &file,
+            revision(&saved["revision"]),
+        );
+        restore_starts_new_cluster(&cluster, &file);
+        restore_starts_new_cluster_of_three(&cluster, &file);
+        damaged_data_directory_is_reported_and_refused(&mut cluster);
+    }
 }

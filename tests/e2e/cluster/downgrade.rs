@@ -108,6 +108,7 @@ impl Lab {
         self.new_ctl.run("set-weight sin 50 --reason x --accept max-weight-step", &[]);
         self.old_ctl.run("rule remove slowly --reason x", &[]);
         wait_for_sync(&self.cluster);
+        let direct = Load::start(&[self.cluster.nodes[2].dns()]);
         self.cluster.nodes[..2].iter_mut().for_each(Node::kill);
         let survivor = only(&self.cluster, 2);
         survivor.retry("drain sin --emergency --for 1h --reason INC-1", &[]);
@@ -115,6 +116,7 @@ impl Lab {
         self.add_record();
         self.cluster.nodes[..2].iter_mut().for_each(Node::start);
         self.cluster.wait_for_voters();
+        direct.assert_all_answered(10);
     }
 
     fn settings(&self) -> [Value; 4] {
@@ -232,13 +234,9 @@ mod older_releases {
 
 /// Runs the scenario on a cluster that the first of `commits` has created, and that runs the second, which is `release`.
 fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generation) {
-    let Some(()) = programs::need(&["unbound"]) else { return };
-    let (new, first, old) = match commits.map(old::release) {
-        [Ok(first), Ok(old)] => (Programs::built(), first, old),
-        [Err(reason), _] | [_, Err(reason)] => {
-            return programs::skip(&programs::current_test_name(), &reason);
-        }
-    };
+    programs::need(&["unbound"]);
+    let new = Programs::built();
+    let [first, old] = commits.map(old::release);
     let setup = Setup { programs: first, ..Setup::default() };
     let (mut cluster, servers) = (Cluster::form(&setup), traffic::servers());
     let members = Vec::from_iter(cluster.nodes.iter().map(Node::raft));

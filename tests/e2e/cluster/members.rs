@@ -7,65 +7,6 @@ use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::registers::{first, only};
 use gslb_tests::wait;
 
-#[test]
-fn removed_node_is_replaced_by_new_node() {
-    let setup = Setup::default();
-    let mut cluster = Cluster::form(&setup);
-    cluster.apply(&traffic::file(&[]));
-    let gone = (0..3).find(|index| *index != cluster.leader()).unwrap();
-    let name = cluster.nodes[gone].name.clone();
-    cluster.operator.run(&format!("node remove {name}"), &[]);
-    // While the removed node still runs, both it and the other nodes warn about it.
-    let others = only(&cluster, (gone + 1) % 3);
-    for (operator, warning) in
-        [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
-    {
-        operator.until("status to warn about the removed node", "status", |status| {
-            status["warnings"].to_string().contains(warning)
-        });
-    }
-    // The warning persists after a restart. A client that contacts the removed node first moves on to another node.
-    cluster.nodes[gone].kill();
-    cluster.nodes[gone].start();
-    let removed = only(&cluster, gone);
-    removed.wait_for("status --wide", "was removed from the cluster");
-    let refused = removed.attempt("set-weight iad 9", &[]);
-    assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
-    // The removed node does not answer DNS queries from its outdated state, and logs the reason.
-    let www = www();
-    wait::until("a node that was removed to close its DNS port", || {
-        let (log, answer) = (cluster.nodes[gone].log(), www.send(cluster.nodes[gone].dns()));
-        let is_logged = log.contains("outdated, so it does not answer DNS queries");
-        if is_logged && answer.is_err() { Ok(()) } else { Err(format!("{answer:?}\n{log}")) }
-    });
-    let all = first(&cluster, gone);
-    all.run("set-weight iad 9 --wait", &[]);
-    assert!(!all.json("status")["warnings"].to_string().contains("Use another node"));
-    cluster.nodes[gone].kill();
-    cluster.nodes.remove(gone);
-    let left: Vec<(&str, &str)> = cluster.nodes.iter().map(|node| (&*node.name, "voter")).collect();
-    wait_for(&cluster.operator, &left);
-    let again = cluster.operator.retry(&format!("node remove {name}"), &[]);
-    assert!(again.out.starts_with("no changes"), "{again:?}");
-
-    // The new node gets an ID that was never used, and all committed state.
-    cluster.add("n4", &setup);
-    cluster.wait_for_voters();
-    let listed = cluster.operator.json("node list");
-    assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
-    cluster.wait_for_answer(&[2], &www, steers_to(0));
-    cluster.operator.run("force fra down --for 5m --reason test --wait", &[]);
-    // The weight of region `iad` was lowered earlier, so some of its clients are routed to region `sin` instead.
-    cluster
-        .wait_for_answer(&[0, 1, 2], &www, |answer| steers_to(1)(answer) || steers_to(2)(answer));
-    let twice = cluster.operator.attempt(
-        "node add n4 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out",
-        &[&cluster.directory().join("twice").display().to_string()],
-    );
-    assert_eq!(twice.code, 1, "{twice:?}");
-    leader_is_replaced_by_voter(&cluster);
-}
-
 /// Checks that the leader can be replaced by another voter, and that `gslbctl` then adds that voter to its context.
 fn leader_is_replaced_by_voter(cluster: &Cluster) {
     let leader = cluster.leader();
@@ -164,4 +105,69 @@ fn demotion_that_would_lose_quorum_is_refused() {
     cluster.operator.until("the cluster to have two nodes", "node list", |listed| {
         list(&listed["nodes"]).len() == 2
     });
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn removed_node_is_replaced_by_new_node() {
+        let setup = Setup::default();
+        let mut cluster = Cluster::form(&setup);
+        cluster.apply(&traffic::file(&[]));
+        let gone = (0..3).find(|index| *index != cluster.leader()).unwrap();
+        let name = cluster.nodes[gone].name.clone();
+        cluster.operator.run(&format!("node remove {name}"), &[]);
+        // While the removed node still runs, both it and the other nodes warn about it.
+        let others = only(&cluster, (gone + 1) % 3);
+        for (operator, warning) in
+            [(&only(&cluster, gone), "was removed from the cluster"), (&others, "still runs")]
+        {
+            operator.until("status to warn about the removed node", "status", |status| {
+                status["warnings"].to_string().contains(warning)
+            });
+        }
+        // The warning persists after a restart. A client that contacts the removed node first moves on to another node.
+        cluster.nodes[gone].kill();
+        cluster.nodes[gone].start();
+        let removed = only(&cluster, gone);
+        removed.wait_for("status --wide", "was removed from the cluster");
+        let refused = removed.attempt("set-weight iad 9", &[]);
+        assert!(refused.err.contains("this node was removed from the cluster"), "{refused:?}");
+        // The removed node does not answer DNS queries from its outdated state, and logs the reason.
+        let www = www();
+        wait::until("a node that was removed to close its DNS port", || {
+            let (log, answer) = (cluster.nodes[gone].log(), www.send(cluster.nodes[gone].dns()));
+            let is_logged = log.contains("outdated, so it does not answer DNS queries");
+            if is_logged && answer.is_err() { Ok(()) } else { Err(format!("{answer:?}\n{log}")) }
+        });
+        let all = first(&cluster, gone);
+        all.run("set-weight iad 9 --wait", &[]);
+        assert!(!all.json("status")["warnings"].to_string().contains("Use another node"));
+        cluster.nodes[gone].kill();
+        cluster.nodes.remove(gone);
+        let left: Vec<(&str, &str)> =
+            cluster.nodes.iter().map(|node| (&*node.name, "voter")).collect();
+        wait_for(&cluster.operator, &left);
+        let again = cluster.operator.retry(&format!("node remove {name}"), &[]);
+        assert!(again.out.starts_with("no changes"), "{again:?}");
+
+        // The new node gets an ID that was never used, and all committed state.
+        cluster.add("n4", &setup);
+        cluster.wait_for_voters();
+        let listed = cluster.operator.json("node list");
+        assert_eq!(find(&listed["nodes"], "name", "n4")["id"], 4, "{listed}");
+        cluster.wait_for_answer(&[2], &www, steers_to(0));
+        cluster.operator.run("force fra down --for 5m --reason test --wait", &[]);
+        // The weight of region `iad` was lowered earlier, so some of its clients are routed to region `sin` instead.
+        cluster.wait_for_answer(&[0, 1, 2], &www, |answer| {
+            steers_to(1)(answer) || steers_to(2)(answer)
+        });
+        let twice = cluster.operator.attempt(
+            "node add n4 --raft 127.0.0.1:1 --api 127.0.0.1:2 --out",
+            &[&cluster.directory().join("twice").display().to_string()],
+        );
+        assert_eq!(twice.code, 1, "{twice:?}");
+        leader_is_replaced_by_voter(&cluster);
+    }
 }

@@ -68,88 +68,6 @@ fn assert_same_answers(node: &Node, wanted: &[String]) {
     }
 }
 
-#[test]
-fn observers_answer_like_members_and_survive_outages() {
-    let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
-    cluster.apply(&traffic::file(&[]));
-    let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
-    // Observer `near` gets its GeoIP data from the members, observer `far` follows `near`, and observer `edge` has
-    // local GeoIP files.
-    let near = cluster.add_observer("near", &setup, &members, &[]);
-    let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
-    let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.geoip_files);
-    // `audit verify` checks only the members and does not wait for observers.
-    cluster.operator.run("audit verify", &[]);
-    let fed_by = wait_for_upstream(&cluster, &near, &["n1"]);
-    let path = wait_for_upstream(&cluster, &far, &["near"]);
-    assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
-    wait_for_upstream(&cluster, &edge, &["n2", "n3"]);
-    let nodes = &cluster.operator.json("status")["nodes"];
-    let edition = &find(nodes, "name", "n1")["report"]["places"]["id"];
-    for observer in [&near, &far, &edge] {
-        wait_for(&cluster, observer, "have the members' GeoIP data", |node| {
-            node["report"]["places"]["id"] == *edition
-        });
-        assert!(observer.get("/readyz").1.contains("[+]feed ok"), "{:?}", observer.get("/readyz"));
-    }
-    let listed = cluster.operator.json("node list").to_string();
-    assert!(listed.contains("\"observer\""), "{listed}");
-
-    // When a change with --wait returns, all observers serve it and give the same answers.
-    let command = "force fra down --for 5m --reason test --wait";
-    let output = cluster.operator.run(command, &[]).out;
-    for name in ["n1", "near", "far", "edge"] {
-        assert!(output.contains("served by") && output.contains(name), "{output}");
-    }
-    let wanted = answers(cluster.nodes[0].dns());
-    assert!(!wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is out");
-    for observer in [&near, &far, &edge] {
-        assert_same_answers(observer, &wanted);
-    }
-
-    frozen_observer_is_reported(&cluster, &mut edge);
-
-    // An observer refuses changes, which only members accept.
-    let only = for_node(&cluster, &near);
-    let refused = only.attempt("set-weight fra 3", &[]);
-    assert!(refused.code == 1 && refused.err.contains("observer"), "{refused:?}");
-    let status = only.json("status");
-    assert_eq!(status["asked"], find(&status["nodes"], "name", "near")["id"]);
-
-    // When its upstream member dies, the observer switches to another member.
-    let dead = cluster.nodes.iter().position(|node| node.name == fed_by[0]).unwrap();
-    cluster.nodes[dead].kill();
-    let others = cluster.nodes.iter().map(|node| &*node.name).filter(|name| *name != fed_by[0]);
-    wait_for_upstream(&cluster, &near, &others.collect::<Vec<_>>());
-    // Move the dead node to index 0, so that the following code queries live nodes.
-    cluster.nodes.swap(0, dead);
-    cluster.operator.run("clear fra --wait", &[]);
-    let wanted = answers(cluster.nodes[1].dns());
-    assert!(wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is back");
-    for observer in [&near, &far, &edge] {
-        wait::until("the same answers", || {
-            let got = answers(observer.dns());
-            let other = got.into_iter().zip(&wanted).find(|(got, wanted)| got != *wanted);
-            other.map_or(Ok(()), |other| Err(format!("{}: {other:?}", observer.name)))
-        });
-    }
-
-    // With `when_stale = "servfail"`, a node returns SERVFAIL while its state is stale. Even so, a restarted observer
-    // must answer its first query normally.
-    edge.restart_with_dns("when_stale = \"servfail\"");
-    let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
-    assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");
-
-    // Members refuse a removed observer, but it keeps answering DNS queries.
-    cluster.operator.run("node remove edge", &[]);
-    let is_refused = |log: &String| log.contains("was removed");
-    wait::until_matches("the removed observer to be refused", || edge.log(), is_refused);
-    assert_same_answers(&edge, &wanted);
-    edge.kill();
-
-    observers_work_without_members(&mut cluster, [near, far]);
-}
-
 const NEW_ADDRESS: &str = "198.51.100.9";
 
 /// Returns the usual traffic file with 1 MB of records and 500 pools that cannot be compressed, and with another
@@ -245,5 +163,95 @@ fn observers_work_without_members(cluster: &mut Cluster, mut observers: [Node; 2
             (answer.answers, answer.subnet),
             (before.answers.clone(), before.subnet.clone())
         );
+    }
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn observers_answer_like_members_and_survive_outages() {
+        let (setup, mut cluster) = (Setup::default(), Cluster::form(&Setup::default()));
+        cluster.apply(&traffic::file(&[]));
+        let members: Vec<String> = cluster.nodes.iter().map(Node::raft).collect();
+        // Observer `near` gets its GeoIP data from the members, observer `far` follows `near`, and observer `edge` has
+        // local GeoIP files.
+        let near = cluster.add_observer("near", &setup, &members, &[]);
+        let far = cluster.add_observer("far", &setup, &[near.raft()], &[]);
+        let mut edge = cluster.add_observer("edge", &setup, &members[1..], &setup.geoip_files);
+        // `audit verify` checks only the members and does not wait for observers.
+        cluster.operator.run("audit verify", &[]);
+        let fed_by = wait_for_upstream(&cluster, &near, &["n1"]);
+        let path = wait_for_upstream(&cluster, &far, &["near"]);
+        assert_eq!(path, [&fed_by[..], &["near".to_owned()]].concat());
+        wait_for_upstream(&cluster, &edge, &["n2", "n3"]);
+        let nodes = &cluster.operator.json("status")["nodes"];
+        let edition = &find(nodes, "name", "n1")["report"]["places"]["id"];
+        for observer in [&near, &far, &edge] {
+            wait_for(&cluster, observer, "have the members' GeoIP data", |node| {
+                node["report"]["places"]["id"] == *edition
+            });
+            assert!(
+                observer.get("/readyz").1.contains("[+]feed ok"),
+                "{:?}",
+                observer.get("/readyz")
+            );
+        }
+        let listed = cluster.operator.json("node list").to_string();
+        assert!(listed.contains("\"observer\""), "{listed}");
+
+        // When a change with --wait returns, all observers serve it and give the same answers.
+        let command = "force fra down --for 5m --reason test --wait";
+        let output = cluster.operator.run(command, &[]).out;
+        for name in ["n1", "near", "far", "edge"] {
+            assert!(output.contains("served by") && output.contains(name), "{output}");
+        }
+        let wanted = answers(cluster.nodes[0].dns());
+        assert!(!wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is out");
+        for observer in [&near, &far, &edge] {
+            assert_same_answers(observer, &wanted);
+        }
+
+        frozen_observer_is_reported(&cluster, &mut edge);
+
+        // An observer refuses changes, which only members accept.
+        let only = for_node(&cluster, &near);
+        let refused = only.attempt("set-weight fra 3", &[]);
+        assert!(refused.code == 1 && refused.err.contains("observer"), "{refused:?}");
+        let status = only.json("status");
+        assert_eq!(status["asked"], find(&status["nodes"], "name", "near")["id"]);
+
+        // When its upstream member dies, the observer switches to another member.
+        let dead = cluster.nodes.iter().position(|node| node.name == fed_by[0]).unwrap();
+        cluster.nodes[dead].kill();
+        let others = cluster.nodes.iter().map(|node| &*node.name).filter(|name| *name != fed_by[0]);
+        wait_for_upstream(&cluster, &near, &others.collect::<Vec<_>>());
+        // Move the dead node to index 0, so that the following code queries live nodes.
+        cluster.nodes.swap(0, dead);
+        cluster.operator.run("clear fra --wait", &[]);
+        let wanted = answers(cluster.nodes[1].dns());
+        assert!(wanted.iter().any(|answer| answer.contains(&REGIONS[0].v4())), "fra is back");
+        for observer in [&near, &far, &edge] {
+            wait::until("the same answers", || {
+                let got = answers(observer.dns());
+                let other = got.into_iter().zip(&wanted).find(|(got, wanted)| got != *wanted);
+                other.map_or(Ok(()), |other| Err(format!("{}: {other:?}", observer.name)))
+            });
+        }
+
+        // With `when_stale = "servfail"`, a node returns SERVFAIL while its state is stale. Even so, a restarted observer
+        // must answer its first query normally.
+        edge.restart_with_dns("when_stale = \"servfail\"");
+        let first = Query::new("near.shop.example.", "A").until(edge.dns(), |_| true);
+        assert_eq!((&*first.rcode, first.extended_error), ("NOERROR", None), "{first:?}");
+
+        // Members refuse a removed observer, but it keeps answering DNS queries.
+        cluster.operator.run("node remove edge", &[]);
+        let is_refused = |log: &String| log.contains("was removed");
+        wait::until_matches("the removed observer to be refused", || edge.log(), is_refused);
+        assert_same_answers(&edge, &wanted);
+        edge.kill();
+
+        observers_work_without_members(&mut cluster, [near, far]);
     }
 }

@@ -202,10 +202,7 @@ mod older_releases {
     #[test]
     fn node_that_skipped_a_release_can_return() {
         let commit = RELEASED[RELEASED.len() - 2];
-        let old = match old::release(commit) {
-            Ok(programs) => programs,
-            Err(reason) => return programs::skip(commit, &reason),
-        };
+        let old = old::release(commit);
         let mut mixed = MixedCluster::form(&old);
         mixed.write();
         let skipping = (mixed.cluster.leader() + 1) % 3;
@@ -230,10 +227,7 @@ mod older_releases {
 /// Upgrades a cluster from the release at `commit`, and checks that new formats are written only once all nodes are
 /// upgraded.
 fn upgrade_from(commit: &str, release: &str) {
-    let old = match old::release(commit) {
-        Ok(programs) => programs,
-        Err(reason) => return programs::skip(commit, &reason),
-    };
+    let old = old::release(commit);
     let mut mixed = MixedCluster::form(&old);
     let setup = Setup { programs: old, ..Setup::default() };
     let from = [mixed.cluster.nodes[0].raft(), mixed.cluster.nodes[1].raft()];

@@ -95,11 +95,7 @@ fn login(cluster: &Cluster, browser: &Browser, account: &str, flag: &str) -> (Op
 
 #[test]
 fn people_sign_in_and_keep_working_without_the_provider() {
-    let Some(()) =
-        programs::need(&["chromium", "chromedriver", "curl", "node", &programs::oidc_provider()])
-    else {
-        return;
-    };
+    programs::need(&["chromium", "chromedriver", "curl", "node", &programs::oidc_provider()]);
     let (mut cluster, address) = (traffic::cluster(2), loopback::fresh());
     let ((_console, site), admin) = (team_console(&cluster), cluster.operator.clone());
     add_provider(&cluster, address, PUBLIC_CLIENT);
@@ -246,9 +242,7 @@ fn a_workloads_token_is_refused_with_its_cause_and_its_expiry_drops_no_emergency
 
 #[test]
 fn a_member_reaches_providers_and_webhooks_through_a_proxy() {
-    let Some(()) = programs::need(&["tinyproxy", "node", &programs::oidc_provider()]) else {
-        return;
-    };
+    programs::need(&["tinyproxy", "node", &programs::oidc_provider()]);
     let (mut cluster, [address, proxy_address]) =
         (traffic::cluster(1), [(); 2].map(|()| loopback::fresh()));
     let (admin, issuer, receiver) =

@@ -160,7 +160,7 @@ fn refused_latency_table_is_reported_and_forced() {
 
 #[test]
 fn refused_transfer_is_reported_and_forced() {
-    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    programs::need(&["knotd", "dig"]);
     let (mut cluster, apex) = (with_key(1), "other.example");
     let mut primary = NameServer::new(Vendor::Knot, &[apex]);
     primary.notify = vec![cluster.nodes[0].dns()];
@@ -182,7 +182,7 @@ fn refused_transfer_is_reported_and_forced() {
 
 #[test]
 fn catalog_and_member_zones_are_forced_separately() {
-    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    programs::need(&["knotd", "dig"]);
     let (mut cluster, catalog, member) = (with_key(1), "catalog.invalid", "member.example");
     let mut primary = NameServer::new(Vendor::Knot, &[catalog, member]);
     primary.notify = vec![cluster.nodes[0].dns()];
@@ -210,7 +210,7 @@ fn catalog_and_member_zones_are_forced_separately() {
 
 #[test]
 fn refused_scheduled_rollover_is_reported_and_forced() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&short_lived_zone(2_000));
     cluster.operator.run("dnssec enable shop.example --wait --reason CHG-2", &[]);

@@ -24,20 +24,6 @@ fn distinct_answers(node: &Node, name: &str) -> BTreeSet<String> {
     clients.flat_map(ask).collect()
 }
 
-#[test]
-fn all_nodes_serve_operator_changes() {
-    let cluster = traffic::cluster(3);
-    assert_all(&cluster, &www(), 0);
-    reapplied_export_changes_nothing(&cluster);
-    invalid_file_is_refused_entirely(&cluster);
-    zero_weight_empties_region_until_cleared(&cluster);
-    overrides_move_traffic_until_cleared(&cluster);
-    every_node_takes_commands(&cluster);
-    status_and_explain_describe_the_cluster(&cluster);
-    a_and_aaaa_get_same_region_across_nodes(&cluster);
-    metrics_and_readiness_are_served(&cluster);
-}
-
 /// A number of names that is large enough to make `gslbctl` send only the changed parts of a file.
 const LARGE_NAME_COUNT: usize = 5_200;
 
@@ -251,4 +237,22 @@ fn a_and_aaaa_get_same_region_across_nodes(cluster: &Cluster) {
     // Allow a few mismatches. The random draw changes every two seconds, which may happen between a client's A and AAAA
     // queries.
     assert!(differ <= 6, "{differ} of 60 pairs differ");
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn all_nodes_serve_operator_changes() {
+        let cluster = traffic::cluster(3);
+        assert_all(&cluster, &www(), 0);
+        reapplied_export_changes_nothing(&cluster);
+        invalid_file_is_refused_entirely(&cluster);
+        zero_weight_empties_region_until_cleared(&cluster);
+        overrides_move_traffic_until_cleared(&cluster);
+        every_node_takes_commands(&cluster);
+        status_and_explain_describe_the_cluster(&cluster);
+        a_and_aaaa_get_same_region_across_nodes(&cluster);
+        metrics_and_readiness_are_served(&cluster);
+    }
 }

@@ -59,44 +59,6 @@ fn query_until_counted(cluster: &Cluster, query: &Query) -> Value {
     })
 }
 
-#[test]
-fn mistaken_apply_needs_confirmation_and_can_be_undone() {
-    let cluster = Cluster::form(&Setup::default());
-    let operator = &cluster.operator;
-    let first = cluster.apply(&traffic::file(&[]))["revision"].as_str().unwrap().to_owned();
-    let ours = operator.export();
-    let www = Query::new("www.shop.example.", "A");
-    let removal = query_until_counted(&cluster, &www);
-    assert_eq!((&removal["names"], &removal["of"]), (&6.into(), &6.into()), "{removal}");
-    let file = cluster.write("other.toml", other_file());
-
-    let lost = [
-        "this removes 6 of 6 names, which receive",
-        "zone shop.example.",
-        "name www.shop.example.",
-    ];
-    for line in ["apply -f", "apply --yes -f"] {
-        let refused = operator.attempt(line, &[&file]);
-        assert_eq!(refused.code, 1, "{refused:?}");
-        assert!(refused.err.contains("safety rule max-removal"), "{refused:?}");
-        lost.iter().for_each(|part| assert!(refused.err.contains(part), "{part}: {refused:?}"));
-    }
-    let apply = ["apply", "--wait", "--timeout", "30s", "-f", &file];
-    let declined = at_terminal(&cluster, &apply, "n\n");
-    assert!(declined.code == 1 && declined.err.contains("nothing was changed"), "{declined:?}");
-    lost.iter().for_each(|part| assert!(declined.err.contains(part), "{part}: {declined:?}"));
-    assert_eq!(operator.export(), ours);
-
-    operator.run("drain fra --for 30m --reason CHG-7", &[]);
-    let applied = at_terminal(&cluster, &apply, "y\n");
-    assert_eq!(applied.code, 0, "{applied:?}");
-    cluster.wait_for_answer(&[0, 1, 2], &www, |answer| answer.data().is_empty());
-    assert_eq!(operator.json("overrides"), Value::Array(Vec::new()));
-
-    undo_restores_config_and_overrides(&cluster, &ours, &www);
-    history_records_mistake_and_undo(&cluster, &first, &ours);
-}
-
 fn undo_restores_config_and_overrides(cluster: &Cluster, ours: &str, www: &Query) {
     let operator = &cluster.operator;
     let plan = operator.run("undo --plan", &[]).out;
@@ -224,4 +186,46 @@ fn name_in_use_that_loses_its_cname_target_is_reported() {
     wait::until_matches("the second alarm", status, |check| check.code == 2);
     operator.run("apply --accept removal=2,lost-answers -f", &[&without_aliases]);
     operator.run("status --check", &[]);
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn mistaken_apply_needs_confirmation_and_can_be_undone() {
+        let cluster = Cluster::form(&Setup::default());
+        let operator = &cluster.operator;
+        let first = cluster.apply(&traffic::file(&[]))["revision"].as_str().unwrap().to_owned();
+        let ours = operator.export();
+        let www = Query::new("www.shop.example.", "A");
+        let removal = query_until_counted(&cluster, &www);
+        assert_eq!((&removal["names"], &removal["of"]), (&6.into(), &6.into()), "{removal}");
+        let file = cluster.write("other.toml", other_file());
+
+        let lost = [
+            "this removes 6 of 6 names, which receive",
+            "zone shop.example.",
+            "name www.shop.example.",
+        ];
+        for line in ["apply -f", "apply --yes -f"] {
+            let refused = operator.attempt(line, &[&file]);
+            assert_eq!(refused.code, 1, "{refused:?}");
+            assert!(refused.err.contains("safety rule max-removal"), "{refused:?}");
+            lost.iter().for_each(|part| assert!(refused.err.contains(part), "{part}: {refused:?}"));
+        }
+        let apply = ["apply", "--wait", "--timeout", "30s", "-f", &file];
+        let declined = at_terminal(&cluster, &apply, "n\n");
+        assert!(declined.code == 1 && declined.err.contains("nothing was changed"), "{declined:?}");
+        lost.iter().for_each(|part| assert!(declined.err.contains(part), "{part}: {declined:?}"));
+        assert_eq!(operator.export(), ours);
+
+        operator.run("drain fra --for 30m --reason CHG-7", &[]);
+        let applied = at_terminal(&cluster, &apply, "y\n");
+        assert_eq!(applied.code, 0, "{applied:?}");
+        cluster.wait_for_answer(&[0, 1, 2], &www, |answer| answer.data().is_empty());
+        assert_eq!(operator.json("overrides"), Value::Array(Vec::new()));
+
+        undo_restores_config_and_overrides(&cluster, &ours, &www);
+        history_records_mistake_and_undo(&cluster, &first, &ours);
+    }
 }

@@ -27,11 +27,10 @@ fn status_names_the_change_that_engaged_the_brake() {
     let events = operator.run("events --json --limit 1000", &[]).out;
     let last = events.lines().rfind(|line| line.contains("web-fra-4 is")).unwrap();
     assert!(last.contains(r#""kind":"failing""#), "{events}");
-    if programs::need(&["curl"]).is_some() {
-        let visitor = Visitor::start(operator.context(), cluster.directory());
-        let (_, page) = visitor.request(&visitor.address, &[]);
-        assert!(page.contains(&format!("<code>{undo}</code>")), "{page}");
-    }
+    programs::need(&["curl"]);
+    let visitor = Visitor::start(operator.context(), cluster.directory());
+    let (_, page) = visitor.request(&visitor.address, &[]);
+    assert!(page.contains(&format!("<code>{undo}</code>")), "{page}");
 
     operator.run(undo.trim_start_matches("gslbctl "), &["--wait"]);
     operator.wait_for("status", "All well");

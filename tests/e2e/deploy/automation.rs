@@ -12,9 +12,7 @@ use std::process::Command;
 
 #[test]
 fn ansible_and_generated_client_operate_a_node() {
-    let Some(()) = programs::need(&["ansible-playbook", "openapi-python-client", "dig"]) else {
-        return;
-    };
+    programs::need(&["ansible-playbook", "openapi-python-client", "dig"]);
     let cluster = traffic::cluster(1);
     play_clears_only_its_own_drains(&cluster);
     generated_client_backs_up_applies_and_exports(&cluster);

@@ -69,7 +69,7 @@ fn commit(directory: &Path) -> String {
 
 #[test]
 fn binary_has_the_commit_of_its_own_sources_only() {
-    let Some(()) = programs::need(&["git"]) else { return };
+    programs::need(&["git"]);
     let sources = Sources::new();
     let (parent, root) = (sources.parent.path(), sources.root.as_path());
 

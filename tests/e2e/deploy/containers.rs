@@ -55,7 +55,7 @@ fn sh(script: &str) {
 
 #[test]
 fn container_files_match_published_schemas() {
-    let Some(()) = programs::need(&["check-jsonschema", "kubernetes-validate"]) else { return };
+    programs::need(&["check-jsonschema", "kubernetes-validate"]);
     assert_valid("vendor.compose-spec", &[sample("compose.yaml")]);
     let mut check = Command::new(programs::find("kubernetes-validate").unwrap());
     check

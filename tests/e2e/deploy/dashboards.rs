@@ -94,7 +94,7 @@ fn traffic_file(healthy: &Endpoint, failing: &Endpoint, flaky: &Endpoint) -> Str
 
 #[test]
 fn dashboards_stay_readable_and_mark_drains_and_drills() {
-    let Some(()) = programs::need(&["prometheus", "curl"]) else { return };
+    programs::need(&["prometheus", "curl"]);
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let [healthy, failing, flaky] = [(); 3].map(|()| Endpoint::start(loopback::fresh()));
     failing.answer_with(503);
@@ -145,7 +145,7 @@ fn dashboards_stay_readable_and_mark_drains_and_drills() {
 /// Evaluates the queries on samples that are 15 s apart, as in `prometheus.yml`. The failure lasts from 600 to 630 s.
 #[test]
 fn dashboards_resolve_a_failover_of_30_seconds() {
-    let Some(()) = programs::need(&["promtool"]) else { return };
+    programs::need(&["promtool"]);
     let [traffic, nodes] = boards();
     let (dip, peak) = ("1x40 0 0 1x20", "0x40 1 1 0x20");
     let input = [

@@ -92,9 +92,7 @@ fn alertmanager_address(prometheus: &str) -> String {
 
 #[test]
 fn prometheus_scrapes_node_and_raises_alert() {
-    let Some(()) = programs::need(&["prometheus", "prometheus-alertmanager", "curl"]) else {
-        return;
-    };
+    programs::need(&["prometheus", "prometheus-alertmanager", "curl"]);
     let (cluster, servers) = traffic::probed(1);
     let prometheus = Prometheus::start(&cluster, "1s");
     let receiver = Receiver::start();

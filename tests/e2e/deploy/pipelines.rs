@@ -27,7 +27,7 @@ pub(crate) fn assert_valid(schema: &str, files: &[PathBuf]) {
 
 #[test]
 fn pipeline_samples_match_published_schemas() {
-    let Some(()) = programs::need(&["check-jsonschema"]) else { return };
+    programs::need(&["check-jsonschema"]);
     let workflows = ["github-traffic.yml", "github-deploy.yml"].map(sample);
     assert_valid("vendor.github-workflows", &workflows);
     assert_valid("vendor.gitlab-ci", &[sample("gitlab-ci.yml")]);
@@ -228,7 +228,7 @@ impl Runner {
 
 #[test]
 fn sample_jobs_plan_apply_and_drain() {
-    let Some(()) = programs::need(&["jq", "curl", "dig", "check-jsonschema"]) else { return };
+    programs::need(&["jq", "curl", "dig", "check-jsonschema"]);
     let cluster = traffic::cluster(1);
     let runner = Runner::new(&cluster);
     for file in ["github-traffic.yml", "gitlab-ci.yml"] {

@@ -145,10 +145,11 @@ fn unit_runs_unprivileged_and_can_bind_port_53() {
     verify_by_systemd(&path);
 }
 
-/// Verifies a unit file with `systemd-analyze`, if that tool is installed.
+/// Verifies a unit file with `systemd-analyze`.
 pub(crate) fn verify_by_systemd(path: &Path) {
-    let Some(analyze) = programs::find("systemd-analyze") else { return };
-    let out = Command::new(analyze).args(["verify", "--man=no"]).arg(path).output().unwrap();
+    programs::need(&["systemd-analyze"]);
+    let out =
+        Command::new("systemd-analyze").args(["verify", "--man=no"]).arg(path).output().unwrap();
     let output = String::from_utf8_lossy(&out.stderr);
     for word in ["Unknown", "Failed to parse", "Invalid"] {
         assert!(!output.contains(word), "{output}");

@@ -28,7 +28,7 @@ fn returned_cookie(server: SocketAddr, sent: &str) -> Result<String, String> {
 
 #[test]
 fn knot_cookie_is_valid_with_shared_secret() {
-    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    programs::need(&["knotd", "dig"]);
     const SECRET: &str = "445536bcd2513298075a5d379663c962";
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let knot = SocketAddr::new(loopback::fresh(), 5300);

@@ -95,10 +95,8 @@ fn valid_cookie_bypasses_rate_limit() {
     let text = cluster.nodes[1].get("/metrics").1;
     assert!(text.contains("gslb_dns_cookies_total{result=\"known\"} 20"), "{text}");
     // Check that BIND's `dig` accepts the cookie too.
-    let Some(dig) = programs::find("dig") else {
-        return programs::skip("the cookie check with dig", "not installed: dig");
-    };
-    let mut dig = std::process::Command::new(dig);
+    programs::need(&["dig"]);
+    let mut dig = std::process::Command::new("dig");
     let (ip, port) = (edge.dns().ip(), edge.dns().port().to_string());
     let output =
         dig.args(["+cookie", "-p", &port, &format!("@{ip}"), "shop.example", "SOA"]).output();

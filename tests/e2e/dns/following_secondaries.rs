@@ -76,7 +76,7 @@ fn wait_for_copy(cluster: &Cluster, wanted: &[&str]) {
 
 #[test]
 fn copy_fails_open_at_the_active_site_and_status_reports_it() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let (mut cluster, sites) = (with_key(3), Sites::start());
     let ([fra, iad, iad6], operator) = (&sites.0, cluster.operator.clone());
     cluster.apply(&sites.file(1));

@@ -16,7 +16,7 @@ fn wait_until_held(cluster: &Cluster, apex: &str, serial: u32) {
 
 #[test]
 fn empty_catalog_is_held_until_the_seen_version_is_accepted() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let (mut cluster, catalog) = (with_key(1), "catalog.invalid");
     let members = ["a.example", "b.example", "c.example"];
     let listing = |serial, count: usize| {
@@ -60,7 +60,7 @@ fn empty_catalog_is_held_until_the_seen_version_is_accepted() {
 
 #[test]
 fn held_zone_outlives_its_leader_and_its_expiry_until_repaired() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let (mut cluster, apex) = (with_key(3), "shop.example");
     let version = |serial, lines| zone(serial, lines).replace("86400 86400 864000", "1 1 3");
     let mut primary = NameServer::new(Vendor::Knot, &[apex]);

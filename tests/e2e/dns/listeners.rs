@@ -13,7 +13,7 @@ const CLIENTS: [&str; 3] = ["127.1.0.1", "127.11.0.1", "127.27.0.1"];
 
 #[test]
 fn dnsdist_clients_are_steered_by_own_address() {
-    let Some(()) = programs::need(&["dnsdist", "dig"]) else { return };
+    programs::need(&["dnsdist", "dig"]);
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let (node, proxy) = (cluster.nodes[0].dns(), SocketAddr::new(loopback::fresh(), 5300));
     let listed = format!("[dns]\nproxy_from = [\"{}\"]\n", proxy.ip());
@@ -60,7 +60,7 @@ fn dnsdist_clients_are_steered_by_own_address() {
 
 #[test]
 fn accept_backs_off_without_file_descriptors() {
-    let Some(()) = programs::need(&["prlimit"]) else { return };
+    programs::need(&["prlimit"]);
     let mut cluster = traffic::cluster(1);
     let (dns, id) = (cluster.nodes[0].dns(), cluster.nodes[0].process().id().to_string());
     let allow = |files: u32| {

@@ -12,7 +12,7 @@ use std::process::Command;
 
 #[test]
 fn answers_validate_before_and_after_full_recompile() {
-    let Some(()) = programs::need(&["nsupdate", "delv"]) else { return };
+    programs::need(&["nsupdate", "delv"]);
     let mut cluster = traffic::cluster(1);
     let from = [cluster.nodes[0].raft()];
     let observer = cluster.add_observer("o1", &Setup::default(), &from, &[]);

@@ -34,7 +34,7 @@ fn declaring(primaries: &[SocketAddr]) -> String {
 
 #[test]
 fn highest_serial_is_transferred_from_the_nodes_own_address() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let cluster = with_key(2);
     let (operator, follower) = (&cluster.operator, cluster.nodes[1 - cluster.leader()].dns());
     let own: Vec<IpAddr> = cluster.nodes.iter().map(|node| node.address()).collect();
@@ -65,7 +65,7 @@ fn highest_serial_is_transferred_from_the_nodes_own_address() {
 
 #[test]
 fn source_address_falls_back_to_the_default_and_can_be_set() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let (mut cluster, chosen) = (with_key(1), loopback::fresh());
     let (old, new) = (knot(1, &[[127, 0, 0, 1].into()], &[]), knot(2, &[chosen], &[]));
     cluster.apply(&declaring(&[old.address]));
@@ -79,7 +79,7 @@ fn source_address_falls_back_to_the_default_and_can_be_set() {
 
 #[test]
 fn hidden_names_are_reported_and_an_expired_zone_is_taken_over() {
-    let Some(()) = programs::need(&["named"]) else { return };
+    programs::need(&["named"]);
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let version = |serial, lines| zone(serial, lines).replace("86400 86400 864000", "1 1 3");

@@ -110,7 +110,7 @@ fn query_until_log_drops(node: &Node) {
 
 #[test]
 fn dnstap_handles_late_and_stalled_readers_and_files() {
-    let Some(()) = programs::need(&["fstrm_capture", "dnstap-read"]) else { return };
+    programs::need(&["fstrm_capture", "dnstap-read"]);
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let [socket, captured, log] =
         ["tap", "captured", "reader.log"].map(|name| cluster.directory().join(name));

@@ -85,9 +85,9 @@ fn traffic(nodes: &[IpAddr], servers: &[Endpoint; 3]) -> String {
 
 #[test]
 fn resolver_follows_delegation_and_sees_failover() {
-    let Some(()) = programs::need(&["unbound", "nsd"]) else { return };
+    programs::need(&["unbound", "nsd"]);
     if let Some(reason) = loopback::port_53_refused() {
-        return programs::skip(&programs::current_test_name(), &reason);
+        programs::lacking(&reason);
     }
     let servers = traffic::servers();
     let mut cluster = Cluster::form(&Setup { dns_port: 53, ..Setup::default() });

@@ -47,7 +47,7 @@ fn wait_for_refusals(node: &Node, request: &str, cause: &str, count: u64) {
 
 #[test]
 fn bind_follows_after_restores_and_its_old_key_is_reported() {
-    let Some(()) = programs::need(&["named", "dig"]) else { return };
+    programs::need(&["named", "dig"]);
     let mut cluster = with_key(1);
     let (file, node) = (traffic::file(&[]), cluster.nodes[0].dns());
     cluster.apply(&file);
@@ -92,7 +92,7 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
 
 #[test]
 fn bind_follows_a_takeover_and_is_not_pulled_back_by_the_lost_side() {
-    let Some(()) = programs::need(&["named", "dig"]) else { return };
+    programs::need(&["named", "dig"]);
     let mut cluster = with_key(3);
     cluster.apply(&traffic::file(&[]));
     let mut bind = NameServer::new(Vendor::Bind, &[APEX]);
@@ -124,7 +124,7 @@ fn bind_follows_a_takeover_and_is_not_pulled_back_by_the_lost_side() {
 
 #[test]
 fn members_and_observers_count_and_log_refusals() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let mut cluster = with_key(1);
     cluster.apply(&traffic::file(&[]));
     let from = [cluster.nodes[0].raft()];

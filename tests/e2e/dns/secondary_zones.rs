@@ -72,7 +72,7 @@ pub(crate) fn wait_for_serial(cluster: &Cluster, zone: &str, serial: u32) {
 
 #[test]
 fn zones_transfer_from_bind_knot_nsd_and_powerdns() {
-    let Some(()) = programs::need(&PROGRAMS) else { return };
+    programs::need(&PROGRAMS);
     let mut cluster = with_key(3);
     let leader = cluster.leader();
     let zones = ["shop.example", "knot.example", "nsd.example", "pdns.example"];
@@ -118,7 +118,7 @@ fn zones_transfer_from_bind_knot_nsd_and_powerdns() {
 
 #[test]
 fn secondary_zone_is_signed_expires_and_recovers() {
-    let Some(()) = programs::need(&["knotd", "dig", "delv"]) else { return };
+    programs::need(&["knotd", "dig", "delv"]);
     let cluster = with_key(1);
     let (operator, node, apex) = (&cluster.operator, cluster.nodes[0].dns(), "shop.example");
     let short_timers = |serial| zone(serial, "").replace("86400 86400 864000", "1 1 3");

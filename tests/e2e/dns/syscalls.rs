@@ -32,7 +32,7 @@ fn calls(log: &str) -> BTreeMap<String, usize> {
 
 #[test]
 fn udp_worker_only_calls_recvmmsg_and_sendmmsg() {
-    let Some(()) = programs::need(&["strace"]) else { return };
+    programs::need(&["strace"]);
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     // Enable the query logs, which must not add system calls either.
     cluster.nodes[0].edit_config(|text| format!("{text}\n[query_log]\n[dnstap]\n"));
@@ -47,7 +47,7 @@ fn udp_worker_only_calls_recvmmsg_and_sendmmsg() {
     let is_tried = |log: &String| log.contains("attached") || log.contains("not permitted");
     let log = wait::until_matches("strace to be attached", || strace.log(), is_tried);
     if log.contains("not permitted") {
-        return programs::skip(&programs::current_test_name(), &log);
+        programs::lacking(&log);
     }
     let names = ["www.shop.example.", "ns1.shop.example.", "nothing.shop.example.", "other.test."];
     for (n, name) in names.iter().cycle().take(400).enumerate() {
@@ -70,12 +70,9 @@ mod run_alone {
 
     #[test]
     fn only_dns_threads_keep_a_real_time_class() {
-        let Some(()) = programs::need(&["chrt"]) else { return };
+        programs::need(&["chrt"]);
         if !Command::new("chrt").args(["--rr", "1", "true"]).status().unwrap().success() {
-            return programs::skip(
-                &programs::current_test_name(),
-                "real-time classes are not allowed",
-            );
+            programs::lacking("real-time classes are not allowed");
         }
         let cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
         let node = &cluster.nodes[0];

@@ -99,7 +99,7 @@ fn ds(cluster: &Cluster) -> String {
 
 #[test]
 fn ksk_rollover_never_yields_bogus_answers() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let fixture = Fixture::new();
     let (operator, parent) = (&fixture.cluster.operator, fixture.node.to_string());
     let load = start_load(fixture.resolver);
@@ -133,7 +133,7 @@ fn ksk_rollover_never_yields_bogus_answers() {
 
 #[test]
 fn zsk_and_algorithm_rollovers_never_yield_bogus_answers() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let fixture = Fixture::new();
     let operator = &fixture.cluster.operator;
     let load = start_load(fixture.resolver);
@@ -173,7 +173,7 @@ fn zsk_and_algorithm_rollovers_never_yield_bogus_answers() {
 
 #[test]
 fn disabling_never_yields_bogus_answers() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let fixture = Fixture::new();
     let operator = &fixture.cluster.operator;
     let load = start_load(fixture.resolver);
@@ -211,7 +211,7 @@ fn disabling_never_yields_bogus_answers() {
 
 #[test]
 fn scheduled_rollover_starts_when_due() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&parent_and_child(""));
     cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
@@ -233,7 +233,7 @@ fn scheduled_rollover_starts_when_due() {
 
 #[test]
 fn clock_jump_does_not_shorten_the_wait_for_a_cached_ds() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let mut cluster = signed_parent_and_child();
     let clock = Clock::new(&cluster, "clock");
     cluster.nodes[0].kill();
@@ -290,10 +290,9 @@ fn zone_keys_survive_cluster_key_rotation() {
         let _ = fs::remove_file(cluster.nodes[node].directory.join("data/signatures"));
         cluster.nodes[node].start();
         signed(cluster, node);
-        if programs::find("nsupdate").is_some() {
-            let (done, output) = update(cluster, node, &key, "update add x.shop.example 60 TXT y");
-            assert!(done, "{output}");
-        }
+        programs::need(&["nsupdate"]);
+        let (done, output) = update(cluster, node, &key, "update add x.shop.example 60 TXT y");
+        assert!(done, "{output}");
     };
     cluster.operator.run("cluster rotate-key --reason INC-9", &[]);
     let dir = cluster.operator.context().parent().unwrap().to_owned();

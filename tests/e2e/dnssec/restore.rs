@@ -36,7 +36,7 @@ fn backup_with_keys(cluster: &Cluster, since_index: u64) -> PathBuf {
 
 #[test]
 fn signed_zone_survives_the_loss_of_all_members_after_key_rotations() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let mut old = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
     old.nodes[0]
         .edit_config(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1d\"\n"));

@@ -16,7 +16,7 @@ use std::time::Duration;
 
 #[test]
 fn answers_validate_through_region_and_node_failures() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let mut cluster = Cluster::form(&Setup::default());
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     let output = cluster.operator.attempt("dnssec ds shop.example", &[]);
@@ -60,7 +60,7 @@ fn answers_validate_through_region_and_node_failures() {
             assert_eq!(node.stop(), Some(0));
             std::fs::remove_file(node.config().with_file_name("data").join("signatures")).unwrap();
             std::fs::write(&clock, offset).unwrap();
-            node.clock = programs::libfaketime().map(|_| clock.clone());
+            node.clock = Some(clock.clone());
             node.start();
             all_validate(resolver, &log);
         }
@@ -89,7 +89,7 @@ fn answers_validate_through_region_and_node_failures() {
 
 #[test]
 fn replacement_node_signs_zone() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
@@ -155,7 +155,7 @@ fn reenabling_replaces_key_without_ds_record() {
 
 #[test]
 fn chain_of_trust_validates_from_parent() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let cluster = signed_parent_and_child();
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     // Retry, because `dnssec ds` prints the DS record only once every node has served signatures for longer than the
@@ -206,7 +206,7 @@ fn chain_of_trust_validates_from_parent() {
 
 #[test]
 fn observer_serves_signatures_without_key() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names() + &unsigned_zone()));
@@ -255,7 +255,7 @@ fn signature(node: &Node) -> Result<String, String> {
 
 #[test]
 fn isolated_node_with_fast_clock_signs_validly() {
-    let Some(()) = programs::need(&["unbound"]).and(programs::need_libfaketime()) else { return };
+    programs::need(&["unbound", &programs::libfaketime()]);
     let mut cluster = Cluster::form(&Setup { nodes: 2, ..Setup::default() });
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
@@ -275,7 +275,7 @@ fn isolated_node_with_fast_clock_signs_validly() {
 
 #[test]
 fn suspended_nodes_resign_before_answering() {
-    let Some(()) = programs::need_libfaketime() else { return };
+    programs::need(&[&programs::libfaketime()]);
     let setup = Setup::default();
     let mut cluster = Cluster::form(&setup);
     let clock = cluster.directory().join("clock");
@@ -308,7 +308,7 @@ fn suspended_nodes_resign_before_answering() {
 
 #[test]
 fn key_is_imported_from_bind() {
-    let Some(()) = programs::need(&["unbound", "dnssec-keygen"]) else { return };
+    programs::need(&["unbound", "dnssec-keygen"]);
     let dir = tempfile::tempdir().unwrap();
     let keygen = |more: &[&str]| {
         let mut command = Command::new(programs::find("dnssec-keygen").unwrap());
@@ -339,7 +339,7 @@ fn key_is_imported_from_bind() {
 
 #[test]
 fn keys_are_imported_from_knot_pem_files() {
-    let Some(()) = programs::need(&["keymgr"]) else { return };
+    programs::need(&["keymgr"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&traffic::with_zone(&format!("{ZONE}{}", unsigned_zone()), &[]));
     let keymgr = |zone: &str, line: &str| {

@@ -19,7 +19,7 @@ fn key(operator: &Operator) -> Value {
 
 #[test]
 fn trust_anchors_of_both_sides_validate_after_a_choice() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let setup = Setup { nodes: 3, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));

@@ -78,7 +78,7 @@ fn knot_resolver(dir: &Path, anchor: &str, node: SocketAddr) -> (Process, Socket
 #[test]
 fn all_validators_accept_nsec_and_nsec3_answers() {
     let needed = ["unbound", "delv", "kresd", "ldns-verify-zone", "dig"];
-    let Some(()) = programs::need(&needed) else { return };
+    programs::need(&needed);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());

@@ -116,40 +116,45 @@ fn append_sections(program: &Path, args: &[&str], text: &mut String) {
     }
 }
 
-#[test]
-fn gslbctl_reference_matches_help() {
-    let program = programs::gslb_node().with_file_name("gslbctl");
-    let overview = help(&program, &[]);
-    let groups: Vec<Group<'_>> = overview.split("\n\n").filter_map(Group::parse).collect();
-    let mut index = INDEX_INTRODUCTION.to_owned();
-    for group in &groups {
-        let (heading, page) = (group.heading, group.page());
-        let _ = write!(index, "\n## [{heading}]({page})\n\n{}", group.table(&page));
-        let mut text = format!(
-            "# gslbctl: {}\n\nGenerated from the binary. The [index](../gslbctl.md) lists all commands and the global options.\n",
-            heading.to_lowercase()
-        );
-        for name in group.rows.iter().flat_map(|(names, _)| names).copied() {
-            append_sections(&program, &[name], &mut text);
-        }
-        check_or_write(&format!("docs/reference/{page}"), &text);
-    }
-    let any_command = help(&program, &["whoami"]);
-    let options = any_command.split("\n\n").find_map(|text| text.strip_prefix(GLOBAL_OPTIONS));
-    let _ = write!(index, "\n## Global options\n\n```{}\n```\n{CONVENTIONS}", options.unwrap());
-    check_or_write("docs/reference/gslbctl.md", &index);
-    let pages = tree::files("docs/reference/gslbctl", ".md");
-    assert_eq!(
-        pages.len(),
-        groups.len(),
-        "remove the pages of groups that do not exist: {pages:?}"
-    );
-}
+mod smoke {
+    use super::*;
 
-#[test]
-fn gslb_node_reference_matches_help() {
-    let mut text =
-        "# gslb-node\n\nGenerated from the binary: every command with its options.\n".to_owned();
-    append_sections(&programs::gslb_node(), &[], &mut text);
-    check_or_write("docs/reference/gslb-node.md", &text);
+    #[test]
+    fn gslbctl_reference_matches_help() {
+        let program = programs::gslb_node().with_file_name("gslbctl");
+        let overview = help(&program, &[]);
+        let groups: Vec<Group<'_>> = overview.split("\n\n").filter_map(Group::parse).collect();
+        let mut index = INDEX_INTRODUCTION.to_owned();
+        for group in &groups {
+            let (heading, page) = (group.heading, group.page());
+            let _ = write!(index, "\n## [{heading}]({page})\n\n{}", group.table(&page));
+            let mut text = format!(
+                "# gslbctl: {}\n\nGenerated from the binary. The [index](../gslbctl.md) lists all commands and the global options.\n",
+                heading.to_lowercase()
+            );
+            for name in group.rows.iter().flat_map(|(names, _)| names).copied() {
+                append_sections(&program, &[name], &mut text);
+            }
+            check_or_write(&format!("docs/reference/{page}"), &text);
+        }
+        let any_command = help(&program, &["whoami"]);
+        let options = any_command.split("\n\n").find_map(|text| text.strip_prefix(GLOBAL_OPTIONS));
+        let _ = write!(index, "\n## Global options\n\n```{}\n```\n{CONVENTIONS}", options.unwrap());
+        check_or_write("docs/reference/gslbctl.md", &index);
+        let pages = tree::files("docs/reference/gslbctl", ".md");
+        assert_eq!(
+            pages.len(),
+            groups.len(),
+            "remove the pages of groups that do not exist: {pages:?}"
+        );
+    }
+
+    #[test]
+    fn gslb_node_reference_matches_help() {
+        let mut text =
+            "# gslb-node\n\nGenerated from the binary: every command with its options.\n"
+                .to_owned();
+        append_sections(&programs::gslb_node(), &[], &mut text);
+        check_or_write("docs/reference/gslb-node.md", &text);
+    }
 }

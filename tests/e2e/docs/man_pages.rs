@@ -20,7 +20,7 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn man_pages_have_all_text_of_the_field_reference() {
-    let Some(()) = programs::need(&["groff"]) else { return };
+    programs::need(&["groff"]);
     let out = tempfile::tempdir().unwrap();
     let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
     let output = dist.args(["--manual", "--out"]).arg(out.path()).output().unwrap();

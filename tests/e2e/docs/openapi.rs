@@ -225,49 +225,53 @@ fn tag(path: &str) -> &str {
     path.strip_prefix("/v1/").and_then(|rest| rest.split(['/', '.']).next()).unwrap_or("node")
 }
 
-#[test]
-fn openapi_document_matches_code() {
-    let mut generator = Generator::new();
-    let mut paths = json!({});
-    let mut ids = BTreeSet::new();
-    let mut tags = BTreeSet::new();
-    for description in descriptions() {
-        let (method, path) = (description.method.as_str(), description.path);
-        assert!(
-            ids.insert(operation_id(method, path)),
-            "{method} {path} has the ID of another route"
-        );
-        tags.insert(tag(path));
-        paths[path][method.to_lowercase()] = generator.operation(&description);
-    }
-    let schemas = generator.into_schemas();
+mod smoke {
+    use super::*;
 
-    let document = json!({
-        "openapi": "3.1.0",
-        "info": {
-            "title": "gslb",
-            "version": env!("CARGO_PKG_VERSION"),
-            "description": "The API that every node serves. Any node accepts any request. Callers authenticate with a \
-                 certificate issued by the cluster or with a bearer token.",
-            "license": {"name": "MIT OR Apache-2.0"},
-        },
-        "servers": [{"url": "https://{node}:8053", "variables": {"node": {"default": "127.0.0.1"}}}],
-        "security": [{"token": []}, {"certificate": []}],
-        "tags": Value::from_iter(tags.iter().map(|name| json!({"name": name}))),
-        "paths": paths,
-        "components": {
-            "parameters": {"Accept": {
-                "name": "gslb-accept", "in": "header", "required": false, "schema": {"type": "string"},
-                "description": "The findings that the caller accepts, such as `removal=3,lost-answers`. A refusal \
-                    lists these values in `findings`.",
-            }},
-            "schemas": schemas,
-            "securitySchemes": {
-                "token": {"type": "http", "scheme": "bearer"},
-                "certificate": {"type": "mutualTLS"},
+    #[test]
+    fn openapi_document_matches_code() {
+        let mut generator = Generator::new();
+        let mut paths = json!({});
+        let mut ids = BTreeSet::new();
+        let mut tags = BTreeSet::new();
+        for description in descriptions() {
+            let (method, path) = (description.method.as_str(), description.path);
+            assert!(
+                ids.insert(operation_id(method, path)),
+                "{method} {path} has the ID of another route"
+            );
+            tags.insert(tag(path));
+            paths[path][method.to_lowercase()] = generator.operation(&description);
+        }
+        let schemas = generator.into_schemas();
+
+        let document = json!({
+            "openapi": "3.1.0",
+            "info": {
+                "title": "gslb",
+                "version": env!("CARGO_PKG_VERSION"),
+                "description": "The API that every node serves. Any node accepts any request. Callers authenticate with a \
+                     certificate issued by the cluster or with a bearer token.",
+                "license": {"name": "MIT OR Apache-2.0"},
             },
-        },
-    });
-    let text = serde_json::to_string_pretty(&document).unwrap() + "\n";
-    check_or_write("gslb-node/api/src/openapi.json", &text);
+            "servers": [{"url": "https://{node}:8053", "variables": {"node": {"default": "127.0.0.1"}}}],
+            "security": [{"token": []}, {"certificate": []}],
+            "tags": Value::from_iter(tags.iter().map(|name| json!({"name": name}))),
+            "paths": paths,
+            "components": {
+                "parameters": {"Accept": {
+                    "name": "gslb-accept", "in": "header", "required": false, "schema": {"type": "string"},
+                    "description": "The findings that the caller accepts, such as `removal=3,lost-answers`. A refusal \
+                        lists these values in `findings`.",
+                }},
+                "schemas": schemas,
+                "securitySchemes": {
+                    "token": {"type": "http", "scheme": "bearer"},
+                    "certificate": {"type": "mutualTLS"},
+                },
+            },
+        });
+        let text = serde_json::to_string_pretty(&document).unwrap() + "\n";
+        check_or_write("gslb-node/api/src/openapi.json", &text);
+    }
 }

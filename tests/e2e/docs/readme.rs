@@ -30,24 +30,6 @@ fn commands(text: &str) -> Vec<String> {
     found
 }
 
-#[test]
-fn manual_commands_parse() {
-    let dir = programs::gslb_node().parent().unwrap().to_owned();
-    let mut count = 0;
-    for (page, text) in pages() {
-        for command in commands(&text) {
-            // With --help appended, the arguments are parsed but the command does not run.
-            let line = format!("{}/{command} --help", dir.display());
-            let output = CommandOutput::from_output(
-                &Command::new("sh").args(["-c", &line]).output().unwrap(),
-            );
-            assert_eq!(output.code, 0, "{}: {command}\n{output:?}", tree::relative_path(&page));
-            count += 1;
-        }
-    }
-    assert!(count > 60, "{count} commands");
-}
-
 /// Returns whether a page has a heading for which GitHub generates this anchor.
 fn has_anchor(page: &Path, anchor: &str) -> bool {
     let text = std::fs::read_to_string(page).unwrap();
@@ -58,35 +40,60 @@ fn has_anchor(page: &Path, anchor: &str) -> bool {
     })
 }
 
-#[test]
-fn manual_links_resolve() {
-    let mut broken = Vec::new();
-    let mut count = 0;
-    for (page, text) in pages() {
-        let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-        for link in links.filter(|link| !link.contains("://")) {
-            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
-            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
-            if !target.exists() || !(anchor.is_empty() || has_anchor(&target, anchor)) {
-                broken.push(format!("{}: {link}", tree::relative_path(&page)));
-            }
-            count += 1;
-        }
-    }
-    assert!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
-    assert!(count > 20, "{count} links");
-}
+mod smoke {
+    use super::*;
 
-#[test]
-fn summary_lists_every_manual_page_once() {
-    let readme = std::fs::read_to_string(tree::root().join("README.md")).unwrap();
-    assert!(readme.contains("(docs/SUMMARY.md)"), "the README has no link to the list of pages");
-    let summary = std::fs::read_to_string(tree::root().join("docs/SUMMARY.md")).unwrap();
-    for page in tree::files("docs", ".md") {
-        let path = tree::relative_path(&page);
-        let link = format!("]({})", path.strip_prefix("docs/").unwrap());
-        assert_eq!(summary.matches(&link).count(), 1, "entries for {path} in docs/SUMMARY.md");
+    #[test]
+    fn manual_commands_parse() {
+        let dir = programs::gslb_node().parent().unwrap().to_owned();
+        let mut count = 0;
+        for (page, text) in pages() {
+            for command in commands(&text) {
+                // With --help appended, the arguments are parsed but the command does not run.
+                let line = format!("{}/{command} --help", dir.display());
+                let output = CommandOutput::from_output(
+                    &Command::new("sh").args(["-c", &line]).output().unwrap(),
+                );
+                assert_eq!(output.code, 0, "{}: {command}\n{output:?}", tree::relative_path(&page));
+                count += 1;
+            }
+        }
+        assert!(count > 60, "{count} commands");
     }
-    // mdBook would ignore a second link in a line.
-    assert_eq!(summary.lines().find(|line| line.matches("](").count() > 1), None);
+
+    #[test]
+    fn manual_links_resolve() {
+        let mut broken = Vec::new();
+        let mut count = 0;
+        for (page, text) in pages() {
+            let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+            for link in links.filter(|link| !link.contains("://")) {
+                let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+                let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+                if !target.exists() || !(anchor.is_empty() || has_anchor(&target, anchor)) {
+                    broken.push(format!("{}: {link}", tree::relative_path(&page)));
+                }
+                count += 1;
+            }
+        }
+        assert!(broken.is_empty(), "broken links:\n{}", broken.join("\n"));
+        assert!(count > 20, "{count} links");
+    }
+
+    #[test]
+    fn summary_lists_every_manual_page_once() {
+        let readme = std::fs::read_to_string(tree::root().join("README.md")).unwrap();
+        assert!(
+            readme.contains("(docs/SUMMARY.md)"),
+            "the README has no link to the list of pages"
+        );
+        let summary = std::fs::read_to_string(tree::root().join("docs/SUMMARY.md")).unwrap();
+        for page in tree::files("docs", ".md") {
+            let path = tree::relative_path(&page);
+            let link = format!("]({})", path.strip_prefix("docs/").unwrap());
+            assert_eq!(summary.matches(&link).count(), 1, "entries for {path} in docs/SUMMARY.md");
+        }
+        // mdBook would ignore a second link in a line.
+        assert_eq!(summary.lines().find(|line| line.matches("](").count() > 1), None);
+    }
 }

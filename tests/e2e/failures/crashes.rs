@@ -87,26 +87,6 @@ fn weight(cluster: &Cluster) -> u64 {
     find(&status["regions"], "id", "iad")["weight"].as_u64().unwrap()
 }
 
-#[test]
-fn killing_leader_under_load_loses_nothing() {
-    let mut cluster = traffic::cluster(3);
-    for weight in 1..=5 {
-        set_weight(&cluster, weight);
-    }
-    let leader = cluster.leader();
-    let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
-    let load = Load::start(&others.iter().map(|i| cluster.nodes[*i].dns()).collect::<Vec<_>>());
-    cluster.nodes[leader].kill();
-    for weight in 6..=10 {
-        set_weight(&cluster, weight);
-    }
-    assert_eq!(weight(&cluster), 10);
-    cluster.nodes[leader].start();
-    wait_for_sync(&cluster);
-    load.assert_all_answered(100);
-    state_survives_killing_all_nodes(&mut cluster);
-}
-
 /// Waits until all nodes are reachable and serve the same revision.
 pub(crate) fn wait_for_sync(cluster: &Cluster) {
     cluster.operator.until("all nodes to serve one revision", "status", |status| {
@@ -147,4 +127,28 @@ fn lone_node_answers_but_refuses_changes(cluster: &mut Cluster) {
     assert_eq!(output.code, 1, "{output:?}");
     assert!(!output.err.is_empty(), "{output:?}");
     assert_eq!(cluster.nodes[2].stop(), Some(0), "{}", cluster.nodes[2].log());
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn killing_leader_under_load_loses_nothing() {
+        let mut cluster = traffic::cluster(3);
+        for weight in 1..=5 {
+            set_weight(&cluster, weight);
+        }
+        let leader = cluster.leader();
+        let others: Vec<usize> = (0..3).filter(|index| *index != leader).collect();
+        let load = Load::start(&others.iter().map(|i| cluster.nodes[*i].dns()).collect::<Vec<_>>());
+        cluster.nodes[leader].kill();
+        for weight in 6..=10 {
+            set_weight(&cluster, weight);
+        }
+        assert_eq!(weight(&cluster), 10);
+        cluster.nodes[leader].start();
+        wait_for_sync(&cluster);
+        load.assert_all_answered(100);
+        state_survives_killing_all_nodes(&mut cluster);
+    }
 }

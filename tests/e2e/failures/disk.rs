@@ -61,7 +61,7 @@ fn warned(warnings: &[&str], name: &str, text: &str) -> bool {
 #[test]
 fn full_disk_degrades_in_steps_but_dns_continues() {
     if let Some(reason) = mount_error() {
-        return programs::skip(&programs::current_test_name(), &reason);
+        programs::lacking(&reason);
     }
     let mut cluster = Cluster::form(&Setup {
         disk_mib: Some(DISK_MIB),

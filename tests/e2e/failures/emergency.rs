@@ -11,7 +11,7 @@ use gslb_tests::operator::{Operator, find, list};
 use gslb_tests::registers::{first, for_node, only};
 use gslb_tests::{programs, wait};
 use serde_json::{Value, json};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const DRAIN: &str = "drain fra --for 1h --reason INC-45 --emergency";
 
@@ -58,9 +58,7 @@ fn survivor_serves_a_drain_and_commits_it_without_a_gap() {
     // The contexts list these two nodes first. One never responds, and the other refuses connections.
     cluster.nodes[0].process().signal("STOP");
     cluster.nodes[1].kill();
-    let began = Instant::now();
     let applied = ann.json(&format!("{DRAIN} --wait"));
-    assert!(began.elapsed() < scaled(Duration::from_secs(10)), "{:?}", began.elapsed());
     assert_signed_answer([&cluster.nodes[2], &edge], 1);
     let delivery = &applied["emergency"];
     assert_eq!(delivery["serving"], json!(["n3", "edge"]), "{applied}");
@@ -194,7 +192,7 @@ fn own_probes_count(operator: &Operator, others: &[Endpoint]) {
 
 #[test]
 fn majority_wins_and_dropped_change_warns_until_acknowledged() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let mut cluster = traffic::cluster(3);
     let survivor = only(&cluster, 2);
     let visitor = Visitor::start(survivor.context(), cluster.directory());

@@ -37,33 +37,6 @@ fn signed_addresses(node: &Node, names: usize) -> BTreeSet<String> {
 }
 
 #[test]
-fn drained_endpoint_leaves_signed_answers_at_once() {
-    const NAMES: usize = 40;
-    let setup = Setup { nodes: 1, ..Setup::default() };
-    let mut cluster = Cluster::form(&setup);
-    let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
-    cluster.apply(&with_large_pool(NAMES, 24));
-    cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
-    Query::new("shop.example.", "DNSKEY").until(observer.dns(), |keys| !keys.answers.is_empty());
-    let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
-    // Drain two endpoints, one after the other. Right after each drain, signed answers must contain no drained
-    // endpoint. Until signing has caught up, the node can use only address sets that it signed earlier, and these must
-    // not bring the first endpoint back.
-    for n in [1, 12] {
-        cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
-        healthy.remove(&format!("192.0.2.{n}"));
-        assert!(signed_addresses(&cluster.nodes[0], NAMES).is_subset(&healthy));
-    }
-    for node in [&cluster.nodes[0], &observer] {
-        wait::until_matches(
-            "all healthy endpoints",
-            || signed_addresses(node, NAMES),
-            |all| *all == healthy,
-        );
-    }
-}
-
-#[test]
 fn observer_signature_store_grows_for_large_zone() {
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
@@ -132,7 +105,7 @@ fn limit_data(node: &mut Node, kib: u64) {
 
 #[test]
 fn small_observer_skips_large_zone_and_recovers() {
-    let Some(()) = programs::need(&["prlimit"]) else { return };
+    programs::need(&["prlimit"]);
     let setup = Setup { nodes: 1, ..Setup::default() };
     let mut cluster = Cluster::form(&setup);
     cluster.apply(&traffic::file(&[]));
@@ -200,4 +173,36 @@ fn explain_and_undo_work_during_fallback() {
     assert!(refused.code == 1 && refused.err.contains("max-removal"), "{refused:?}");
     operator.run("undo --wait", &[]);
     operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn drained_endpoint_leaves_signed_answers_at_once() {
+        const NAMES: usize = 40;
+        let setup = Setup { nodes: 1, ..Setup::default() };
+        let mut cluster = Cluster::form(&setup);
+        let observer = cluster.add_observer("o1", &setup, &[cluster.nodes[0].raft()], &[]);
+        cluster.apply(&with_large_pool(NAMES, 24));
+        cluster.operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+        Query::new("shop.example.", "DNSKEY")
+            .until(observer.dns(), |keys| !keys.answers.is_empty());
+        let mut healthy: BTreeSet<String> = (1..=24).map(|n| format!("192.0.2.{n}")).collect();
+        // Drain two endpoints, one after the other. Right after each drain, signed answers must contain no drained
+        // endpoint. Until signing has caught up, the node can use only address sets that it signed earlier, and these must
+        // not bring the first endpoint back.
+        for n in [1, 12] {
+            cluster.operator.run(&format!("drain e{n} --for 1h --wait --reason test"), &[]);
+            healthy.remove(&format!("192.0.2.{n}"));
+            assert!(signed_addresses(&cluster.nodes[0], NAMES).is_subset(&healthy));
+        }
+        for node in [&cluster.nodes[0], &observer] {
+            wait::until_matches(
+                "all healthy endpoints",
+                || signed_addresses(node, NAMES),
+                |all| *all == healthy,
+            );
+        }
+    }
 }

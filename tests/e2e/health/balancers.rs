@@ -76,7 +76,7 @@ fn traffic([fra, iad, own]: [IpAddr; 3]) -> String {
 
 #[test]
 fn clients_follow_balancer_server_counts() {
-    let Some(()) = programs::need(&["haproxy", "nginx"]) else { return };
+    programs::need(&["haproxy", "nginx"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let addresses = [(); 3].map(|()| loopback::fresh());
     let [fra, iad, own] = addresses;
@@ -118,7 +118,7 @@ fn clients_follow_balancer_server_counts() {
 
 #[test]
 fn region_over_balancer_limits_sheds_traffic() {
-    let Some(()) = programs::need(&["nginx"]) else { return };
+    programs::need(&["nginx"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let [fra, iad] = [(); 2].map(|()| loopback::fresh());
     let _running = [fra, iad].map(|address| nginx(cluster.directory(), address));

@@ -174,7 +174,7 @@ impl Drop for TlsServer {
 
 pub(crate) fn openssl(dir: &Path, fake_time: Option<&str>, line: &str) {
     let mut command = match fake_time {
-        Some(fake_time) => programs::with_fake_time("openssl", fake_time).unwrap(),
+        Some(fake_time) => programs::with_fake_time("openssl", fake_time),
         None => Command::new("openssl"),
     };
     let output = command.current_dir(dir).args(line.split(' ')).output().unwrap();
@@ -214,7 +214,7 @@ pub(crate) fn serve_with(dir: &Path, name: &str, options: &[&str]) -> TlsServer 
 
 #[test]
 fn expired_expiring_and_untrusted_certificates_are_reported() {
-    let Some(()) = programs::need(&["openssl", "faketime"]) else { return };
+    programs::need(&["openssl", "faketime"]);
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| -> PathBuf { dir.path().join(name) };
     let authority = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout ca.key \
@@ -267,7 +267,7 @@ fn expired_expiring_and_untrusted_certificates_are_reported() {
 
 #[test]
 fn heartbeats_to_any_node_keep_endpoint_up() {
-    let Some(()) = programs::need(&["curl"]) else { return };
+    programs::need(&["curl"]);
     let cluster = Cluster::form(&Setup::default());
     let mut file = base_file();
     add_pool(&mut file, "push", "192.0.2.1".parse().unwrap(), "push", "");

@@ -6,7 +6,6 @@ use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{Operator, list};
 use gslb_tests::wait;
 use serde_json::Value;
-use std::time::Duration;
 
 const ALL: [usize; 3] = [0, 1, 2];
 
@@ -31,85 +30,6 @@ pub(crate) fn wait_for_brake(cluster: &Cluster) {
     cluster.operator.until("the brake to hold", "health", |health| {
         list(&health["frozen"][0]["held"]).len() == 6
     });
-}
-
-#[test]
-fn answers_follow_endpoint_failure_and_recovery() {
-    let servers = traffic::servers();
-    let cluster = Cluster::form(&Setup::default());
-    // Raise the probe timeout to 60 s, so that failures up to two minutes apart count as one mass failure.
-    let file = traffic::file(&servers);
-    cluster.apply(&file.replace("timeout = \"2s\"", "timeout = \"60s\""));
-    let www = www();
-    cluster.wait_for_answer(&ALL, &www, steers_to(0));
-    wait_for_all(&cluster, "fra", "up");
-
-    // While a region's probes are paused, its health does not change.
-    cluster.operator.run("pause-probes fra --for 1h --reason CHG-1 --wait", &[]);
-    servers[0].answer_with(500);
-    let so_far = servers[1].requests();
-    let more = || servers[1].requests() - so_far;
-    wait::until_matches("the other region to be probed a few times", more, |more| *more > 12);
-    assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "up"));
-    let warnings = cluster.operator.json("status")["warnings"].to_string();
-    assert!(warnings.contains("checks of region fra are paused for another"), "{warnings}");
-    cluster.operator.run("pause-probes fra --clear", &[]);
-    cluster.wait_for_answer(&ALL, &www, steers_to(1));
-    wait_for_all(&cluster, "fra", "down");
-    servers[1].answer_with(0);
-    cluster.wait_for_answer(&ALL, &www, steers_to(2));
-
-    // The last region fails within two minutes of the others, so the mass-failure brake engages. Answers are again the
-    // same as before the first failure.
-    servers[2].answer_with(404);
-    cluster.wait_for_answer(&ALL, &www, steers_to(0));
-    wait_for_brake(&cluster);
-    let status = cluster.operator.json("status");
-    let warnings = status["warnings"].to_string();
-    assert!(warnings.contains("the health of pool web is frozen"), "{warnings}");
-    assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
-    assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
-
-    // Once an operator accepts the failures, no endpoint is up. The policy then chooses among all endpoints despite
-    // their health, so the answer is never empty.
-    cluster.operator.run("accept web --reason test --wait", &[]);
-    wait_for_all(&cluster, "fra", "failing");
-    wait_for_all(&cluster, "sin", "failing");
-    for node in &cluster.nodes {
-        assert_eq!(www.ask(node.dns()).rcode, "NOERROR");
-    }
-
-    // An override takes precedence over the probes.
-    cluster.operator.run("force iad up --for 5m --wait --reason test", &[]);
-    cluster.wait_for_answer(&ALL, &www, steers_to(1));
-    cluster.operator.run("clear iad --wait", &[]);
-
-    servers[2].answer_with(200);
-    cluster.wait_for_answer(&ALL, &www, steers_to(2));
-    servers[0].answer_with(204);
-    cluster.wait_for_answer(&ALL, &www, steers_to(0));
-    wait_for_all(&cluster, "fra", "up");
-    assert!(servers.iter().all(|s| s.requests() > 6), "every node probes every endpoint");
-
-    let transitions =
-        cluster.operator.json("health --history")["turns"].as_array().cloned().unwrap();
-    let of_fra: Vec<(bool, &str)> = transitions
-        .iter()
-        .rev()
-        .filter(|transition| transition["endpoint"] == "web-fra-4")
-        .map(|transition| {
-            (transition["up"] == true, transition["reason"].as_str().unwrap_or_default())
-        })
-        .collect();
-    let [first, down, brake, accepted, back] = of_fra[..] else { panic!("{of_fra:?}") };
-    assert!(first.0 && back.0 && !brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
-    assert!(down.1.contains("500") && brake.1.contains("health is frozen"), "{of_fra:?}");
-    assert!(back.1.contains("204"), "{of_fra:?}");
-    let are_all = |health: &Value| list(&health["probes"]).len() == 3 * 6;
-    let health =
-        cluster.operator.until("all nodes to report their probes", "health --probes", are_all);
-    let is_timed = |probe: &Value| probe["rtt_us_ewma"].as_u64() > Some(0);
-    assert!(list(&health["probes"]).iter().all(is_timed), "{health}");
 }
 
 #[test]
@@ -174,10 +94,91 @@ fn vantages_span_sites_and_replace_lost_node() {
     let left = if lost == 0 { 2 } else { 1 };
     cluster.nodes[lost].kill();
     let others = gslb_tests::registers::only(&cluster, 2);
-    // The leader needs several seconds to notice that a node is silent.
-    let timeout = Duration::from_secs(120);
-    wait::until_within(timeout, "the site's other node to take over the probes", || {
+    wait::until("the site's other node to take over the probes", || {
         let seen = probing_nodes(&others);
         if two_with(left)(&seen) { Ok(()) } else { Err(seen) }
     });
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn answers_follow_endpoint_failure_and_recovery() {
+        let servers = traffic::servers();
+        let cluster = Cluster::form(&Setup::default());
+        // Raise the probe timeout to 60 s, so that failures up to two minutes apart count as one mass failure.
+        let file = traffic::file(&servers);
+        cluster.apply(&file.replace("timeout = \"2s\"", "timeout = \"60s\""));
+        let www = www();
+        cluster.wait_for_answer(&ALL, &www, steers_to(0));
+        wait_for_all(&cluster, "fra", "up");
+
+        // While a region's probes are paused, its health does not change.
+        cluster.operator.run("pause-probes fra --for 1h --reason CHG-1 --wait", &[]);
+        servers[0].answer_with(500);
+        let so_far = servers[1].requests();
+        let more = || servers[1].requests() - so_far;
+        wait::until_matches("the other region to be probed a few times", more, |more| *more > 12);
+        assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "up"));
+        let warnings = cluster.operator.json("status")["warnings"].to_string();
+        assert!(warnings.contains("checks of region fra are paused for another"), "{warnings}");
+        cluster.operator.run("pause-probes fra --clear", &[]);
+        cluster.wait_for_answer(&ALL, &www, steers_to(1));
+        wait_for_all(&cluster, "fra", "down");
+        servers[1].answer_with(0);
+        cluster.wait_for_answer(&ALL, &www, steers_to(2));
+
+        // The last region fails within two minutes of the others, so the mass-failure brake engages. Answers are again the
+        // same as before the first failure.
+        servers[2].answer_with(404);
+        cluster.wait_for_answer(&ALL, &www, steers_to(0));
+        wait_for_brake(&cluster);
+        let status = cluster.operator.json("status");
+        let warnings = status["warnings"].to_string();
+        assert!(warnings.contains("the health of pool web is frozen"), "{warnings}");
+        assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
+        assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
+
+        // Once an operator accepts the failures, no endpoint is up. The policy then chooses among all endpoints despite
+        // their health, so the answer is never empty.
+        cluster.operator.run("accept web --reason test --wait", &[]);
+        wait_for_all(&cluster, "fra", "failing");
+        wait_for_all(&cluster, "sin", "failing");
+        for node in &cluster.nodes {
+            assert_eq!(www.ask(node.dns()).rcode, "NOERROR");
+        }
+
+        // An override takes precedence over the probes.
+        cluster.operator.run("force iad up --for 5m --wait --reason test", &[]);
+        cluster.wait_for_answer(&ALL, &www, steers_to(1));
+        cluster.operator.run("clear iad --wait", &[]);
+
+        servers[2].answer_with(200);
+        cluster.wait_for_answer(&ALL, &www, steers_to(2));
+        servers[0].answer_with(204);
+        cluster.wait_for_answer(&ALL, &www, steers_to(0));
+        wait_for_all(&cluster, "fra", "up");
+        assert!(servers.iter().all(|s| s.requests() > 6), "every node probes every endpoint");
+
+        let transitions =
+            cluster.operator.json("health --history")["turns"].as_array().cloned().unwrap();
+        let of_fra: Vec<(bool, &str)> = transitions
+            .iter()
+            .rev()
+            .filter(|transition| transition["endpoint"] == "web-fra-4")
+            .map(|transition| {
+                (transition["up"] == true, transition["reason"].as_str().unwrap_or_default())
+            })
+            .collect();
+        let [first, down, brake, accepted, back] = of_fra[..] else { panic!("{of_fra:?}") };
+        assert!(first.0 && back.0 && !brake.0 && !down.0 && !accepted.0, "{of_fra:?}");
+        assert!(down.1.contains("500") && brake.1.contains("health is frozen"), "{of_fra:?}");
+        assert!(back.1.contains("204"), "{of_fra:?}");
+        let are_all = |health: &Value| list(&health["probes"]).len() == 3 * 6;
+        let health =
+            cluster.operator.until("all nodes to report their probes", "health --probes", are_all);
+        let is_timed = |probe: &Value| probe["rtt_us_ewma"].as_u64() > Some(0);
+        assert!(list(&health["probes"]).iter().all(is_timed), "{health}");
+    }
 }

@@ -57,7 +57,7 @@ fn traffic() -> String {
 
 #[test]
 fn nodes_combine_the_answers_of_different_resolvers() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
     let directory = cluster.directory().to_owned();
     let fresh = || SocketAddr::new(loopback::fresh(), 5300);
@@ -100,7 +100,7 @@ fn nodes_combine_the_answers_of_different_resolvers() {
 
 #[test]
 fn last_live_member_follows_a_host_name_but_keeps_its_last_address() {
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let mut cluster = Cluster::init(&["n1", "n2"], &Setup::default());
     let (directory, address) =
         (cluster.directory().to_owned(), SocketAddr::new(loopback::fresh(), 5300));

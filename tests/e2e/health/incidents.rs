@@ -191,7 +191,7 @@ fn operator_at(cluster: &Cluster, node: usize) -> Operator {
 
 /// Verifies requests with the reference implementation of Standard Webhooks.
 fn verify_signatures(cluster: &Cluster, secret: &str, requests: &[Request]) {
-    let Some(()) = programs::need(&[&programs::python_package("standardwebhooks")]) else { return };
+    programs::need(&[&programs::python_package("standardwebhooks")]);
     let requests = Vec::from_iter(requests.iter().map(|it| json!([it.body, it.headers])));
     let script = "import json, sys, standardwebhooks\n\
                   for body, headers in json.load(open(sys.argv[2])):\n  \

@@ -39,7 +39,7 @@ fn version_1(dir: &Path) {
 
 #[test]
 fn unusual_certificates_pass_unverified_or_pinned() {
-    let Some(()) = programs::need(&["openssl"]) else { return };
+    programs::need(&["openssl"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let dir = cluster.directory();
     version_1(dir);
@@ -104,7 +104,7 @@ http {{
 
 #[test]
 fn balancers_are_read_over_tls_and_a_drain_keeps_the_answers() {
-    let Some(()) = programs::need(&["openssl", "nginx"]) else { return };
+    programs::need(&["openssl", "nginx"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let dir = cluster.directory();
     let pinned = self_signed(dir, "lb", P256);

@@ -283,12 +283,6 @@ fn older_clusters_reopen_with_all_data() {
     RELEASES[..RELEASES.len() - 1].iter().for_each(check_release);
 }
 
-#[test]
-fn last_released_cluster_reopens_with_all_data() {
-    let _addresses = ADDRESSES.lock();
-    check_release(RELEASES.last().unwrap());
-}
-
 /// Unpacks, starts, checks and stops the stored clusters of a release.
 fn check_release(release: &Release) {
     let dir = unpack(release);
@@ -375,4 +369,14 @@ fn finish_upgrade(operator: &Operator) {
         operator.json("status --consistency linearizable")["generation"],
         Generation::NEWEST.number()
     );
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn last_released_cluster_reopens_with_all_data() {
+        let _addresses = ADDRESSES.lock();
+        check_release(RELEASES.last().unwrap());
+    }
 }

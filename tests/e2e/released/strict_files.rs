@@ -3,7 +3,7 @@
 use gslb_test_model::promises::plan::{OFFICE, Plan};
 use gslb_tests::load::random::{Random, pick, seeds};
 use gslb_tests::old::{self, RELEASED};
-use gslb_tests::programs::{self, Programs};
+use gslb_tests::programs::Programs;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -44,10 +44,7 @@ fn edited(mut service: Value, random: &mut Random) -> Value {
 }
 
 fn compare_with(commit: &str) {
-    let old = match old::release(commit) {
-        Ok(programs) => programs,
-        Err(reason) => return programs::skip(commit, &reason),
-    };
+    let old = old::release(commit);
     let (directory, mut passed) = (tempfile::tempdir().unwrap(), BTreeMap::<_, usize>::new());
     for seed in seeds(0..120) {
         let random = &mut Random::new(seed);

@@ -13,7 +13,7 @@ const APEX: &str = "shop.example";
 
 #[test]
 fn section_2_response_is_soa_diff_or_full_zone() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let cluster = with_key(1);
     cluster.apply(&traffic::base(traffic::ZONE));
     cluster.operator.run("secondary add ns2 --key xfr", &[]);
@@ -78,7 +78,7 @@ fn mutate_zone(zone: &mut BTreeMap<&str, String>, random: &mut Random) -> String
 /// Transfers random changes from a Knot primary through the node to a Knot secondary, and compares zones and answers.
 #[test]
 fn section_4_random_changes_match_knot() {
-    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    programs::need(&["knotd", "dig"]);
     let cluster = with_key(1);
     let node = cluster.nodes[0].dns();
     let [mut primary, mut secondary] = [(); 2].map(|()| NameServer::new(Vendor::Knot, &[APEX]));

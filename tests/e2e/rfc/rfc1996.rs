@@ -12,7 +12,7 @@ use std::net::UdpSocket;
 
 #[test]
 fn sections_3_6_and_3_10_retries_and_source_check() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let primary = loopback::fresh();

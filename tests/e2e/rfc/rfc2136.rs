@@ -48,25 +48,6 @@ fn section_2_4_prerequisites_check_served_data() {
 }
 
 #[test]
-fn section_2_5_updates_are_served_once_acknowledged() {
-    let cluster = shared();
-    let (key, node) = (Key::add(&cluster, "s2-5", "--zone shop.example"), cluster.nodes[0].dns());
-    let (one, two) = ("forms 60 IN A 192.0.2.1", "forms 60 IN A 192.0.2.2");
-    for (edits, addresses, texts) in [
-        (&[one, one, "forms 60 IN TXT x"][..], &["60 A 192.0.2.1"][..], 1),
-        // All records of an RRset get the TTL of the last one added (RFC 2181 5.2).
-        (&["forms 90 IN A 192.0.2.2"], &["90 A 192.0.2.1", "90 A 192.0.2.2"], 1),
-        (&["forms 0 NONE A 192.0.2.1", "forms 0 NONE A 192.0.2.9"], &["90 A 192.0.2.2"], 1),
-        (&["forms 0 ANY A"], &[], 1),
-        (&[one, "forms 0 ANY ANY", two], &["60 A 192.0.2.2"], 0),
-    ] {
-        assert_eq!(key.update(node, SHOP, edits), "NOERROR", "{edits:?}");
-        assert_eq!(served(node, "forms", "A"), addresses, "{edits:?}");
-        assert_eq!(served(node, "forms", "TXT").len(), texts, "{edits:?}");
-    }
-}
-
-#[test]
 fn section_3_1_zone_must_be_served() {
     let cluster = shared();
     let (key, node) = (Key::add(&cluster, "s3-1", "--zone shop.example"), cluster.nodes[0].dns());
@@ -249,4 +230,28 @@ fn sections_5_and_6_any_node_applies_update_once() {
     cluster.nodes[2].kill();
     assert_eq!(key.update(nodes[1], SHOP, &["alone 60 IN TXT x"]), "SERVFAIL");
     assert_eq!(served(nodes[1], "alone", "TXT"), [""; 0]);
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn section_2_5_updates_are_served_once_acknowledged() {
+        let cluster = shared();
+        let (key, node) =
+            (Key::add(&cluster, "s2-5", "--zone shop.example"), cluster.nodes[0].dns());
+        let (one, two) = ("forms 60 IN A 192.0.2.1", "forms 60 IN A 192.0.2.2");
+        for (edits, addresses, texts) in [
+            (&[one, one, "forms 60 IN TXT x"][..], &["60 A 192.0.2.1"][..], 1),
+            // All records of an RRset get the TTL of the last one added (RFC 2181 5.2).
+            (&["forms 90 IN A 192.0.2.2"], &["90 A 192.0.2.1", "90 A 192.0.2.2"], 1),
+            (&["forms 0 NONE A 192.0.2.1", "forms 0 NONE A 192.0.2.9"], &["90 A 192.0.2.2"], 1),
+            (&["forms 0 ANY A"], &[], 1),
+            (&[one, "forms 0 ANY ANY", two], &["60 A 192.0.2.2"], 0),
+        ] {
+            assert_eq!(key.update(node, SHOP, edits), "NOERROR", "{edits:?}");
+            assert_eq!(served(node, "forms", "A"), addresses, "{edits:?}");
+            assert_eq!(served(node, "forms", "TXT").len(), texts, "{edits:?}");
+        }
+    }
 }

@@ -18,7 +18,7 @@ const APEX: &str = "shop.example";
 
 #[test]
 fn section_3_third_party_secondaries_transfer_signed_zone() {
-    let Some(()) = programs::need(&[&PROGRAMS[..], &["ldns-verify-zone"]].concat()) else { return };
+    programs::need(&[&PROGRAMS[..], &["ldns-verify-zone"]].concat());
     let cluster = with_key(3);
     let more = "sub 60 NS ns.sub\nns.sub 60 A 192.0.2.9\n*.a.b 60 TXT wild\nwww-static";
     cluster.apply(&traffic::with_zone(&traffic::ZONE.replace("www-static", more), &[]));
@@ -84,7 +84,7 @@ fn section_3_third_party_secondaries_transfer_signed_zone() {
 
 #[test]
 fn section_5_transfers_need_authorization_and_ignore_health() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let cluster = with_key(1);
     let servers = traffic::servers();
     cluster.apply(&traffic::file(&servers));
@@ -158,7 +158,7 @@ fn proxy_that_breaks_once(server: SocketAddr) -> (SocketAddr, Arc<AtomicBool>) {
 
 #[test]
 fn section_6_interrupted_large_transfer_is_atomic() {
-    let Some(()) = programs::need(&["knotd", "dig"]) else { return };
+    programs::need(&["knotd", "dig"]);
     let cluster = with_key(1);
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     let hosts: String =

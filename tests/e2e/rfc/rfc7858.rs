@@ -15,7 +15,7 @@ fn certificate() -> [String; 2] {
 
 #[test]
 fn section_4_certificate_authenticates_node_and_reloads() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let mut cluster = Cluster::init(&["n1"], &Setup { nodes: 1, ..Setup::default() });
     let ([first, first_key], [second, second_key]) = (certificate(), certificate());
     let (file, key) = (cluster.write("dns.pem", &first), cluster.write("dns.key", &second_key));

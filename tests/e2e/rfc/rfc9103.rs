@@ -26,7 +26,7 @@ fn certificates(ca_name: &str) -> [String; 3] {
 /// Transfers a zone over TLS from a BIND primary through the node to a BIND secondary.
 #[test]
 fn section_7_transfers_in_and_out_over_tls() {
-    let Some(()) = programs::need(&["named", "dig"]) else { return };
+    programs::need(&["named", "dig"]);
     let mut cluster = with_key(1);
     let ([ca, pem, key], [other, ..]) = (certificates("own"), certificates("other"));
     let (file, key) = (cluster.write("dns.pem", &pem), cluster.write("dns.key", key));

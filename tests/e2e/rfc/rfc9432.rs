@@ -8,7 +8,7 @@ use gslb_tests::programs;
 
 #[test]
 fn section_5_member_zones_follow_catalog() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let cluster = with_key(1);
     let node = cluster.nodes[0].dns();
     let mut primary = NameServer::new(Vendor::Knot, &["a.example", "b.example"]);

@@ -75,40 +75,6 @@ fn shares_follow_the_weights_for_a_single_resolver(cluster: &Cluster) {
     assert_shares(&draws(cluster.nodes[1].dns(), |_| 0), [60, 30, 10]);
 }
 
-#[test]
-fn set_weight_moves_traffic_under_every_policy() {
-    let cluster = traffic::cluster(3);
-    let operator = &cluster.operator;
-    for name in ["near.shop.example.", "www.shop.example."] {
-        assert_eq!(count_routed_to_fra(&cluster, 0, name, 50), 50);
-    }
-    // Lower the weight of region `fra` from the declared 60 to 12, so that it keeps a fifth of its traffic.
-    let output = operator.run("set-weight fra 20% --wait", &[]).out;
-    let expected = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
-    assert!(expected.iter().all(|part| output.contains(part)), "{output}");
-    for (name, next) in [("near.shop.example.", "iad"), ("www.shop.example.", "iad")] {
-        let shares = shares(&cluster, name);
-        assert!(shares.contains(&("fra".to_owned(), 20.0)), "{name}: {shares:?}");
-        assert!(shares.contains(&(next.to_owned(), 80.0)), "{name}: {shares:?}");
-        for node in 0..cluster.nodes.len() {
-            // About 200 of 1,000 clients must be routed to Frankfurt. Allow six standard deviations.
-            let got = count_routed_to_fra(&cluster, node, name, 1_000);
-            assert!((124..=276).contains(&got), "{name}: {got} of 1000 at node {node}");
-        }
-    }
-    let again = operator.run("set-weight fra 12", &[]).out;
-    assert!(again.contains("no traffic moves: the weight of fra is already 12"), "{again}");
-    let out = operator.run("drain fra --for 2h --wait", &["--reason", "CHG-1"]).out;
-    assert!(out.contains("fra gets no traffic until ") && out.contains(" UTC; "), "{out}");
-    let back = operator.run("clear fra --wait", &[]).out;
-    assert!(back.contains("fra gets ") && back.contains(" of all traffic"), "{back}");
-    operator.run("set-weight fra --clear --wait", &[]);
-    assert_eq!(count_routed_to_fra(&cluster, 0, "near.shop.example.", 50), 50);
-    shares_follow_the_weights_for_a_single_resolver(&cluster);
-    shares_follow_the_weights_over_many_clients(&cluster);
-    previous_weight_returns_under_a_new_leader(cluster);
-}
-
 fn previous_weight_returns_under_a_new_leader(mut cluster: Cluster) {
     let leader = cluster.leader();
     cluster.operator.run("set-weight fra 70 --wait", &[]);
@@ -122,4 +88,42 @@ fn previous_weight_returns_under_a_new_leader(mut cluster: Cluster) {
     wait::until_true("fra to get its clients back", || {
         count_routed_to_fra(&cluster, (leader + 1) % 3, "near.shop.example.", 50) == 50
     });
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn set_weight_moves_traffic_under_every_policy() {
+        let cluster = traffic::cluster(3);
+        let operator = &cluster.operator;
+        for name in ["near.shop.example.", "www.shop.example."] {
+            assert_eq!(count_routed_to_fra(&cluster, 0, name, 50), 50);
+        }
+        // Lower the weight of region `fra` from the declared 60 to 12, so that it keeps a fifth of its traffic.
+        let output = operator.run("set-weight fra 20% --wait", &[]).out;
+        let expected = ["fra keeps ", " % of its traffic; ", " of all traffic moves, "];
+        assert!(expected.iter().all(|part| output.contains(part)), "{output}");
+        for (name, next) in [("near.shop.example.", "iad"), ("www.shop.example.", "iad")] {
+            let shares = shares(&cluster, name);
+            assert!(shares.contains(&("fra".to_owned(), 20.0)), "{name}: {shares:?}");
+            assert!(shares.contains(&(next.to_owned(), 80.0)), "{name}: {shares:?}");
+            for node in 0..cluster.nodes.len() {
+                // About 200 of 1,000 clients must be routed to Frankfurt. Allow six standard deviations.
+                let got = count_routed_to_fra(&cluster, node, name, 1_000);
+                assert!((124..=276).contains(&got), "{name}: {got} of 1000 at node {node}");
+            }
+        }
+        let again = operator.run("set-weight fra 12", &[]).out;
+        assert!(again.contains("no traffic moves: the weight of fra is already 12"), "{again}");
+        let out = operator.run("drain fra --for 2h --wait", &["--reason", "CHG-1"]).out;
+        assert!(out.contains("fra gets no traffic until ") && out.contains(" UTC; "), "{out}");
+        let back = operator.run("clear fra --wait", &[]).out;
+        assert!(back.contains("fra gets ") && back.contains(" of all traffic"), "{back}");
+        operator.run("set-weight fra --clear --wait", &[]);
+        assert_eq!(count_routed_to_fra(&cluster, 0, "near.shop.example.", 50), 50);
+        shares_follow_the_weights_for_a_single_resolver(&cluster);
+        shares_follow_the_weights_over_many_clients(&cluster);
+        previous_weight_returns_under_a_new_leader(cluster);
+    }
 }

@@ -57,40 +57,6 @@ fn assert_on_time(drill: &Value, for_ms: u64, late_ms: u64) {
     assert!((for_ms..=for_ms + late_ms).contains(&(end - start)), "{} of {for_ms}", end - start);
 }
 
-#[test]
-fn drill_empties_region_and_survives_leader_change() {
-    let mut cluster = traffic::cluster(3);
-    assert!(gives(&cluster, 0, 0));
-    let id = start(&cluster, "fra --for 30s --ramp 4s");
-    let held = wait_for_drill(&cluster, id, "holding", |d| d["phase"] == "holding");
-    let last = held["steps"].as_array().unwrap().last().unwrap()["revision"].clone();
-    // Once a node serves the revision of the drill's last step, it must no longer answer with the drilled region.
-    let served = |node: &Value| {
-        node["report"]["served"].as_str().map(revision) >= Some(revision(last.as_str().unwrap()))
-    };
-    cluster.operator.until("every node to serve the last step", "status", |status| {
-        list(&status["nodes"]).iter().all(served)
-    });
-    for node in 0..3 {
-        assert!(!gives(&cluster, node, 0), "node {node}");
-    }
-    drill_blocks_conflicting_changes(&cluster, id);
-    let leader = cluster.leader();
-    cluster.nodes[leader].kill();
-    let survivors = [(leader + 1) % 3, (leader + 2) % 3];
-    for node in survivors {
-        assert!(!gives(&cluster, node, 0), "node {node} while there is no leader");
-    }
-    let ended = wait_for_drill(&cluster, id, "over", is_over);
-    assert_eq!(outcome(&ended), "completed", "{ended}");
-    // Allow the drill to end late by the duration of an election. The drill's steps add no further delay, because they
-    // are scheduled by cluster time.
-    assert_on_time(&ended, 30_000, 15_000);
-    survivors.iter().for_each(|node| wait_until_back(&cluster, *node));
-    cluster.nodes[leader].start();
-    drill_report_is_complete(&cluster, id);
-}
-
 fn revision(text: &str) -> (u64, u64) {
     let (history, index) = text.split_once('.').unwrap();
     (history.parse().unwrap(), index.parse().unwrap())
@@ -293,4 +259,43 @@ fn weekly_drill_starts_when_due_or_is_skipped() {
     assert!(status["warnings"].to_string().contains(expected), "{status}");
     operator.run("drill schedule remove w --reason over", &[]);
     operator.wait_for("drill schedule list", "no weekly drills");
+}
+
+mod smoke {
+    use super::*;
+
+    #[test]
+    fn drill_empties_region_and_survives_leader_change() {
+        let mut cluster = traffic::cluster(3);
+        assert!(gives(&cluster, 0, 0));
+        let id = start(&cluster, "fra --for 30s --ramp 4s");
+        let held = wait_for_drill(&cluster, id, "holding", |d| d["phase"] == "holding");
+        let last = held["steps"].as_array().unwrap().last().unwrap()["revision"].clone();
+        // Once a node serves the revision of the drill's last step, it must no longer answer with the drilled region.
+        let served = |node: &Value| {
+            node["report"]["served"].as_str().map(revision)
+                >= Some(revision(last.as_str().unwrap()))
+        };
+        cluster.operator.until("every node to serve the last step", "status", |status| {
+            list(&status["nodes"]).iter().all(served)
+        });
+        for node in 0..3 {
+            assert!(!gives(&cluster, node, 0), "node {node}");
+        }
+        drill_blocks_conflicting_changes(&cluster, id);
+        let leader = cluster.leader();
+        cluster.nodes[leader].kill();
+        let survivors = [(leader + 1) % 3, (leader + 2) % 3];
+        for node in survivors {
+            assert!(!gives(&cluster, node, 0), "node {node} while there is no leader");
+        }
+        let ended = wait_for_drill(&cluster, id, "over", is_over);
+        assert_eq!(outcome(&ended), "completed", "{ended}");
+        // Allow the drill to end late by the duration of an election. The drill's steps add no further delay, because they
+        // are scheduled by cluster time.
+        assert_on_time(&ended, 30_000, 15_000);
+        survivors.iter().for_each(|node| wait_until_back(&cluster, *node));
+        cluster.nodes[leader].start();
+        drill_report_is_complete(&cluster, id);
+    }
 }

@@ -24,7 +24,7 @@ fn fast_name() -> String {
 
 #[test]
 fn clients_are_steered_by_measured_rtts() {
-    let Some(()) = programs::need(&["haproxy", "nginx", "curl"]) else { return };
+    programs::need(&["haproxy", "nginx", "curl"]);
     let cluster = Cluster::form(&Setup::default());
     cluster.apply(&(traffic::file(&[]) + &fast_name()));
     let london = Query::new("fast.shop.example.", "A").subnet("10.2.7.0/24");

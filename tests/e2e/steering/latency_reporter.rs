@@ -15,7 +15,7 @@ const BATCH: usize = 10;
 
 #[test]
 fn reporter_follows_logrotate_and_warns() {
-    let Some(()) = programs::need(&["logrotate"]) else { return };
+    programs::need(&["logrotate"]);
     let mut cluster = traffic::cluster(1);
     cluster.apply(&traffic::file(&[]));
     let missing = cluster.operator.attempt("latency report --region fra /missing/rtt.log", &[]);

@@ -74,7 +74,7 @@ fn shifts_drains_and_sources_reach_members_observers_and_validators() {
 
     operator.run("drain fra --for 1h --reason test --wait", &[]);
     expect(&nodes, &public, &["192.0.2.2"]);
-    let Some(()) = programs::need(&["unbound"]) else { return };
+    programs::need(&["unbound"]);
     let anchor = operator.run("dnssec ds g.example --dnskey", &[]).out;
     for node in nodes {
         assert_denial_keeps_ipv4(&anchor, node);

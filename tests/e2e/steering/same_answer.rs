@@ -97,7 +97,7 @@ impl Fixture {
 
 #[test]
 fn all_views_agree_with_dns_answers() {
-    let Some(()) = programs::need(&["chromium", "chromedriver"]) else { return };
+    programs::need(&["chromium", "chromedriver"]);
     let (cluster, servers) = traffic::probed(3);
     let visitor = Visitor::start(cluster.operator.context(), cluster.directory());
     let browser = Browser::start(cluster.directory());

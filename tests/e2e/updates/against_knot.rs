@@ -152,7 +152,7 @@ fn compare_answers(zone: &str, servers: [SocketAddr; 2]) {
 
 #[test]
 fn random_updates_match_knot() {
-    let Some(()) = programs::need(&["knotd"]) else { return };
+    programs::need(&["knotd"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let mut generators =
         SEEDS.map(|seed| Generator { random: Random::new(seed), zone: format!("z{seed}.example") });

@@ -6,7 +6,7 @@ use gslb_tests::programs;
 
 #[test]
 fn records_are_served_as_they_were_written() {
-    let Some(()) = programs::need(&["nsupdate"]) else { return };
+    programs::need(&["nsupdate"]);
     let (cluster, dir) = (shared(), tempfile::tempdir().unwrap());
     let (node, key) = (cluster.nodes[0].dns(), dir.path().join("mail.key"));
     // The key's name has the characters that end a string and a statement in a key file.

@@ -73,7 +73,7 @@ fn type_into(program: &mut Command, server: SocketAddr, lines: &str) -> (bool, S
 
 #[test]
 fn acme_key_changes_only_challenge_records() {
-    let Some(()) = programs::need(&["nsupdate"]) else { return };
+    programs::need(&["nsupdate"]);
     let cluster = traffic::cluster(3);
     let dir = tempfile::tempdir().unwrap();
     let key = dir.path().join("acme.key");
@@ -124,7 +124,7 @@ fn acme_key_changes_only_challenge_records() {
 
 #[test]
 fn knsupdate_works_with_imported_knot_key() {
-    let Some(()) = programs::need(&["knsupdate", "keymgr"]) else { return };
+    programs::need(&["knsupdate", "keymgr"]);
     let cluster = shared();
     let mut keymgr = Command::new(programs::find("keymgr").unwrap());
     let text = keymgr.args(["-t", "knot", "hmac-sha384"]).output().unwrap().stdout;
@@ -249,7 +249,7 @@ fn updates_and_keys_can_be_undone(cluster: &Cluster) {
 
 #[test]
 fn tsig_key_transfers_large_zone_and_signs_queries() {
-    let Some(()) = programs::need(&["dig"]) else { return };
+    programs::need(&["dig"]);
     let cluster = traffic::cluster(1);
     let many =
         traffic::ZONE.replace("www-static", "$GENERATE 1-5000 host$ 60 A 192.0.2.9\nwww-static");

@@ -20,7 +20,7 @@ fn program(name: &str) -> Command {
 
 #[test]
 fn certbot_gets_certificate_for_steered_names() {
-    let Some(()) = programs::need(&["certbot", "pebble"]) else { return };
+    programs::need(&["certbot", "pebble"]);
     let cluster = shared();
     let key = Key::add(&cluster, "acme", "--zone shop.example --name _acme-challenge.* --type TXT");
     let (node, address, dir) = (cluster.nodes[0].dns(), loopback::fresh(), cluster.directory());
@@ -49,10 +49,7 @@ fn certbot_gets_certificate_for_steered_names() {
     }
     let output = CommandOutput::from_output(&certbot.output().unwrap());
     if output.err.contains("unrecognized arguments: --dns-rfc2136") {
-        return programs::skip(
-            &programs::current_test_name(),
-            "not installed: python3-certbot-dns-rfc2136",
-        );
+        programs::lacking("not installed: python3-certbot-dns-rfc2136");
     }
     assert_eq!(output.code, 0, "{}{}", output.out, output.err);
     assert!(dir.join("certbot/live/www.shop.example/cert.pem").exists());
@@ -80,7 +77,7 @@ www: { type: TXT, value: v=spf1 -all }
 
 #[test]
 fn octodns_sync_converges() {
-    let Some(()) = programs::need(&["octodns-sync"]) else { return };
+    programs::need(&["octodns-sync"]);
     let cluster = traffic::cluster(1);
     let (key, node) =
         (Key::add(&cluster, "octodns", "--zone shop.example --transfer"), cluster.nodes[0].dns());

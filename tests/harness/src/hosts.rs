@@ -12,6 +12,7 @@ use crate::node::RAFT_PORT;
 use crate::programs;
 use std::fs::File;
 use std::io::Write as _;
+use std::io::{Read as _, Seek as _};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -44,20 +45,35 @@ pub struct Hosts {
 
 impl Hosts {
     /// Reruns the current test in its own namespaces. Returns `Some` in that inner process, which should continue with
-    /// the test, and `None` in the outer process. Skips the test if namespaces are not permitted or a program in
-    /// `needed` is missing.
+    /// the test, and `None` in the outer process. Fails if namespaces are not permitted or a program in `needed` is
+    /// missing.
     pub fn enter(needed: &[&str]) -> Option<()> {
         if Self::is_inside() {
             return Some(());
         }
-        programs::need(needed)?;
+        programs::need(needed);
+
         let test = programs::current_test_name();
-        match Self::run_inside(&[&test, "--exact", "--nocapture"].map(str::to_owned)) {
-            Err(reason) => programs::skip(&test, &reason),
-            Ok(passed) => {
-                assert!(passed, "{test} failed in its namespace; see its output above");
-            }
-        }
+        let mut command = Self::rerun().unwrap_or_else(|reason| programs::lacking(&reason));
+        let mut report = tempfile::tempfile().expect("a temporary file can be created");
+        // A pipe would stay open for as long as any process that the test has left behind.
+        command.stdout(report.try_clone().expect("a file can be shared"));
+        let status = command.args([&test, "--exact", "--nocapture"]).status();
+
+        let mut output = String::new();
+        report
+            .rewind()
+            .and_then(|()| report.read_to_string(&mut output))
+            .expect("the output is text");
+        print!("{output}");
+        assert!(
+            status.is_ok_and(|status| status.success()),
+            "{test} failed in its namespace; see its output above"
+        );
+        assert!(
+            output.contains("test result: ok. 1 passed;"),
+            "{test} did not run in its namespace"
+        );
         None
     }
 
@@ -71,8 +87,8 @@ impl Hosts {
         inside
     }
 
-    /// Reruns this binary in new network and mount namespaces, and returns whether it succeeded.
-    pub fn run_inside(arguments: &[String]) -> Result<bool, String> {
+    /// Returns a command that runs this binary in new network and mount namespaces.
+    pub fn rerun() -> Result<Command, String> {
         if let Some(reason) = programs::missing(&["ip", "unshare", "nft"]) {
             return Err(reason);
         }
@@ -84,8 +100,8 @@ impl Hosts {
         }
         let this = std::env::current_exe().expect("the path of the test binary is known");
         let mut command = Command::new("unshare");
-        command.args(["--net", "--mount", "--"]).arg(this).args(arguments);
-        Ok(command.env(INSIDE, "1").status().expect("unshare can be started").success())
+        command.args(["--net", "--mount", "--"]).arg(this).env(INSIDE, "1");
+        Ok(command)
     }
 
     pub fn new(count: usize) -> Self {

@@ -242,10 +242,7 @@ pub fn with_clock(program: &Path, clock: Option<&Path>) -> Command {
 /// Returns the libfaketime environment that falsifies a process's wall clock. The monotonic clock stays correct.
 fn wrong_clock(file: &Path) -> [String; 6] {
     [
-        format!(
-            "LD_PRELOAD={}",
-            programs::libfaketime().expect("libfaketime is installed").display()
-        ),
+        format!("LD_PRELOAD={}", programs::libfaketime()),
         format!("FAKETIME_TIMESTAMP_FILE={}", file.display()),
         // Reread the file every second, so that the clock can jump while the process runs.
         "FAKETIME_CACHE_DURATION=1".to_owned(),

@@ -32,16 +32,14 @@ impl HarnessOptions {
     }
 }
 
-/// Runs a test in its own namespaces, where it can create hosts. Reports the test as skipped if that is not permitted.
-pub fn run(test: &str, passes: impl FnOnce() -> bool) -> ExitCode {
+/// Runs a test in its own namespaces, where it can create hosts.
+pub fn run(passes: impl FnOnce() -> bool) -> ExitCode {
     let passed = if Hosts::is_inside() {
         passes()
     } else {
-        let arguments: Vec<String> = std::env::args().skip(1).collect();
-        Hosts::run_inside(&arguments).unwrap_or_else(|reason| {
-            programs::skip(test, &reason);
-            true
-        })
+        let mut command = Hosts::rerun().unwrap_or_else(|reason| programs::lacking(&reason));
+        let status = command.args(std::env::args().skip(1)).status();
+        status.expect("unshare can be started").success()
     };
     if passed { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }

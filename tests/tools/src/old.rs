@@ -14,14 +14,13 @@ pub fn directory(commit: &str) -> PathBuf {
     programs::target().0.join("released").join(commit)
 }
 
-/// Returns the binaries of a release.
-///
-/// # Errors
-/// Fails if `cargo verify` has not provided the binaries.
-pub fn release(commit: &str) -> Result<Programs, String> {
+/// Returns the binaries of a release. Fails the test if `cargo verify` has not provided them.
+pub fn release(commit: &str) -> Programs {
     let programs = Programs::in_directory(directory(commit));
-    if programs.node().is_file() {
-        return Ok(programs);
+    if !programs.node().is_file() {
+        programs::lacking(&format!(
+            "the binary of {commit} is missing; `cargo verify --released` builds it from the history"
+        ));
     }
-    Err("its binary is missing (cargo verify --released builds it from the history)".to_owned())
+    programs
 }

@@ -173,11 +173,9 @@ pub fn find(name: &str) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
-/// Returns the path of libfaketime, which falsifies a process's clock, or `None` if it is not installed.
-pub fn libfaketime() -> Option<PathBuf> {
-    let arch = std::env::consts::ARCH;
-    let path = format!("/usr/lib/{arch}-linux-gnu/faketime/libfaketimeMT.so.1");
-    Some(PathBuf::from(path)).filter(|path| path.is_file())
+/// Returns the path of libfaketime, which falsifies a process's clock.
+pub fn libfaketime() -> String {
+    format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH)
 }
 
 /// Returns a message that lists the programs in `names` that are not installed, or `None` if all are installed.
@@ -190,34 +188,32 @@ pub fn current_test_name() -> String {
     std::thread::current().name().expect("a test's thread is named after the test").to_owned()
 }
 
-/// Reports the current test as skipped and returns `None` if any of these programs is not installed.
-pub fn need(names: &[&str]) -> Option<()> {
-    let reason = missing(names);
-    reason.iter().for_each(|reason| skip(&current_test_name(), reason));
-    reason.is_none().then_some(())
+/// The start of the message with which [`lacking`] fails a test.
+pub const LACKING: &str = "this machine cannot run the test: ";
+
+/// Fails the current test, because the machine lacks a program or a privilege. `cargo verify` without arguments lists
+/// such a test as left out.
+#[track_caller]
+pub fn lacking(reason: &str) -> ! {
+    panic!("{LACKING}{reason}");
 }
 
-/// Returns a command whose wall clock is `time`, such as `+6y` or `@2020-01-01 00:00:00`. Returns `None` if libfaketime
-/// is not installed.
+/// Fails the current test by [`lacking`] if any of these programs is not installed.
+#[track_caller]
+pub fn need(names: &[&str]) {
+    if let Some(reason) = missing(names) {
+        lacking(&reason);
+    }
+}
+
+/// Returns a command whose wall clock is `time`, such as `+6y` or `@2020-01-01 00:00:00`.
 ///
 /// The `faketime` wrapper is unreliable: it fails if a killed process with the same ID has left its semaphore behind.
-pub fn with_fake_time(program: impl AsRef<std::ffi::OsStr>, time: &str) -> Option<Command> {
+pub fn with_fake_time(program: impl AsRef<std::ffi::OsStr>, time: &str) -> Command {
+    need(&[&libfaketime()]);
+
     let mut command = Command::new(program);
-    command.env("LD_PRELOAD", libfaketime()?);
+    command.env("LD_PRELOAD", libfaketime());
     command.env("FAKETIME", time).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
-    Some(command)
-}
-
-/// Reports the current test as skipped and returns `None` if libfaketime is not installed.
-pub fn need_libfaketime() -> Option<()> {
-    if libfaketime().is_none() {
-        skip(&current_test_name(), "not installed: faketime");
-    }
-    libfaketime().map(drop)
-}
-
-/// Prints that a test was skipped. Writes directly to stderr, to bypass the capture of test output.
-pub fn skip(test: &str, reason: &str) {
-    use std::io::Write as _;
-    let _ = writeln!(std::io::stderr(), "SKIPPED {test}: {reason}");
+    command
 }

@@ -81,13 +81,6 @@ fn config(records: u32, first: u8) -> Arc<Config> {
     read(&file.finish())
 }
 
-#[test]
-fn staged_config_equals_direct_config() {
-    for generation in [Generation::FIRST, Generation::NEWEST] {
-        assert_staged_equals_direct(generation);
-    }
-}
-
 fn assert_staged_equals_direct(generation: Generation) {
     let (mut once, mut cut) = (at(generation), at(generation));
     for (records, first) in [(20_000, 1), (20_001, 1), (0, 1), (9_000, 2)] {
@@ -104,20 +97,6 @@ fn assert_staged_equals_direct(generation: Generation) {
         assert_eq!(cut.state, once.state, "{records}");
         assert_eq!(document::write(&cut.state.config), document::write(&config));
     }
-}
-
-#[test]
-fn changed_large_config_is_sent_as_delta() {
-    let mut bench = cluster();
-    let first = bench.cut(&config(20_000, 1));
-    let bytes = |cut: &ChunkedConfig| cut.chunks.iter().map(|c| c.as_slice().len()).sum::<usize>();
-    assert!(first.chunks.len() > 4 && bytes(&first) > 2 * 400_000, "{}", bytes(&first));
-    assert!(first.chunks.iter().all(|c| c.as_slice().len() <= CHUNK_BYTES_MAX));
-    bench.stage_all(&first);
-    bench.admin(Command::PutStaged(first.put));
-    let second = bench.cut(&config(20_001, 1));
-    assert!(second.chunks.len() == 1 && bytes(&second) < 80_000, "{}", bytes(&second));
-    assert_eq!(bench.cut(&config(20_000, 1)).chunks.len(), 0);
 }
 
 #[test]
@@ -166,26 +145,6 @@ fn staged_chunks_expire_unless_restaged() {
     bench.stage(b"four".as_slice());
     assert_eq!(bench.state.staged.len(), 2);
     assert!(!bench.state.staged.is_fresh(&name, bench.now_ms));
-}
-
-#[test]
-fn staging_limits_are_enforced() {
-    let mut bench = cluster();
-    assert_eq!(bench.stage(vec![0; CHUNK_BYTES_MAX + 1].as_slice()), Some(RefusalCode::Invalid));
-    assert_eq!(bench.stage([].as_slice()), Some(RefusalCode::Invalid));
-    let mut large = vec![1; CHUNK_BYTES_MAX];
-    for number in 0..STAGED_BYTES_MAX / CHUNK_BYTES_MAX {
-        large[..8].copy_from_slice(&number.to_le_bytes());
-        assert_eq!(bench.stage(large.as_slice()), None);
-    }
-    assert_eq!(bench.state.staged.bytes(), STAGED_BYTES_MAX);
-    assert_eq!(bench.stage(large.as_slice()), None, "the chunk is already staged");
-    assert_eq!(bench.stage(b"x".as_slice()), Some(RefusalCode::Limit));
-    let mut bench = cluster();
-    for number in 0..STAGED_CHUNKS_MAX {
-        assert_eq!(bench.stage(number.to_le_bytes().as_slice()), None);
-    }
-    assert_eq!(bench.stage(b"x".as_slice()), Some(RefusalCode::Limit));
 }
 
 #[test]
@@ -297,4 +256,53 @@ fn outdated_preparation_is_ignored() {
     let (other, _) = staged_and_prepared(&mut bench, &config(50, 2));
     assert_eq!(apply_both_ways(&mut bench, other, &prepared), (None, false));
     assert_eq!(apply_both_ways(&mut bench, command, &prepared), refused);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn staged_config_equals_direct_config() {
+        for generation in [Generation::FIRST, Generation::NEWEST] {
+            assert_staged_equals_direct(generation);
+        }
+    }
+
+    #[test]
+    fn changed_large_config_is_sent_as_delta() {
+        let mut bench = cluster();
+        let first = bench.cut(&config(20_000, 1));
+        let bytes =
+            |cut: &ChunkedConfig| cut.chunks.iter().map(|c| c.as_slice().len()).sum::<usize>();
+        assert!(first.chunks.len() > 4 && bytes(&first) > 2 * 400_000, "{}", bytes(&first));
+        assert!(first.chunks.iter().all(|c| c.as_slice().len() <= CHUNK_BYTES_MAX));
+        bench.stage_all(&first);
+        bench.admin(Command::PutStaged(first.put));
+        let second = bench.cut(&config(20_001, 1));
+        assert!(second.chunks.len() == 1 && bytes(&second) < 80_000, "{}", bytes(&second));
+        assert_eq!(bench.cut(&config(20_000, 1)).chunks.len(), 0);
+    }
+
+    #[test]
+    fn staging_limits_are_enforced() {
+        let mut bench = cluster();
+        assert_eq!(
+            bench.stage(vec![0; CHUNK_BYTES_MAX + 1].as_slice()),
+            Some(RefusalCode::Invalid)
+        );
+        assert_eq!(bench.stage([].as_slice()), Some(RefusalCode::Invalid));
+        let mut large = vec![1; CHUNK_BYTES_MAX];
+        for number in 0..STAGED_BYTES_MAX / CHUNK_BYTES_MAX {
+            large[..8].copy_from_slice(&number.to_le_bytes());
+            assert_eq!(bench.stage(large.as_slice()), None);
+        }
+        assert_eq!(bench.state.staged.bytes(), STAGED_BYTES_MAX);
+        assert_eq!(bench.stage(large.as_slice()), None, "the chunk is already staged");
+        assert_eq!(bench.stage(b"x".as_slice()), Some(RefusalCode::Limit));
+        let mut bench = cluster();
+        for number in 0..STAGED_CHUNKS_MAX {
+            assert_eq!(bench.stage(number.to_le_bytes().as_slice()), None);
+        }
+        assert_eq!(bench.stage(b"x".as_slice()), Some(RefusalCode::Limit));
+    }
 }

@@ -325,52 +325,6 @@ fn newest_common_version_is_negotiated() {
 }
 
 #[test]
-fn partial_state_tracks_drains_and_skips_large_zones() {
-    let mut file = TrafficFile::default();
-    file.zone("g.example").records(
-        "@ 60 SOA ns h 1 2 3 4 5\n\
-         @ 60 NS ns\n\
-         ns 60 A 192.0.2.53\n\
-         $GENERATE 1-40000 host-$ 60 A 192.0.2.1\n",
-    );
-    file.region("fra");
-    file.pool("web");
-    file.endpoint("f1", "fra").address("192.0.2.1");
-    let text = file.finish();
-    let mut sender = State { config: crate::bench::read(&text), ..state(1, &[1]) };
-    let zone = Object::Zone(Arc::clone(sender.config.zones.values().next().unwrap()));
-    let pool = Object::Pool(Arc::clone(sender.config.pools.values().next().unwrap()));
-    assert_eq!(pool.encode()[0], 3, "the decoder recognizes a pool by this tag");
-
-    let put = vec![pool.clone(), zone];
-    let bytes = Frame::encode_all(&[Frame::Objects { gone: Vec::new(), put }]);
-    let (mut decoder, (head, tail)) = (FrameDecoder::skipping_large(), bytes.split_at(600 << 10));
-    decoder.feed(head);
-    assert_eq!(
-        decoder.next_frame(),
-        Ok(Some(Frame::Objects { gone: Vec::new(), put: vec![pool] }))
-    );
-    decoder.feed(&[tail, Frame::encode_all(&full(&sender)).as_slice()].concat());
-    let frames = std::iter::from_fn(|| decoder.next_frame().unwrap()).collect();
-    let mut assembly = Assembly::default();
-    assembly.skip_large(true);
-    let partial = take_all(&mut assembly, frames).unwrap().unwrap();
-    assert!(partial.is_partial && partial.config.zones.is_empty());
-    assert_eq!(partial.config.pools, sender.config.pools);
-
-    let before = sender.clone();
-    let drained = Override { since_ms: 1, ..Override::anonymous(OverrideKind::Drain) };
-    Arc::make_mut(&mut sender.overrides).insert(endpoint("f1"), drained);
-    sender.index += 1;
-    let partial = take_all(&mut assembly, delta(&before, &sender)).unwrap().unwrap();
-    assert_eq!((partial.is_partial, &partial.overrides), (true, &sender.overrides));
-
-    assembly.skip_large(false);
-    let complete = take_all(&mut assembly, full(&sender)).unwrap().unwrap();
-    assert_eq!(&*complete, Serving::from_state(&sender).state());
-}
-
-#[test]
 fn feed_carries_the_order_of_a_subnet_rule() {
     let mut file = TrafficFile::default();
     file.region("a");
@@ -381,4 +335,55 @@ fn feed_carries_the_order_of_a_subnet_rule() {
     let ordered = Bench::new(Generation::NEWEST, 1, &file.finish()).state;
     let received = take_all(&mut Assembly::default(), full(&ordered)).unwrap().unwrap();
     assert_eq!(received.config.policies["p"], ordered.config.policies["p"]);
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn partial_state_tracks_drains_and_skips_large_zones() {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records(
+            "@ 60 SOA ns h 1 2 3 4 5\n\
+             @ 60 NS ns\n\
+             ns 60 A 192.0.2.53\n\
+             $GENERATE 1-40000 host-$ 60 A 192.0.2.1\n",
+        );
+        file.region("fra");
+        file.pool("web");
+        file.endpoint("f1", "fra").address("192.0.2.1");
+        let text = file.finish();
+        let mut sender = State { config: crate::bench::read(&text), ..state(1, &[1]) };
+        let zone = Object::Zone(Arc::clone(sender.config.zones.values().next().unwrap()));
+        let pool = Object::Pool(Arc::clone(sender.config.pools.values().next().unwrap()));
+        assert_eq!(pool.encode()[0], 3, "the decoder recognizes a pool by this tag");
+
+        let put = vec![pool.clone(), zone];
+        let bytes = Frame::encode_all(&[Frame::Objects { gone: Vec::new(), put }]);
+        let (mut decoder, (head, tail)) =
+            (FrameDecoder::skipping_large(), bytes.split_at(600 << 10));
+        decoder.feed(head);
+        assert_eq!(
+            decoder.next_frame(),
+            Ok(Some(Frame::Objects { gone: Vec::new(), put: vec![pool] }))
+        );
+        decoder.feed(&[tail, Frame::encode_all(&full(&sender)).as_slice()].concat());
+        let frames = std::iter::from_fn(|| decoder.next_frame().unwrap()).collect();
+        let mut assembly = Assembly::default();
+        assembly.skip_large(true);
+        let partial = take_all(&mut assembly, frames).unwrap().unwrap();
+        assert!(partial.is_partial && partial.config.zones.is_empty());
+        assert_eq!(partial.config.pools, sender.config.pools);
+
+        let before = sender.clone();
+        let drained = Override { since_ms: 1, ..Override::anonymous(OverrideKind::Drain) };
+        Arc::make_mut(&mut sender.overrides).insert(endpoint("f1"), drained);
+        sender.index += 1;
+        let partial = take_all(&mut assembly, delta(&before, &sender)).unwrap().unwrap();
+        assert_eq!((partial.is_partial, &partial.overrides), (true, &sender.overrides));
+
+        assembly.skip_large(false);
+        let complete = take_all(&mut assembly, full(&sender)).unwrap().unwrap();
+        assert_eq!(&*complete, Serving::from_state(&sender).state());
+    }
 }

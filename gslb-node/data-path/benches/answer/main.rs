@@ -81,10 +81,8 @@ fn print_table(ceilings: &Ceilings) -> ExitCode {
 /// Fails if any benchmark exceeds its instruction ceiling.
 fn check(ceilings: &Ceilings) -> ExitCode {
     if count::is_valgrind_missing() {
-        println!(
-            "SKIPPED instruction counts: valgrind is not installed (apt-get install valgrind)"
-        );
-        return ExitCode::SUCCESS;
+        println!("the instruction counts need valgrind: apt-get install valgrind");
+        return ExitCode::FAILURE;
     }
     let (mut passed, mut failed) = (0, 0);
     for (name, counted) in count::instructions(COUNTED_ROUNDS) {

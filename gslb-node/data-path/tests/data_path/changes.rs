@@ -260,28 +260,6 @@ fn answer(engine: &mut Engine, query: &[u8]) -> Vec<u8> {
     buffer
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 64,
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..ProptestConfig::default()
-    })]
-
-    #[test]
-    fn incremental_compilation_matches_full_compilation(
-        above in signing(),
-        below in prop_oneof![7 => signing(), 1 => Just(Some(Signed::WithoutKey))],
-        rounds in prop::collection::vec(prop::collection::vec(step(), 1..30), 1..4),
-    ) {
-        let mut fixture = Fixture::new(&traffic_file(), &[("z", above), ("child.e.z", below)]);
-        for steps in rounds {
-            steps.into_iter().for_each(|step| fixture.apply_step(step));
-            fixture.compare(NAMES.split_whitespace().chain(OTHERS.split_whitespace()));
-        }
-    }
-}
-
 /// Returns a traffic file whose zone has `names` more A records, and a CNAME for each.
 fn large(names: usize) -> String {
     let mut records = String::new();
@@ -345,4 +323,30 @@ fn overlay_growth_stops_at_twice_its_limit() {
         largest = size;
     }
     assert!((2 * limit..2 * limit + limit / 4).contains(&largest), "{largest}");
+}
+
+mod long {
+    use super::*;
+
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            cases: 64,
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn incremental_compilation_matches_full_compilation(
+            above in signing(),
+            below in prop_oneof![7 => signing(), 1 => Just(Some(Signed::WithoutKey))],
+            rounds in prop::collection::vec(prop::collection::vec(step(), 1..30), 1..4),
+        ) {
+            let mut fixture = Fixture::new(&traffic_file(), &[("z", above), ("child.e.z", below)]);
+            for steps in rounds {
+                steps.into_iter().for_each(|step| fixture.apply_step(step));
+                fixture.compare(NAMES.split_whitespace().chain(OTHERS.split_whitespace()));
+            }
+        }
+    }
 }

@@ -209,28 +209,32 @@ fn check(old: &State, new: &State) -> Result<(), String> {
     Ok(())
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 600,
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..ProptestConfig::default()
-    })]
+mod long {
+    use super::*;
 
-    #[test]
-    fn comparison_agrees_with_answer_engine(
-        before in prop::collection::vec(content(), OWNERS.len()),
-        edits in prop::collection::vec((0..OWNERS.len(), content()), 1..4),
-    ) {
-        let mut after = before.clone();
-        for (at, content) in edits {
-            after[at] = content;
-        }
-        let states = state(&before).zip(state(&after));
-        prop_assume!(states.is_some());
-        let (old, new) = states.unwrap();
-        if let Err(error) = check(&old, &new) {
-            prop_assert!(false, "{}\n{}\n{}", file(&before), file(&after), error);
+    proptest! {
+        #![proptest_config(ProptestConfig {
+            cases: 600,
+            rng_seed: RngSeed::Fixed(1),
+            failure_persistence: None,
+            ..ProptestConfig::default()
+        })]
+
+        #[test]
+        fn comparison_agrees_with_answer_engine(
+            before in prop::collection::vec(content(), OWNERS.len()),
+            edits in prop::collection::vec((0..OWNERS.len(), content()), 1..4),
+        ) {
+            let mut after = before.clone();
+            for (at, content) in edits {
+                after[at] = content;
+            }
+            let states = state(&before).zip(state(&after));
+            prop_assume!(states.is_some());
+            let (old, new) = states.unwrap();
+            if let Err(error) = check(&old, &new) {
+                prop_assert!(false, "{}\n{}\n{}", file(&before), file(&after), error);
+            }
         }
     }
 }

@@ -122,137 +122,6 @@ async fn look_up(servers: &[SocketAddr]) -> Result<Answer, LookupError> {
     within(&resolver(servers, LONG), LONG).await
 }
 
-#[tokio::test]
-async fn errors_lead_to_the_next_server() {
-    let good = answering(1).await;
-    for code in [1, 2, 4, 5] {
-        let bare = server(move |query| vec![bare_error(query, code)]).await;
-        for bad in [empty(RECURSIVE | code).await, bare] {
-            assert_eq!(look_up(&[bad, good]).await, found(1));
-            assert_eq!(look_up(&[good, bad]).await, found(1));
-            assert_eq!(look_up(&[bad]).await, Err(LookupError::Rcode(code.into())));
-        }
-    }
-    let ns = (name("lb"), rtype::NS, 60, name("ns").wire().to_vec());
-    let referring = server(move |query| vec![reply(query, RECURSIVE, std::slice::from_ref(&ns))]);
-    for lame in [empty(0).await, referring.await] {
-        assert_eq!(look_up(&[lame, good]).await, found(1));
-        assert_eq!(look_up(&[lame]).await, Err(LookupError::NoRecursion));
-    }
-}
-
-#[tokio::test]
-async fn negative_answers_are_final() {
-    let good = answering(1).await;
-    assert_eq!(look_up(&[empty(NXDOMAIN).await, good]).await, Ok(Answer::NxDomain));
-    assert_eq!(look_up(&[empty(RECURSIVE).await, good]).await, Ok(Answer::NoData));
-}
-
-#[tokio::test]
-async fn truncated_answer_is_retried_over_tcp() {
-    let (first, second) = (truncating(Some(1)).await, truncating(Some(2)).await);
-    let (silent, without_tcp) = (server(|_| Vec::new()).await, truncating(None).await);
-    assert_eq!(look_up(&[first, second]).await, found(1));
-    assert_eq!(look_up(&[first, silent]).await, found(1));
-    assert_eq!(look_up(&[without_tcp, second]).await, found(2));
-    assert_matches!(look_up(&[without_tcp]).await, Err(LookupError::OverTcp(_)));
-}
-
-#[tokio::test]
-async fn slow_first_server_beats_the_second() {
-    for flags in [NXDOMAIN, RECURSIVE | 2] {
-        let (socket, turn) =
-            (UdpSocket::bind("127.0.0.1:0").await.unwrap(), Arc::new(Notify::new()));
-        let signal = Arc::clone(&turn);
-        let second = server(move |query| {
-            signal.notify_one();
-            vec![reply(query, flags, &[])]
-        });
-        let servers = [socket.local_addr().unwrap(), second.await];
-        tokio::spawn(async move {
-            turn.notified().await;
-            serve(socket, |query| vec![reply(query, RECURSIVE, &[a("lb", 1)])]);
-        });
-        assert_eq!(look_up(&servers).await, found(1));
-    }
-}
-
-#[tokio::test]
-async fn silent_server_is_skipped() {
-    let (silent, second) = (server(|_| Vec::new()).await, Duration::from_secs(1));
-    let (good, negative) = ([silent, answering(1).await], [silent, empty(NXDOMAIN).await]);
-    let (good, patient) = (resolver(&good, LONG), resolver(&negative, LONG));
-    let impatient = resolver(&negative, second);
-    let results =
-        tokio::join!(within(&good, second), within(&patient, second), within(&impatient, LONG));
-    assert_eq!(results, (found(1), Err(LookupError::Timeout), Ok(Answer::NxDomain)));
-    // After a timeout, the second server's answer no longer waits for the first server.
-    assert_eq!(within(&impatient, second * 9 / 10).await, Ok(Answer::NxDomain));
-}
-
-#[tokio::test]
-async fn query_is_repeated_without_edns() {
-    for rejection in [Some(1), Some(4), None] {
-        let old = server(move |query| match query[LENGTH - 1] {
-            0 => vec![reply(query, RECURSIVE, &[a("lb", 1)])],
-            _ => rejection.iter().map(|code| bare_error(query, *code)).collect(),
-        });
-        let resolver = resolver(&[old.await], Duration::from_secs(1));
-        assert_eq!(within(&resolver, LONG).await, found(1));
-    }
-}
-
-#[tokio::test]
-async fn rotation_and_tcp_options_apply() {
-    let servers = vec![truncating(Some(1)).await, truncating(Some(2)).await];
-    let conf =
-        ResolvConf { rotates: true, uses_only_tcp: true, ..ResolvConf::with_servers(servers) };
-    let resolver = StubResolver::new(move || conf.clone());
-    for last in [1, 2, 1] {
-        assert_eq!(within(&resolver, LONG).await, found(last));
-    }
-}
-
-#[tokio::test]
-async fn mismatched_responses_are_ignored() {
-    let noisy = server(|query| {
-        let altered = |at: usize, bits: u8| {
-            let mut message = reply(query, RECURSIVE, &[a("lb", 9)]);
-            message[at] ^= bits;
-            message
-        };
-        let mut upper_case = reply(query, RECURSIVE, &[a("other", 9), a("lb", 1)]);
-        upper_case[LENGTH + 1] ^= 0x20;
-        let (id, not_a_response, question) =
-            (altered(0, 1), altered(2, QR), altered(LENGTH + 1, 1));
-        vec![vec![0], id, not_a_response, question, bare_error(query, 3), upper_case]
-    });
-    assert_eq!(look_up(&[noisy.await]).await, found(1));
-}
-
-#[tokio::test]
-async fn cname_chains_are_followed_up_to_the_limit() {
-    for (length, expected) in
-        [(CNAMES_MAX, found(1)), (CNAMES_MAX + 1, Err(LookupError::CnameLoop))]
-    {
-        let label = |n: usize| if n == 0 { "lb".to_owned() } else { format!("c{n}") };
-        let mut chain = vec![a(&label(length), 1)];
-        chain.extend((0..length).rev().map(|n| cname(&label(n), &label(n + 1))));
-        let whole = chain.clone();
-        let recursive = server(move |query| vec![reply(query, RECURSIVE, &whole)]).await;
-        let stepwise = server(move |query| {
-            let wanted = Reader::new(query).unwrap().question().unwrap().name;
-            let own: Vec<_> = chain.iter().filter(|it| it.0 == wanted).cloned().collect();
-            vec![reply(query, RECURSIVE, &own)]
-        });
-        for server in [recursive, stepwise.await] {
-            let resolver = resolver(&[server], LONG);
-            let result = resolver.look_up(&name("lb"), rtype::A, Instant::now() + LONG).await;
-            assert_eq!(result, expected.clone().map(|answer| (answer, Duration::from_secs(20))));
-        }
-    }
-}
-
 #[test]
 fn end_of_a_chain_decides_between_negative_answers() {
     let query = records::request(1, RD, &name("lb"), rtype::A);
@@ -282,6 +151,145 @@ proptest! {
         message[at] = byte;
         if let Ok(ChainEnd::Answer(Answer::Addresses(addresses))) = read(&message).map(|it| it.end) {
             prop_assert_eq!(addresses.len(), 1);
+        }
+    }
+}
+
+mod live {
+    use super::*;
+
+    #[tokio::test]
+    async fn errors_lead_to_the_next_server() {
+        let good = answering(1).await;
+        for code in [1, 2, 4, 5] {
+            let bare = server(move |query| vec![bare_error(query, code)]).await;
+            for bad in [empty(RECURSIVE | code).await, bare] {
+                assert_eq!(look_up(&[bad, good]).await, found(1));
+                assert_eq!(look_up(&[good, bad]).await, found(1));
+                assert_eq!(look_up(&[bad]).await, Err(LookupError::Rcode(code.into())));
+            }
+        }
+        let ns = (name("lb"), rtype::NS, 60, name("ns").wire().to_vec());
+        let referring =
+            server(move |query| vec![reply(query, RECURSIVE, std::slice::from_ref(&ns))]);
+        for lame in [empty(0).await, referring.await] {
+            assert_eq!(look_up(&[lame, good]).await, found(1));
+            assert_eq!(look_up(&[lame]).await, Err(LookupError::NoRecursion));
+        }
+    }
+
+    #[tokio::test]
+    async fn negative_answers_are_final() {
+        let good = answering(1).await;
+        assert_eq!(look_up(&[empty(NXDOMAIN).await, good]).await, Ok(Answer::NxDomain));
+        assert_eq!(look_up(&[empty(RECURSIVE).await, good]).await, Ok(Answer::NoData));
+    }
+
+    #[tokio::test]
+    async fn truncated_answer_is_retried_over_tcp() {
+        let (first, second) = (truncating(Some(1)).await, truncating(Some(2)).await);
+        let (silent, without_tcp) = (server(|_| Vec::new()).await, truncating(None).await);
+        assert_eq!(look_up(&[first, second]).await, found(1));
+        assert_eq!(look_up(&[first, silent]).await, found(1));
+        assert_eq!(look_up(&[without_tcp, second]).await, found(2));
+        assert_matches!(look_up(&[without_tcp]).await, Err(LookupError::OverTcp(_)));
+    }
+
+    #[tokio::test]
+    async fn slow_first_server_beats_the_second() {
+        for flags in [NXDOMAIN, RECURSIVE | 2] {
+            let (socket, turn) =
+                (UdpSocket::bind("127.0.0.1:0").await.unwrap(), Arc::new(Notify::new()));
+            let signal = Arc::clone(&turn);
+            let second = server(move |query| {
+                signal.notify_one();
+                vec![reply(query, flags, &[])]
+            });
+            let servers = [socket.local_addr().unwrap(), second.await];
+            tokio::spawn(async move {
+                turn.notified().await;
+                serve(socket, |query| vec![reply(query, RECURSIVE, &[a("lb", 1)])]);
+            });
+            assert_eq!(look_up(&servers).await, found(1));
+        }
+    }
+
+    #[tokio::test]
+    async fn silent_server_is_skipped() {
+        let (silent, second) = (server(|_| Vec::new()).await, Duration::from_secs(1));
+        let (good, negative) = ([silent, answering(1).await], [silent, empty(NXDOMAIN).await]);
+        let (good, patient) = (resolver(&good, LONG), resolver(&negative, LONG));
+        let impatient = resolver(&negative, second);
+        let results =
+            tokio::join!(within(&good, second), within(&patient, second), within(&impatient, LONG));
+        assert_eq!(results, (found(1), Err(LookupError::Timeout), Ok(Answer::NxDomain)));
+        // After a timeout, the second server's answer no longer waits for the first server.
+        assert_eq!(within(&impatient, second * 9 / 10).await, Ok(Answer::NxDomain));
+    }
+
+    #[tokio::test]
+    async fn query_is_repeated_without_edns() {
+        for rejection in [Some(1), Some(4), None] {
+            let old = server(move |query| match query[LENGTH - 1] {
+                0 => vec![reply(query, RECURSIVE, &[a("lb", 1)])],
+                _ => rejection.iter().map(|code| bare_error(query, *code)).collect(),
+            });
+            let resolver = resolver(&[old.await], Duration::from_secs(1));
+            assert_eq!(within(&resolver, LONG).await, found(1));
+        }
+    }
+
+    #[tokio::test]
+    async fn rotation_and_tcp_options_apply() {
+        let servers = vec![truncating(Some(1)).await, truncating(Some(2)).await];
+        let conf =
+            ResolvConf { rotates: true, uses_only_tcp: true, ..ResolvConf::with_servers(servers) };
+        let resolver = StubResolver::new(move || conf.clone());
+        for last in [1, 2, 1] {
+            assert_eq!(within(&resolver, LONG).await, found(last));
+        }
+    }
+
+    #[tokio::test]
+    async fn mismatched_responses_are_ignored() {
+        let noisy = server(|query| {
+            let altered = |at: usize, bits: u8| {
+                let mut message = reply(query, RECURSIVE, &[a("lb", 9)]);
+                message[at] ^= bits;
+                message
+            };
+            let mut upper_case = reply(query, RECURSIVE, &[a("other", 9), a("lb", 1)]);
+            upper_case[LENGTH + 1] ^= 0x20;
+            let (id, not_a_response, question) =
+                (altered(0, 1), altered(2, QR), altered(LENGTH + 1, 1));
+            vec![vec![0], id, not_a_response, question, bare_error(query, 3), upper_case]
+        });
+        assert_eq!(look_up(&[noisy.await]).await, found(1));
+    }
+
+    #[tokio::test]
+    async fn cname_chains_are_followed_up_to_the_limit() {
+        for (length, expected) in
+            [(CNAMES_MAX, found(1)), (CNAMES_MAX + 1, Err(LookupError::CnameLoop))]
+        {
+            let label = |n: usize| if n == 0 { "lb".to_owned() } else { format!("c{n}") };
+            let mut chain = vec![a(&label(length), 1)];
+            chain.extend((0..length).rev().map(|n| cname(&label(n), &label(n + 1))));
+            let whole = chain.clone();
+            let recursive = server(move |query| vec![reply(query, RECURSIVE, &whole)]).await;
+            let stepwise = server(move |query| {
+                let wanted = Reader::new(query).unwrap().question().unwrap().name;
+                let own: Vec<_> = chain.iter().filter(|it| it.0 == wanted).cloned().collect();
+                vec![reply(query, RECURSIVE, &own)]
+            });
+            for server in [recursive, stepwise.await] {
+                let resolver = resolver(&[server], LONG);
+                let result = resolver.look_up(&name("lb"), rtype::A, Instant::now() + LONG).await;
+                assert_eq!(
+                    result,
+                    expected.clone().map(|answer| (answer, Duration::from_secs(20)))
+                );
+            }
         }
     }
 }

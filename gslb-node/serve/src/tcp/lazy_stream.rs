@@ -83,7 +83,7 @@ fn would_block(result: &io::Result<usize>) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use futures::FutureExt;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};

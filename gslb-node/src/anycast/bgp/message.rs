@@ -171,7 +171,7 @@ pub(super) fn withdraw(prefix: Prefix) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::attributes;
+    use super::super::live::attributes;
     use super::*;
     use gslb_model::digest::hex;
 

@@ -11,11 +11,11 @@
 //! messages (RFC 9003). Graceful restart is not supported, because routers would keep the routes of a dead node.
 
 mod end;
+#[cfg(test)]
+mod live;
 mod message;
 mod options;
 mod received;
 mod session;
-#[cfg(test)]
-mod tests;
 
 pub(super) use session::{Level, Session, SessionState};

@@ -228,8 +228,8 @@ impl crate::Fuzzing {
 #[cfg(test)]
 mod tests {
     use super::super::end::Code;
+    use super::super::live::attributes;
     use super::super::message::{announce, keepalive, message, notification, open};
-    use super::super::tests::attributes;
     use super::*;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;

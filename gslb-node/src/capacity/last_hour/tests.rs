@@ -1,6 +1,6 @@
 use super::routes::merged;
 use super::*;
-use crate::control::tests::test_node::TestNode;
+use crate::control::live::test_node::TestNode;
 
 const NOW: u64 = 30_000_000;
 
@@ -99,17 +99,21 @@ fn other_member_fills_gaps_and_adds_its_probes() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn request_takes_at_most_one_existing_name_or_app() {
-    let node = TestNode::with_traffic().await;
-    for (query, expected) in [
-        ("name=www.g.example", 200),
-        ("name=typo.g.example", 404),
-        ("app=typo", 404),
-        ("", 200),
-        ("name=www.g.example&app=typo", 400),
-    ] {
-        let (status, reply) = node.request("GET", &format!("/v1/last-hour?{query}"), "").await;
-        assert_eq!(status, expected, "{query}: {reply}");
+mod live {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn request_takes_at_most_one_existing_name_or_app() {
+        let node = TestNode::with_traffic().await;
+        for (query, expected) in [
+            ("name=www.g.example", 200),
+            ("name=typo.g.example", 404),
+            ("app=typo", 404),
+            ("", 200),
+            ("name=www.g.example&app=typo", 400),
+        ] {
+            let (status, reply) = node.request("GET", &format!("/v1/last-hour?{query}"), "").await;
+            assert_eq!(status, expected, "{query}: {reply}");
+        }
     }
 }

@@ -280,48 +280,6 @@ mod tests {
     }
 
     #[test]
-    fn traffic_settles_within_limits_without_oscillating() {
-        for report_delay_s in [1, 10, 30] {
-            for most in [[300.0, 500.0, 500.0], [300.0, 320.0, 500.0], [250.0, 400.0, 400.0]] {
-                let start = || Simulation {
-                    limits: most,
-                    connections: [333.0; REGIONS],
-                    kept: KeptShares::new(),
-                };
-                let steady = start().run(6, report_delay_s, |_| 1_000.0);
-                assert!(
-                    steady.reversals <= 3,
-                    "{most:?} {report_delay_s}: {} turns",
-                    steady.reversals
-                );
-                assert!(
-                    steady.peak_ratio <= 1.02,
-                    "{most:?} {report_delay_s}: {}",
-                    steady.peak_ratio
-                );
-                // Twice as many clients by day as by night, plus some noise.
-                let clients = |second: usize| {
-                    let hour = second as f64 / 3_600.0;
-                    let noise = (second as f64 / 7.0).sin() * 20.0;
-                    750.0 + 250.0 * (hour * std::f64::consts::TAU / 24.0).sin() + noise
-                };
-                let mut world = start();
-                let days = world.run(48, report_delay_s, clients);
-                assert!(
-                    days.reversals <= 16,
-                    "{most:?} {report_delay_s}: {} turns in two days",
-                    days.reversals
-                );
-                assert_eq!(
-                    world.run(3, report_delay_s, |_| 400.0).kept,
-                    KeptShares::new(),
-                    "all traffic returns"
-                );
-            }
-        }
-    }
-
-    #[test]
     fn shedding_requires_headroom_and_fresh_reports() {
         let utilizations = |pair: [Utilization; 2]| {
             pair.into_iter().enumerate().map(|(at, utilization)| (id(at), utilization)).collect()
@@ -439,6 +397,52 @@ mod tests {
             let can_shed: Vec<RegionId> =
                 regions_able_to_shed(&state, &utilizations).into_iter().cloned().collect();
             assert_eq!(can_shed, expected);
+        }
+    }
+
+    mod long {
+        use super::*;
+
+        #[test]
+        fn traffic_settles_within_limits_without_oscillating() {
+            for report_delay_s in [1, 10, 30] {
+                for most in [[300.0, 500.0, 500.0], [300.0, 320.0, 500.0], [250.0, 400.0, 400.0]] {
+                    let start = || Simulation {
+                        limits: most,
+                        connections: [333.0; REGIONS],
+                        kept: KeptShares::new(),
+                    };
+                    let steady = start().run(6, report_delay_s, |_| 1_000.0);
+                    assert!(
+                        steady.reversals <= 3,
+                        "{most:?} {report_delay_s}: {} turns",
+                        steady.reversals
+                    );
+                    assert!(
+                        steady.peak_ratio <= 1.02,
+                        "{most:?} {report_delay_s}: {}",
+                        steady.peak_ratio
+                    );
+                    // Twice as many clients by day as by night, plus some noise.
+                    let clients = |second: usize| {
+                        let hour = second as f64 / 3_600.0;
+                        let noise = (second as f64 / 7.0).sin() * 20.0;
+                        750.0 + 250.0 * (hour * std::f64::consts::TAU / 24.0).sin() + noise
+                    };
+                    let mut world = start();
+                    let days = world.run(48, report_delay_s, clients);
+                    assert!(
+                        days.reversals <= 16,
+                        "{most:?} {report_delay_s}: {} turns in two days",
+                        days.reversals
+                    );
+                    assert_eq!(
+                        world.run(3, report_delay_s, |_| 400.0).kept,
+                        KeptShares::new(),
+                        "all traffic returns"
+                    );
+                }
+            }
         }
     }
 }

@@ -142,38 +142,9 @@ impl Capacity {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{TestNode, declared, traffic_file};
+    use crate::control::live::test_node::{TestNode, declared, traffic_file};
     use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn outdated_forecast_is_unknown() {
-        let node = TestNode::with_traffic().await;
-        let mut file = TrafficFile::extending(traffic_file());
-        file.monitor("tcp", "tcp").port(80);
-        file.pool("probed").monitor("tcp");
-        file.endpoint("probed-1", "fra").address("192.0.2.12");
-        let (capacity, mut state) = (&node.control.features.capacity, declared(&file.finish()));
-        (state.health, state.degraded_addresses) = Default::default();
-        let reason = |state: &State| capacity.loss_summary(state).unwrap().unknown;
-        let publish = |age: Duration| {
-            let forecast = Forecast::new(&state, LossInputs::default(), Instant::now() - age);
-            *capacity.losses.latest.lock() = Some(Arc::new(forecast));
-        };
-        assert_eq!(reason(&state), Some(LossUnknown::Pending));
-        publish(AGE_MAX / 2);
-        assert_eq!(reason(&state), Some(LossUnknown::NoCapacity));
-        let changed = State { config_index: state.config_index + 1, ..State::clone(&state) };
-        assert_eq!(reason(&changed), Some(LossUnknown::Pending));
-        let mut failed = State::clone(&state);
-        for endpoint in state.config.pools.values().flat_map(|pool| &pool.endpoints) {
-            let health = Health::new(endpoint.region.as_str() != "fra", 1);
-            Arc::make_mut(&mut failed.health).agreed.insert(endpoint.id.clone(), health);
-        }
-        assert_eq!(reason(&failed), Some(LossUnknown::Pending));
-        publish(AGE_MAX + Duration::from_secs(1));
-        assert_eq!(reason(&state), Some(LossUnknown::Stale));
-    }
 
     #[test]
     fn first_standby_of_a_leader_outdates_the_forecast() {
@@ -198,5 +169,38 @@ mod tests {
         set_standby(&mut state, true);
         assert_eq!(forecast.live_regions, live_regions(&state));
         assert!(!forecast.applies_to(&state));
+    }
+
+    mod live {
+        use super::*;
+
+        #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+        async fn outdated_forecast_is_unknown() {
+            let node = TestNode::with_traffic().await;
+            let mut file = TrafficFile::extending(traffic_file());
+            file.monitor("tcp", "tcp").port(80);
+            file.pool("probed").monitor("tcp");
+            file.endpoint("probed-1", "fra").address("192.0.2.12");
+            let (capacity, mut state) = (&node.control.features.capacity, declared(&file.finish()));
+            (state.health, state.degraded_addresses) = Default::default();
+            let reason = |state: &State| capacity.loss_summary(state).unwrap().unknown;
+            let publish = |age: Duration| {
+                let forecast = Forecast::new(&state, LossInputs::default(), Instant::now() - age);
+                *capacity.losses.latest.lock() = Some(Arc::new(forecast));
+            };
+            assert_eq!(reason(&state), Some(LossUnknown::Pending));
+            publish(AGE_MAX / 2);
+            assert_eq!(reason(&state), Some(LossUnknown::NoCapacity));
+            let changed = State { config_index: state.config_index + 1, ..State::clone(&state) };
+            assert_eq!(reason(&changed), Some(LossUnknown::Pending));
+            let mut failed = State::clone(&state);
+            for endpoint in state.config.pools.values().flat_map(|pool| &pool.endpoints) {
+                let health = Health::new(endpoint.region.as_str() != "fra", 1);
+                Arc::make_mut(&mut failed.health).agreed.insert(endpoint.id.clone(), health);
+            }
+            assert_eq!(reason(&failed), Some(LossUnknown::Pending));
+            publish(AGE_MAX + Duration::from_secs(1));
+            assert_eq!(reason(&state), Some(LossUnknown::Stale));
+        }
     }
 }

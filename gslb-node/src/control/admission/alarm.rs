@@ -108,7 +108,7 @@ pub(crate) fn write_metrics(
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_state::safety::{LossCause, LostAnswers};
     use std::sync::Arc;
 

@@ -45,7 +45,7 @@ pub(super) fn removal(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{as_served, declared};
+    use crate::control::live::test_node::{as_served, declared};
     use gslb_data_path::compare::compare_names;
     use gslb_state::State;
     use gslb_test_traffic::TrafficFile;

@@ -194,9 +194,9 @@ fn fixed_fallbacks(state: &State, change: &OverrideAddresses) -> Option<Finding>
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
+    use crate::control::live::test_node::{TestNode, text, traffic_file};
     use crate::control::status::endpoints::override_lines;
-    use crate::control::tests::test_node::{TestNode, text, traffic_file};
     use gslb_identity::Peer;
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};

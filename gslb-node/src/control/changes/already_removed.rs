@@ -317,7 +317,7 @@ fn removal_note(entry: &AuditEntry) -> Finding {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use std::sync::Arc;
     use tokio::sync::watch;

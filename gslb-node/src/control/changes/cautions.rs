@@ -148,8 +148,8 @@ fn fences(before: &State, after: &State) -> Option<Finding> {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, text};
+mod live {
+    use crate::control::live::test_node::{TestNode, text};
     use gslb_test_traffic::TrafficFile;
     use serde_json::json;
 

@@ -505,8 +505,8 @@ pub(crate) fn percent(part: f64) -> String {
 mod tests {
     use super::*;
     use crate::capacity::uniform::UniformDemand;
-    use crate::control::tests::test_node::as_served;
-    use crate::control::tests::test_node::{declared, set_weight};
+    use crate::control::live::test_node::as_served;
+    use crate::control::live::test_node::{declared, set_weight};
     use gslb_state::Generation;
     use gslb_state::command::{ClearOverride, PutConfig};
     use gslb_test_traffic::TrafficFile;

@@ -105,7 +105,7 @@ fn grown_names<'n>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{as_served, declared, set_weight, traffic_file};
+    use crate::control::live::test_node::{as_served, declared, set_weight, traffic_file};
     use gslb_api::{LatestErrors, RequestTotals};
     use gslb_state::{Generation, State};
 

@@ -81,8 +81,8 @@ pub(crate) fn lead_with(harm: &[Finding], notes: &mut Vec<String>) -> Option<Str
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::TestNode;
+mod live {
+    use crate::control::live::test_node::TestNode;
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 

@@ -93,8 +93,8 @@ fn role_problem(state: &State, set: &SetDesiredRole) -> Option<String> {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, text};
+mod live {
+    use crate::control::live::test_node::{TestNode, text};
     use serde_json::json;
     use std::net::TcpListener;
 

@@ -67,10 +67,10 @@ fn steer_alike(one: &State, other: &State) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::Case;
     use crate::context::Operator;
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use gslb_consensus::raft::Origin;
     use gslb_state::command::SetWeight;
     use gslb_state::{Command, Proposal};

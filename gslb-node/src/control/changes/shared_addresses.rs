@@ -63,7 +63,7 @@ fn shared_addresses<'c>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, set_weight};
+    use crate::control::live::test_node::{declared, set_weight};
     use gslb_test_traffic::TrafficFile;
 
     #[test]

@@ -117,8 +117,8 @@ fn other_names(state: &State, after: &State, shift: &ShiftPool, own: &SteeredNam
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+mod live {
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use serde_json::{Value, json};
 
     /// Returns a cluster whose app has `www`, the given copies of `www`, and a name with only the canary.

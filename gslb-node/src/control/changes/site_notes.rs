@@ -51,8 +51,8 @@ fn site_overrides(state: &State, target: &OverrideTarget) -> Vec<Finding> {
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+mod live {
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 

@@ -234,8 +234,8 @@ pub(crate) fn check_split(before: &State, after: &State, command: &Command) -> R
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::TestNode;
+mod live {
+    use crate::control::live::test_node::TestNode;
     use serde_json::{Value, json};
 
     fn file(filter: &str, weights: &str) -> String {

@@ -135,7 +135,7 @@ fn describe(found: &Found, rates: Option<&QueryRates>) -> Option<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, set_weight};
+    use crate::control::live::test_node::{declared, set_weight};
     use gslb_state::command::{OverrideAddresses, SetOverride};
     use gslb_state::drill::StartDrill;
     use gslb_test_traffic::TrafficFile;

@@ -23,8 +23,8 @@ pub(crate) fn staying_after(
 }
 
 #[cfg(test)]
-mod tests {
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+mod live {
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use gslb_test_traffic::TrafficFile;
     use serde_json::{Value, json};
 

@@ -51,9 +51,9 @@ impl Summaries {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
-    use crate::control::tests::test_node::{TestNode, traffic_file};
+    use crate::control::live::test_node::{TestNode, traffic_file};
     use serde_json::json;
     use std::sync::mpsc;
 

@@ -329,7 +329,7 @@ fn wider_override(state: &State, target: &OverrideTarget) -> Option<Finding> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_state::command::SetOverride;
     use gslb_state::{Generation, Health};
     use gslb_test_traffic::TrafficFile;

@@ -162,7 +162,7 @@ fn differing_records(old: &Records, new: &Records) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_test_traffic::TrafficFile;
 
     fn config(text: &str) -> Arc<Config> {

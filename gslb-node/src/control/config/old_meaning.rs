@@ -52,7 +52,7 @@ pub(super) fn meaning_notes(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_state::command::{PutConfig, SetGeneration};
     use gslb_state::{Command, Generation};
     use gslb_test_traffic::TrafficFile;

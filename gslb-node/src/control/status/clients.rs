@@ -394,7 +394,7 @@ pub(crate) fn with_servfail(clients: ClientsNow, servfail: f64) -> ClientsNow {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::as_served;
+    use crate::control::live::test_node::as_served;
     use crate::incidents::scene::Scene;
 
     #[test]

@@ -294,7 +294,7 @@ fn static_summary(zone: &Zone, name: &DnsName, records: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_test_traffic::TrafficFile;
 
     #[test]

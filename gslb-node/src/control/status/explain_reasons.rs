@@ -96,7 +96,7 @@ fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_state::{RuntimeWeight, Weights};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;

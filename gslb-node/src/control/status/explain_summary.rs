@@ -198,8 +198,8 @@ fn fence_reason(decision: &Explanation) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::as_served;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::as_served;
+    use crate::control::live::test_node::declared;
     use geo::PlaceTable;
     use gslb_data_path::compile::explain::{Asker, Lookup, explain};
     use gslb_data_path::compile::pool_view::Kind;

@@ -380,7 +380,7 @@ impl PoolSum {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, traffic_file};
     use gslb_state::command::SetOverride;
     use gslb_state::{Command, Health, OverrideKind};
     use gslb_test_traffic::TrafficFile;

@@ -161,7 +161,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::tests::test_node::as_served;
+    use crate::control::live::test_node::as_served;
     use crate::incidents::scene::Scene;
     use futures::future::join_all;
     use std::sync::atomic::{AtomicU64, Ordering};

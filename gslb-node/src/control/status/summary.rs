@@ -382,8 +382,8 @@ fn pluralize(number: usize, noun: &str) -> String {
 mod tests {
     use super::*;
     use crate::capacity::balancers::RegionLoads;
+    use crate::control::live::test_node::{declared, set_weight, traffic_file};
     use crate::control::status::regions::regions;
-    use crate::control::tests::test_node::{declared, set_weight, traffic_file};
     use crate::incidents::scene::Scene;
     use gslb_state::command::SetOverride;
     use gslb_state::{Command, Health, OverrideKind, ServedState, State};

@@ -71,7 +71,7 @@ fn distinct(texts: impl Iterator<Item = String>) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::declared;
+    use crate::control::live::test_node::declared;
     use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;

@@ -199,7 +199,7 @@ fn old_weight_warnings(state: &State) -> Vec<Finding> {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
-    use crate::control::tests::test_node::{declared, set_weight, traffic_file};
+    use crate::control::live::test_node::{declared, set_weight, traffic_file};
     use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
     use gslb_state::{Command, Generation, Health, RuntimeWeight};
     use std::sync::Arc;

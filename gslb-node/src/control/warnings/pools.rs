@@ -270,8 +270,8 @@ fn is_still_out(state: &State, pool: &PoolId, region: &RegionId) -> bool {
 mod tests {
     use super::*;
     use crate::context::finding::texts;
+    use crate::control::live::test_node::declared;
     use crate::control::status::clients::CurrentAnswers;
-    use crate::control::tests::test_node::declared;
     use crate::incidents::scene::{SITES, Scene};
     use gslb_state::Replica;
     use gslb_state::addresses::Exclusion;

@@ -6,7 +6,7 @@ use super::report::report;
 use super::store::{Kind, RETENTION_DAYS};
 use super::timeline::{Selection, new_leaders, timeline};
 use super::{DAY_MS, History, Span};
-use crate::control::tests::test_node::as_served;
+use crate::control::live::test_node::as_served;
 use crate::incidents::relapses::CALM_MS;
 use crate::incidents::scene::{SITES, START_MS, Scene, steady_rates};
 use crate::incidents::watch::Writer;

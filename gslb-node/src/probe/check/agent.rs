@@ -182,26 +182,6 @@ mod tests {
         assert_eq!(evaluate("SSH-2.0").unwrap().reason, "no agent-check keyword in \"SSH-2.0\"");
     }
 
-    #[tokio::test]
-    async fn line_ends_at_cr_lf_or_end_of_stream() {
-        for (sent, line) in [("up\rdown\n", "up"), ("up\ndown", "up"), ("down", "down"), ("\n", "")]
-        {
-            assert_eq!(read_line(sent.as_bytes()).await.unwrap(), line);
-        }
-        assert_eq!(read_line(&b""[..]).await.unwrap_err().reason, "the agent sent no status");
-        let (mut agent, open) = tokio::io::duplex(16);
-        agent.write_all(b"up 75%\r").await.unwrap();
-        assert_eq!(read_line(open).await.unwrap(), "up 75%");
-    }
-
-    #[tokio::test]
-    async fn line_is_cut_at_the_limit() {
-        for (length, expected) in [(LINE_MAX, "ServerError"), (LINE_MAX + 1, "100")] {
-            let sent = " ".repeat(length - "down".len()) + "down\n";
-            assert_eq!(verdict(&read_line(sent.as_bytes()).await.unwrap()), expected);
-        }
-    }
-
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), cases: 64, ..ProptestConfig::default() })]
 
@@ -209,6 +189,31 @@ mod tests {
         fn last_word_of_each_category_decides(before in "[^#\\x00]{0,40}", after in ".{0,20}", percent in 1..=100_u8) {
             let line = format!("{before} up,ready\t{percent}% #{}", after.replace('\0', ""));
             prop_assert_eq!(verdict(&line), percent.to_string());
+        }
+    }
+
+    mod live {
+        use super::*;
+
+        #[tokio::test]
+        async fn line_ends_at_cr_lf_or_end_of_stream() {
+            for (sent, line) in
+                [("up\rdown\n", "up"), ("up\ndown", "up"), ("down", "down"), ("\n", "")]
+            {
+                assert_eq!(read_line(sent.as_bytes()).await.unwrap(), line);
+            }
+            assert_eq!(read_line(&b""[..]).await.unwrap_err().reason, "the agent sent no status");
+            let (mut agent, open) = tokio::io::duplex(16);
+            agent.write_all(b"up 75%\r").await.unwrap();
+            assert_eq!(read_line(open).await.unwrap(), "up 75%");
+        }
+
+        #[tokio::test]
+        async fn line_is_cut_at_the_limit() {
+            for (length, expected) in [(LINE_MAX, "ServerError"), (LINE_MAX + 1, "100")] {
+                let sent = " ".repeat(length - "down".len()) + "down\n";
+                assert_eq!(verdict(&read_line(sent.as_bytes()).await.unwrap()), expected);
+            }
         }
     }
 }

@@ -70,7 +70,7 @@ fn socket_failure(error: io::Error) -> Failure {
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
 
     #[tokio::test]

@@ -22,13 +22,13 @@ mod prober;
 mod tcp;
 
 #[cfg(test)]
-mod dns_tests;
+mod dns_live;
 #[cfg(test)]
-mod grpc_tests;
+mod grpc_live;
 #[cfg(test)]
-mod http_tests;
+mod http_live;
 #[cfg(test)]
-mod https_tests;
+mod https_live;
 
 pub use dns::query_soa;
 pub(super) use line::Alpn;

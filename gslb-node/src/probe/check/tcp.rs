@@ -125,7 +125,7 @@ async fn read_more(stream: &mut TcpStream, read: &mut Vec<u8>) -> Result<(), Fai
 }
 
 #[cfg(test)]
-mod tests {
+mod live {
     use super::*;
     use gslb_slowdown::scaled;
     use tokio::net::TcpListener;

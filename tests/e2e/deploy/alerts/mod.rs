@@ -33,13 +33,9 @@ fn each_runbook_exists() {
 
 #[test]
 fn each_alert_fires_only_for_its_failure() {
-    let Some(()) =
-        programs::need(&["promtool", "strace", "knotd"]).and(programs::need_libfaketime())
-    else {
-        return;
-    };
+    programs::need(&["promtool", "strace", "knotd", &programs::libfaketime()]);
     if let Some(reason) = mount_error().or_else(loopback::port_53_refused) {
-        return programs::skip(&programs::current_test_name(), &reason);
+        programs::lacking(&reason);
     }
     // The clusters run concurrently, because each spends most of its time waiting for timers.
     let threads = situations::CLUSTERS.map(std::thread::spawn);

@@ -49,7 +49,7 @@ fn replay_timelines(labels: &[&str], collision: Collision) {
 
 #[test]
 fn no_label_changes_an_alert_with_honor_labels() {
-    let Some(()) = programs::need(&["promtool"]) else { return };
+    programs::need(&["promtool"]);
     let labels =
         "region pool name app node api zone cause state get endpoint endpoints severity team";
     replay_timelines(&Vec::from_iter(labels.split(' ')), Collision::KeepsLabel);
@@ -57,14 +57,14 @@ fn no_label_changes_an_alert_with_honor_labels() {
 
 #[test]
 fn usual_labels_change_no_alert_without_honor_labels() {
-    let Some(()) = programs::need(&["promtool"]) else { return };
+    programs::need(&["promtool"]);
     let labels = ["region", "zone", "node", "app", "endpoint", "team"];
     replay_timelines(&labels, Collision::RenamesLabel);
 }
 
 #[test]
 fn node_that_is_down_pages_under_any_job_name() {
-    let Some(()) = programs::need(&["promtool"]) else { return };
+    programs::need(&["promtool"]);
     let input = [
         json!({ "series": r#"up{job="dns",instance="node"}"#, "values": "1x9 0x60" }),
         json!({ "series": r#"gslb_build{job="dns",instance="node"}"#, "values": "1x9" }),

@@ -171,7 +171,7 @@ impl Timeline {
 
 #[test]
 fn each_timeline_ends_with_its_alerts() {
-    let Some(()) = gslb_tests::programs::need(&["promtool"]) else { return };
+    gslb_tests::programs::need(&["promtool"]);
     let input: Vec<Value> = TIMELINES.iter().flat_map(Timeline::input_series).collect();
     let checks: Vec<Value> = TIMELINES.iter().map(Timeline::check).collect();
     alerts::replay(&input, &checks).unwrap_or_else(|output| panic!("{output}"));

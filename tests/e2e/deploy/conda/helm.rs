@@ -103,7 +103,7 @@ fn chart_installs_members_and_observers() {
 /// `helm upgrade --reuse-values` renders the new templates with the defaults of the installed release.
 #[test]
 fn chart_renders_with_the_values_of_every_release() {
-    let Some(()) = programs::need(&[&programs::from_conda("helm")]) else { return };
+    programs::need(&[&programs::from_conda("helm")]);
     let home = tempfile::tempdir().unwrap();
     let copy = Command::new("cp").arg("-r").arg(sample("chart")).arg(home.path()).status();
     assert!(copy.unwrap().success());

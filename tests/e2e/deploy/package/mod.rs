@@ -86,10 +86,7 @@ fn gslbctl(machine: &Machine, arguments: &str) -> String {
 #[test]
 fn package_is_installed_upgraded_and_removed() {
     let Some(()) = Hosts::enter(&["dpkg-buildpackage", "dh"]) else { return };
-    let machine = match Machine::start() {
-        Ok(machine) => machine,
-        Err(reason) => return programs::skip(&programs::current_test_name(), &reason),
-    };
+    let machine = Machine::start().unwrap_or_else(|reason| programs::lacking(&reason));
     let out = tempfile::tempdir().unwrap();
     pack(out.path());
     // Disable the automatic updates of man-db, which would reindex all manual pages for each installed package.
@@ -229,7 +226,7 @@ fn keys_and_data_survive_package_removal(machine: &Machine, server: SocketAddr) 
 
 #[test]
 fn binary_above_the_size_limit_is_not_packaged() {
-    let Some(()) = programs::need(&["strip"]) else { return };
+    programs::need(&["strip"]);
     let error_with = |limit: u64| {
         let mut dist = Command::new(programs::gslb_node().with_file_name("dist"));
         dist.args(["--no-deb", "--program", "/bin/true", "--max-size", &limit.to_string()]);

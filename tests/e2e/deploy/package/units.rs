@@ -1,7 +1,7 @@
 //! Starts every systemd unit from the installed package as the manual describes, and checks that it does its job.
 
 use super::{CONTEXT, HOME, documented_line, gslbctl, run_documented_steps, wait_for_answer};
-use crate::dns::xdp::kernel_has_xdp;
+use crate::dns::xdp::need_xdp;
 use crate::traffic;
 use gslb_test_traffic::TrafficFile;
 use gslb_tests::machine::Machine;
@@ -100,14 +100,13 @@ fn node_is_confined_and_supervised(machine: &Machine, server: SocketAddr) {
     wait_for_answer(server);
     assert!(can_write("/srv/gslb"));
     wait::until_matches("the node's log", || log(machine, unit), |log| log.contains("INFO"));
-    if kernel_has_xdp() {
-        drop_in_grants_the_privileges_for_xdp(machine);
-    }
+    drop_in_grants_the_privileges_for_xdp(machine);
     node_starts_from_a_backup_with_a_valid_configuration(machine, server);
 }
 
 /// Turns AF_XDP on, first without and then with `deploy/systemd/xdp.conf`.
 fn drop_in_grants_the_privileges_for_xdp(machine: &Machine) {
+    need_xdp();
     let (wire, path) = (Wire::new(0, 2), machine.path("/etc/gslb/node.toml"));
     let (server, original) =
         (SocketAddr::from((wire.server.v4, 53)), std::fs::read_to_string(&path).unwrap());

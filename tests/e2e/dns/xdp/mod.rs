@@ -18,23 +18,21 @@ use serde_json::Value;
 use std::net::{IpAddr, UdpSocket};
 use std::{fs, io};
 
-/// Reruns the test in its own namespaces, like [`Hosts::enter`]. Skips the test if the kernel has no AF_XDP.
+/// Reruns the test in its own namespaces, like [`Hosts::enter`].
 fn enter() -> Option<()> {
-    Hosts::enter(&["ethtool"])?;
-    kernel_has_xdp().then_some(())
+    need_xdp();
+    Hosts::enter(&["ethtool"])
 }
 
-/// Returns whether this process can use AF_XDP. If not, reports the current test as skipped.
-pub(crate) fn kernel_has_xdp() -> bool {
+/// Fails the current test unless this process can use AF_XDP.
+pub(crate) fn need_xdp() {
     let has_sockets = fs::read_to_string("/proc/net/protocols").unwrap().contains("\nXDP ");
     let is_denied = |error: io::Error| {
         matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::Unsupported)
     };
-    let is_usable = has_sockets && !gslb_xdp::bpf::Map::counters(1).is_err_and(is_denied);
-    if !is_usable {
-        programs::skip(&programs::current_test_name(), "AF_XDP or BPF is not available here");
+    if !has_sockets || gslb_xdp::bpf::Map::counters(1).is_err_and(is_denied) {
+        programs::lacking("AF_XDP or BPF is not available");
     }
-    is_usable
 }
 
 /// Starts a node that listens on all addresses and uses AF_XDP on `wire0`. `settings` end the `[dns]` table.

@@ -18,7 +18,7 @@ const HANGS: &str = "exec sleep 60";
 
 #[test]
 fn heartbeat_script_moves_clients_when_its_check_fails_or_hangs() {
-    let Some(()) = programs::need(&["curl", "timeout"]) else { return };
+    programs::need(&["curl", "timeout"]);
     let cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let (node, directory) = (&cluster.nodes[0], cluster.directory());
     let [Step::Traffic(traffic)] = &page::steps(PAGE)[..] else { panic!("no traffic file") };

@@ -50,7 +50,7 @@ fn start_agent(lines: Vec<String>) -> (SocketAddr, Arc<Vec<AtomicUsize>>) {
 
 #[test]
 fn agent_lines_have_the_same_effect_as_in_haproxy() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let mut random = Random::new(1);
     let lines: Vec<String> = (0..LINES).map(|_| draw_line(&mut random)).collect();
     let (agent, sent) = start_agent(lines.clone());

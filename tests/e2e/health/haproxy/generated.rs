@@ -177,7 +177,7 @@ fn compare(
 
 #[test]
 fn verdict_and_share_match_real_requests() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let mut shares = BTreeSet::new();
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);

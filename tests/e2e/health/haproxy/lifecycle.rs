@@ -28,7 +28,7 @@ backend api
 
 #[test]
 fn idle_clients_count_and_a_disabled_frontend_is_a_planned_stop() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let haproxy = Haproxy::start(|address| site(address, HEALTHY_PORT, "300ms"));
     let monitor = Monitor::of_backend(haproxy.address, "web");
     assert_matches!(haproxy.request(WWW_PORT, "/"), Response::Served(_));
@@ -48,7 +48,7 @@ fn idle_clients_count_and_a_disabled_frontend_is_a_planned_stop() {
 
 #[test]
 fn reload_does_not_revive_dead_servers() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let mut haproxy = Haproxy::start(|address| site(address, DEAD_PORT, "300ms"));
     let address = haproxy.address;
     let (dead, healthy) =

@@ -53,7 +53,7 @@ fn errors_count_although_each_process_starts_with_its_backend_down() {
 }
 
 fn shed_during_reloads(after_reload: fn(&Haproxy)) {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let [mut fra, iad] = [(); 2].map(|()| Haproxy::start(half_broken));
     let cluster = start_cluster(&fra, &iad, "4s", "4s");
 
@@ -72,7 +72,7 @@ fn shed_during_reloads(after_reload: fn(&Haproxy)) {
 
 #[test]
 fn pool_sheds_the_failing_share_until_the_region_is_forced_up_or_relearned() {
-    let Some(()) = programs::need(&["haproxy"]) else { return };
+    programs::need(&["haproxy"]);
     let [fra, iad] = [(); 2].map(|()| Haproxy::start(half_broken));
     let cluster = start_cluster(&fra, &iad, "300ms", "100ms");
 

@@ -102,7 +102,7 @@ $INCLUDE parts/shop shop
 
 #[test]
 fn imported_config_answers_like_gdnsd() {
-    let Some(()) = programs::need(&["gdnsd"]) else { return };
+    programs::need(&["gdnsd"]);
     let mut pair = Pair::new(&["fra", "fra2", "iad", "sin", "spare", "h1", "h2", "h3"]);
     let shop = format!(
         "$ORIGIN eu\n* DYNA geoip!both\n$ORIGIN @F\nlong TXT \"{}\"\n",

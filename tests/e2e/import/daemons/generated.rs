@@ -200,13 +200,13 @@ fn compare(
 
 #[test]
 fn random_configurations_answer_like_gdnsd() {
-    let Some(()) = programs::need(&["gdnsd"]) else { return };
+    programs::need(&["gdnsd"]);
     compare("gdnsd", "gdnsd -c <folder> start", gdnsd_forms::NAMES, gdnsd_forms::files);
 }
 
 #[test]
 fn random_configurations_answer_like_powerdns() {
-    let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
+    programs::need(&["pdns_server", programs::POWERDNS_GEOIP]);
     compare(
         "powerdns",
         "pdns_server --config-dir=<folder>",

@@ -119,7 +119,7 @@ drawn A 192.0.2.9
 
 #[test]
 fn imported_config_answers_like_knot() {
-    let Some(()) = programs::need(&["knotd", programs::KNOT_GEOIP]) else { return };
+    programs::need(&["knotd", programs::KNOT_GEOIP]);
     let mut pair = Pair::new(&[]);
     let files = [
         ("knot.conf", CONFIG),

@@ -96,7 +96,7 @@ domains:
 
 #[test]
 fn imported_config_answers_like_powerdns() {
-    let Some(()) = programs::need(&["pdns_server", programs::POWERDNS_GEOIP]) else { return };
+    programs::need(&["pdns_server", programs::POWERDNS_GEOIP]);
     let mut pair = Pair::new(&["fra", "fra2", "iad"]);
     for (name, location) in [("paris", 3), ("chicago", 13), ("tokyo", 30)] {
         // The test GeoIP database locates these addresses by their second octet.

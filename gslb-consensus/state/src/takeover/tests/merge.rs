@@ -144,23 +144,6 @@ fn credentials_that_were_granted_again_stay_valid() {
 }
 
 #[test]
-fn oldest_revocation_is_evicted_past_the_limit() {
-    let mut old = cluster();
-    old.done(token("ci", "secret", None));
-    let new = taken_over(&old, 7, &[3]);
-    old.done(remove_token("ci"));
-    let mut revoke_more = |numbers: std::ops::Range<usize>| {
-        for number in numbers {
-            old.done(token("other", &number.to_string(), None));
-            old.done(remove_token("other"));
-        }
-        chosen(&new, &[3], &old).state.access.tokens.len()
-    };
-    assert_eq!(revoke_more(1..REVOCATIONS_MAX), 0);
-    assert_eq!(revoke_more(0..1), 1);
-}
-
-#[test]
 fn choice_merges_the_removed_and_the_added_nodes() {
     let mut old = cluster();
     let observer = |name: &str| {
@@ -230,5 +213,26 @@ fn discarded_changes_are_listed_once() {
         let lists = &winner.state.takeovers.discarded;
         assert_eq!(lists.len(), count.min(DISCARDED_LISTS_MAX));
         assert_eq!(lists[0].node == 1, count <= DISCARDED_LISTS_MAX);
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn oldest_revocation_is_evicted_past_the_limit() {
+        let mut old = cluster();
+        old.done(token("ci", "secret", None));
+        let new = taken_over(&old, 7, &[3]);
+        old.done(remove_token("ci"));
+        let mut revoke_more = |numbers: std::ops::Range<usize>| {
+            for number in numbers {
+                old.done(token("other", &number.to_string(), None));
+                old.done(remove_token("other"));
+            }
+            chosen(&new, &[3], &old).state.access.tokens.len()
+        };
+        assert_eq!(revoke_more(1..REVOCATIONS_MAX), 0);
+        assert_eq!(revoke_more(0..1), 1);
     }
 }

@@ -305,33 +305,6 @@ fn all_changes() -> Vec<Command> {
     votes.chain(["fra", "iad", "sin"].into_iter().flat_map(of_region)).collect()
 }
 
-/// The failback state must be complete after each command. Otherwise it would depend on when the next unrelated report
-/// arrives.
-#[test]
-fn failback_state_is_current_after_any_three_changes() {
-    let mut first = all_up();
-    first.votes(&[("f1", false)]);
-    let (mut states, changes) = (vec![all_up().state, first.state], all_changes());
-    for _ in 0..3 {
-        let all = std::mem::take(&mut states);
-        for (state, command) in all.iter().flat_map(|s| changes.iter().map(move |c| (s, c))) {
-            let mut command = command.clone();
-            let now_ms = state.time_ms;
-            let mut bench =
-                Bench { state: state.clone(), now_ms, ..Bench::empty(Generation::NEWEST) };
-            if let Command::ReportHealth(report) = &mut command {
-                report.seq = state.index + 1;
-            }
-            if matches!(bench.send(&command), Reply::Refused { .. }) {
-                continue;
-            }
-            assert!(bench.state.is_up_to_date(), "after {command:?}");
-            states.push(bench.state);
-        }
-    }
-    assert!(states.len() > 1_000, "{}", states.len());
-}
-
 #[test]
 fn config_change_drops_obsolete_failback_entries() {
     for text in [
@@ -492,5 +465,36 @@ fn undo_and_rollback_keep_a_later_failover() {
             bench.done(bench.state.due_rollbacks().pop().unwrap_or(undo.into()));
             assert_eq!(bench.waiting() == waiting, generation == Generation::NEWEST, "{from}");
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    /// The failback state must be complete after each command. Otherwise it would depend on when the next unrelated report
+    /// arrives.
+    #[test]
+    fn failback_state_is_current_after_any_three_changes() {
+        let mut first = all_up();
+        first.votes(&[("f1", false)]);
+        let (mut states, changes) = (vec![all_up().state, first.state], all_changes());
+        for _ in 0..3 {
+            let all = std::mem::take(&mut states);
+            for (state, command) in all.iter().flat_map(|s| changes.iter().map(move |c| (s, c))) {
+                let mut command = command.clone();
+                let now_ms = state.time_ms;
+                let mut bench =
+                    Bench { state: state.clone(), now_ms, ..Bench::empty(Generation::NEWEST) };
+                if let Command::ReportHealth(report) = &mut command {
+                    report.seq = state.index + 1;
+                }
+                if matches!(bench.send(&command), Reply::Refused { .. }) {
+                    continue;
+                }
+                assert!(bench.state.is_up_to_date(), "after {command:?}");
+                states.push(bench.state);
+            }
+        }
+        assert!(states.len() > 1_000, "{}", states.len());
     }
 }

@@ -295,25 +295,29 @@ impl World {
     }
 }
 
-#[test]
-fn measured_rtts_find_fastest_region_within_a_day() {
-    for (rule, goal) in [
-        (Rule::Distance, f64::MAX),
-        (Rule::Table, f64::MAX),
-        (Rule::Measured, 5.0),
-        // Allow 10 ms instead of 5 ms in this case, because the region behind the proxy can be chosen only by distance.
-        (Rule::MeasuredButOne, 10.0),
-    ] {
-        let mut all = Outcomes::default();
-        world(rule).run(rule, &mut all);
-        all.extra_ms.sort_by(f64::total_cmp);
-        let mean = all.extra_ms.iter().sum::<f64>() / all.extra_ms.len() as f64;
-        let p95 = all.extra_ms[all.extra_ms.len() * 95 / 100];
-        let moves = all.moves * STEPS_A_DAY as f64 / all.extra_ms.len() as f64;
-        println!(
-            "{rule:?}: {mean:.1} ms slower than the ideal on average, {p95:.1} ms at the 95th percentile; a network \
-             moved {moves:.1} times a day"
-        );
-        assert!(p95 < goal && (!rule.measures() || mean < 2.0) && moves < 5.0, "{rule:?}");
+mod long {
+    use super::*;
+
+    #[test]
+    fn measured_rtts_find_fastest_region_within_a_day() {
+        for (rule, goal) in [
+            (Rule::Distance, f64::MAX),
+            (Rule::Table, f64::MAX),
+            (Rule::Measured, 5.0),
+            // Allow 10 ms instead of 5 ms in this case, because the region behind the proxy can be chosen only by distance.
+            (Rule::MeasuredButOne, 10.0),
+        ] {
+            let mut all = Outcomes::default();
+            world(rule).run(rule, &mut all);
+            all.extra_ms.sort_by(f64::total_cmp);
+            let mean = all.extra_ms.iter().sum::<f64>() / all.extra_ms.len() as f64;
+            let p95 = all.extra_ms[all.extra_ms.len() * 95 / 100];
+            let moves = all.moves * STEPS_A_DAY as f64 / all.extra_ms.len() as f64;
+            println!(
+                "{rule:?}: {mean:.1} ms slower than the ideal on average, {p95:.1} ms at the 95th percentile; a network \
+                 moved {moves:.1} times a day"
+            );
+            assert!(p95 < goal && (!rule.measures() || mean < 2.0) && moves < 5.0, "{rule:?}");
+        }
     }
 }

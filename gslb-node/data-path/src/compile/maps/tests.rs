@@ -60,17 +60,6 @@ fn build(compiler: &mut Compiler, state: &State, geoip: &Arc<PlaceTable>) -> usi
 }
 
 #[test]
-fn first_64_sets_get_own_tables() {
-    let published =
-        Compiler::new(1).compile(&as_served(&near(65)), &Arc::new(PlaceTable::builtin())).unwrap();
-    assert_eq!(has_own_table(&published), [vec![true; 64], vec![false]].concat());
-    // The largest possible table for the built-in GeoIP data has a separate class for every location.
-    let mut classes = 0..;
-    let largest = ClassTable::build(&PlaceTable::builtin(), |_| classes.next().unwrap());
-    assert!(64 * largest.memory_bytes() < TableLimits::default().bytes);
-}
-
-#[test]
 fn each_limit_admits_exactly_what_fits() {
     let (state, geoip) = (near(6), Arc::new(PlaceTable::builtin()));
     let defaults = TableLimits::default();
@@ -163,4 +152,20 @@ fn different_rules_give_different_hashes() {
     };
     let hashes: std::collections::HashSet<u64> = state.config.policies.values().map(hash).collect();
     assert_eq!(hashes.len(), 20, "equal hashes make a lookup compare each policy with all others");
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn first_64_sets_get_own_tables() {
+        let published = Compiler::new(1)
+            .compile(&as_served(&near(65)), &Arc::new(PlaceTable::builtin()))
+            .unwrap();
+        assert_eq!(has_own_table(&published), [vec![true; 64], vec![false]].concat());
+        // The largest possible table for the built-in GeoIP data has a separate class for every location.
+        let mut classes = 0..;
+        let largest = ClassTable::build(&PlaceTable::builtin(), |_| classes.next().unwrap());
+        assert!(64 * largest.memory_bytes() < TableLimits::default().bytes);
+    }
 }

@@ -274,34 +274,6 @@ fn compare_shares(
 }
 
 #[test]
-fn per_query_ranking_matches_own_table() {
-    let base = Arc::new(PlaceTable::empty());
-    let (mut ranked_cases, mut sticky_answers) = (0, 0);
-    for seed in 0..150 {
-        println!("seed {seed}");
-        let mut rng = Rng(seed);
-        let state = random_state(&mut rng);
-        let own = Compiler::new(1).compile(&as_served(&state), &base).unwrap();
-        let mut compiler = Compiler::new(1);
-        compiler.table_limits.tables = 0;
-        let ranked = compiler.compile(&as_served(&state), &base).unwrap();
-        let name = "www.g.example".parse().unwrap();
-        let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
-        assert_matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]);
-        ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
-        let geoip = compiler.patched_geoip(&state, &base).unwrap();
-        for network in [1, rng.below(8), rng.below(8)] {
-            let subnet: Prefix = format!("10.{network}.{}.0/24", rng.below(3)).parse().unwrap();
-            for qtype in [rtype::A, rtype::AAAA] {
-                sticky_answers += usize::from(compare_answers(&own, &ranked, subnet, qtype));
-            }
-            compare_shares(&state, &geoip, &own, &ranked, subnet.address());
-        }
-    }
-    assert!(ranked_cases > 100 && sticky_answers > 20, "{ranked_cases} {sticky_answers}");
-}
-
-#[test]
 fn explanation_reuses_the_built_table() {
     let (mut compiler, empty) = (Compiler::new(1), Arc::new(PlaceTable::empty()));
     let (name, origin) = ("www.g.example".parse().unwrap(), Asker::Source([10, 1, 0, 1].into()));
@@ -353,5 +325,37 @@ impl super::Ranked {
                 each(entry.index, share / kinds.len() as f64);
             }
         }
+    }
+}
+
+mod long {
+    use super::*;
+
+    #[test]
+    fn per_query_ranking_matches_own_table() {
+        let base = Arc::new(PlaceTable::empty());
+        let (mut ranked_cases, mut sticky_answers) = (0, 0);
+        for seed in 0..150 {
+            println!("seed {seed}");
+            let mut rng = Rng(seed);
+            let state = random_state(&mut rng);
+            let own = Compiler::new(1).compile(&as_served(&state), &base).unwrap();
+            let mut compiler = Compiler::new(1);
+            compiler.table_limits.tables = 0;
+            let ranked = compiler.compile(&as_served(&state), &base).unwrap();
+            let name = "www.g.example".parse().unwrap();
+            let lookups = [&own, &ranked].map(|set| set.lookup(&name, &[]));
+            assert_matches!(lookups, [Lookup::Table(_), Lookup::PerQuery]);
+            ranked_cases += usize::from(ranked.steered[0].table.ranked().is_some());
+            let geoip = compiler.patched_geoip(&state, &base).unwrap();
+            for network in [1, rng.below(8), rng.below(8)] {
+                let subnet: Prefix = format!("10.{network}.{}.0/24", rng.below(3)).parse().unwrap();
+                for qtype in [rtype::A, rtype::AAAA] {
+                    sticky_answers += usize::from(compare_answers(&own, &ranked, subnet, qtype));
+                }
+                compare_shares(&state, &geoip, &own, &ranked, subnet.address());
+            }
+        }
+        assert!(ranked_cases > 100 && sticky_answers > 20, "{ranked_cases} {sticky_answers}");
     }
 }

@@ -363,39 +363,43 @@ fn check(format: &str, names: &[Name]) -> Result<(), TestCaseError> {
     regions.iter().try_for_each(|(region, servers)| check_drain(&imported, &names, region, servers))
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 20, ..seeded() })]
+mod long {
+    use super::*;
 
-    #[test]
-    fn different_labels_split_no_site_in_any_format(names in labelled_names()) {
-        for format in FORMATS {
-            check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 20, ..seeded() })]
+
+        #[test]
+        fn different_labels_split_no_site_in_any_format(names in labelled_names()) {
+            for format in FORMATS {
+                check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+            }
+        }
+
+        #[test]
+        fn static_address_of_the_other_family_is_kept_in_every_format(names in names(name_with_plain_address)) {
+            for format in FORMATS {
+                check_plain(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+            }
+        }
+
+        #[test]
+        fn regions_are_the_sites_in_every_format(names in names(name)) {
+            for format in FORMATS {
+                check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+            }
         }
     }
 
-    #[test]
-    fn static_address_of_the_other_family_is_kept_in_every_format(names in names(name_with_plain_address)) {
-        for format in FORMATS {
-            check_plain(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
-        }
-    }
+    proptest! {
+        // Each case imports every format twice.
+        #![proptest_config(ProptestConfig { cases: 10, ..seeded() })]
 
-    #[test]
-    fn regions_are_the_sites_in_every_format(names in names(name)) {
-        for format in FORMATS {
-            check(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
-        }
-    }
-}
-
-proptest! {
-    // Each case imports every format twice.
-    #![proptest_config(ProptestConfig { cases: 10, ..seeded() })]
-
-    #[test]
-    fn one_drain_empties_a_site_with_several_regions_in_every_format(names in names(hard_name)) {
-        for format in FORMATS {
-            check_hard(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+        #[test]
+        fn one_drain_empties_a_site_with_several_regions_in_every_format(names in names(hard_name)) {
+            for format in FORMATS {
+                check_hard(format.name, &names).map_err(|error| TestCaseError::fail(format!("{}: {error}", format.name)))?;
+            }
         }
     }
 }

@@ -77,21 +77,25 @@ fn draft(steered: &Steered) -> Draft {
     draft
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 200, ..seeded() })]
+mod long {
+    use super::*;
 
-    #[test]
-    fn unreported_names_keep_their_answers(steered in (2..=4_usize).prop_flat_map(steered), down in subsequence(&SERVERS[..], 0..4)) {
-        let (groups, sites) = (draft(&steered).finish("").unwrap(), draft(&steered).finish_with_sites("").unwrap());
-        for (region, servers) in sites.regions() {
-            prop_assert!(servers.iter().all(|server| region.contains(&server[..3])), "{region}: {servers:?}");
-        }
-        let is_up = steered.endpoints.iter().any(|endpoint| !down.contains(&&*endpoint.target.to_string()));
-        if is_up && sites.noted_with(Effect::ChangesAnswers).is_empty() {
-            for (client, down) in ["DE", "US", "10.0.0.1"].into_iter().flat_map(|client| [(client, &[][..]), (client, &down)]) {
-                let query = Query { client, down, ..www() };
-                let (expected, actual) = (groups.answers(query), sites.answers(query));
-                prop_assert!(super::is_close(&actual, &expected), "{query:?}: {actual:?}, not {expected:?}\n{}", sites.files[0].text);
+    proptest! {
+        #![proptest_config(ProptestConfig { cases: 200, ..seeded() })]
+
+        #[test]
+        fn unreported_names_keep_their_answers(steered in (2..=4_usize).prop_flat_map(steered), down in subsequence(&SERVERS[..], 0..4)) {
+            let (groups, sites) = (draft(&steered).finish("").unwrap(), draft(&steered).finish_with_sites("").unwrap());
+            for (region, servers) in sites.regions() {
+                prop_assert!(servers.iter().all(|server| region.contains(&server[..3])), "{region}: {servers:?}");
+            }
+            let is_up = steered.endpoints.iter().any(|endpoint| !down.contains(&&*endpoint.target.to_string()));
+            if is_up && sites.noted_with(Effect::ChangesAnswers).is_empty() {
+                for (client, down) in ["DE", "US", "10.0.0.1"].into_iter().flat_map(|client| [(client, &[][..]), (client, &down)]) {
+                    let query = Query { client, down, ..www() };
+                    let (expected, actual) = (groups.answers(query), sites.answers(query));
+                    prop_assert!(super::super::is_close(&actual, &expected), "{query:?}: {actual:?}, not {expected:?}\n{}", sites.files[0].text);
+                }
             }
         }
     }

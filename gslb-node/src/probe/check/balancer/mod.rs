@@ -4,11 +4,11 @@
 pub(in crate::probe) mod counted;
 mod envoy;
 mod haproxy;
+#[cfg(test)]
+mod live;
 mod nginx;
 pub(in crate::probe) mod readings;
 mod stats;
-#[cfg(test)]
-mod tests;
 mod unanswered;
 mod upstreams;
 

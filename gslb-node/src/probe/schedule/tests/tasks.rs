@@ -67,28 +67,6 @@ async fn wait_for_verdicts(scheduler: &mut Scheduler, want: &[(&str, bool)]) {
     }
 }
 
-#[tokio::test]
-async fn slow_target_blocks_nothing_and_changes_apply() {
-    let slow = TcpListener::bind("127.0.0.1:0").unwrap();
-    let slow_port = slow.local_addr().unwrap().port();
-    let board = Arc::new(Board::default());
-    let (seen, watcher) = counted();
-    let mut scheduler = scheduler(&board, watcher);
-    let gone = CLOSED_PORTS[0];
-    scheduler.reconcile(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
-    wait_for_verdicts(&mut scheduler, &[("a", false), ("b", false)]).await;
-    assert!(seen.load(Ordering::Relaxed) >= 2);
-    // Changing the probe interval keeps the verdict of endpoint `a`. Removing endpoint `b` drops its verdict.
-    scheduler.reconcile(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
-    assert_eq!(board.all().len(), 1);
-    let before = *board.watch().borrow();
-    // A changed port makes a new target, which starts without a verdict.
-    scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[1])], "100ms")));
-    assert!(board.all().is_empty());
-    wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    assert_eq!(*board.watch().borrow(), before + 2, "another rule and one verdict");
-}
-
 /// Builds a configuration with the monitors in `text`, and a pool of one endpoint that uses monitor `m`.
 fn monitored(text: &str) -> Arc<Config> {
     let mut file = TrafficFile::extending(text);
@@ -96,25 +74,6 @@ fn monitored(text: &str) -> Arc<Config> {
     file.pool("web").monitor("m");
     file.endpoint("a", "eu").address("127.0.0.1");
     parse_config(&file.finish())
-}
-
-#[tokio::test]
-async fn calculated_monitor_combines_its_probes() {
-    let open = TcpListener::bind("127.0.0.1:0").unwrap();
-    let text = format!(
-        "[[monitors]]\nid = \"m\"\nkind = \"calculated\"\nof = [\"a\", \"b\"]\nneed = \"any\"\n\
-             [[monitors]]\nid = \"a\"\nkind = \"tcp\"\nport = {}\nfall = 1\n\
-             [[monitors]]\nid = \"b\"\nkind = \"tcp\"\nport = {}\nfall = 1\n",
-        open.local_addr().unwrap().port(),
-        CLOSED_PORTS[0],
-    );
-    let board = Arc::new(Board::default());
-    let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
-    scheduler.reconcile(&state(monitored(&text)));
-    wait_for_verdicts(&mut scheduler, &[("a", true)]).await;
-    scheduler.reconcile(&state(monitored(&text.replace("any", "all"))));
-    wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    assert!(board.all()["a"].reason.starts_with("check b fails: "), "{:?}", board.all());
 }
 
 /// Responds to the first request with 500. Later requests get 429 if they follow the previous one within 300 ms,
@@ -132,27 +91,6 @@ fn with_rate_limit(listener: &TcpListener) {
         let answer = format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n");
         let _ = std::io::Write::write_all(&mut &stream, answer.as_bytes());
     }
-}
-
-#[tokio::test]
-async fn rate_limited_endpoint_recovers() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = listener.local_addr().unwrap().port();
-    std::thread::spawn(move || with_rate_limit(&listener));
-    let board = Arc::new(Board::default());
-    let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
-    let text = format!(
-        "[[monitors]]\nid = \"m\"\nkind = \"http\"\nport = {port}\ninterval = \"700ms\"\ntimeout = \"500ms\"\n\
-             recheck = \"100ms\"\ncooldown = \"0ms\"\nfall = 1\n"
-    );
-    scheduler.reconcile(&state(monitored(&text)));
-    wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    tokio::time::timeout(
-        Duration::from_secs(30),
-        wait_for_verdicts(&mut scheduler, &[("a", true)]),
-    )
-    .await
-    .unwrap();
 }
 
 #[tokio::test(start_paused = true)]
@@ -225,21 +163,6 @@ async fn known_push_endpoint_fails_without_first_heartbeat() {
     assert_eq!(start.elapsed(), Duration::from_secs(30));
 }
 
-#[tokio::test]
-async fn dropping_scheduler_stops_probes() {
-    let board = Arc::new(Board::default());
-    let alive = Arc::new(Mutex::new(()));
-    let held = Arc::clone(&alive);
-    let watcher: Watcher = Arc::new(move |_, _, _| drop(held.lock()));
-    let mut scheduler = scheduler(&board, watcher);
-    scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[0])], "100ms")));
-    wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
-    drop(scheduler);
-    while Arc::strong_count(&alive) > 1 {
-        tokio::task::yield_now().await;
-    }
-}
-
 /// Returns a state in which each of the lowest five bits of `switches` changes one object.
 fn variant(switches: u8) -> Arc<State> {
     let bit = |at: u8| switches >> at & 1;
@@ -267,53 +190,136 @@ fn variant(switches: u8) -> Arc<State> {
     state(parse_config(&file.finish()))
 }
 
-// The test never yields, so no probe is sent.
-#[tokio::test]
-async fn changed_configuration_gives_the_tasks_of_a_new_scheduler() {
-    let describe = |scheduler: &Scheduler| {
-        let board = &scheduler.outlets.board;
-        for id in ["e0", "e1", "moved", "n", "new"] {
-            board.set(&id.parse().unwrap(), &"m".parse().unwrap(), true, "");
-        }
-        let targets = scheduler.tasks.keys().map(|id| scheduler.task(id).unwrap().target.clone());
-        (Vec::from_iter(targets), scheduler.checks.len(), scheduler.numbers.len(), board.all())
-    };
-    let start = |state: &Arc<State>| {
-        let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
-        scheduler.reconcile(state);
-        scheduler
-    };
-    let states = Vec::from_iter((0..32).map(variant));
-    for (old, new) in states.iter().flat_map(|old| states.iter().map(move |new| (old, new))) {
-        let mut updated = start(old);
-        updated.reconcile(new);
-        assert_eq!(describe(&updated), describe(&start(new)));
-    }
-}
+mod live {
+    use super::*;
 
-#[tokio::test]
-async fn first_verdict_restarts_the_probe_of_an_unchanged_pool() {
-    let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
-    let put = |state: State, switches| {
-        let put = gslb_state::command::PutConfig::new(Arc::clone(&variant(switches).config));
-        state.dry_run(gslb_state::Command::PutConfig(put)).unwrap()
-    };
-    let old = put(State { generation: Generation::NEWEST, ..State::default() }, 0);
-    scheduler.reconcile(&Arc::new(old.clone()));
-    let tasks = |it: &Scheduler| Vec::from_iter(it.tasks.values().copied());
-    let (before, mut new) = (tasks(&scheduler), put(old, 4));
-    let (since_ms, reason) = (new.time_ms, String::new());
-    let vote = gslb_state::Vote {
-        up: true,
-        since_ms,
-        reason,
-        is_confirmed: false,
-        is_old: false,
-        degraded: None,
-    };
-    let votes = &mut Arc::make_mut(&mut new.health).votes;
-    votes.insert("e0".parse().unwrap(), [(1, vote)].into_iter().collect());
-    scheduler.reconcile(&Arc::new(new));
-    let kept = tasks(&scheduler).into_iter().map(|task| before.contains(&task));
-    assert_eq!(Vec::from_iter(kept), [false, false, true, true], "e0, e1, moved, n");
+    #[tokio::test]
+    async fn slow_target_blocks_nothing_and_changes_apply() {
+        let slow = TcpListener::bind("127.0.0.1:0").unwrap();
+        let slow_port = slow.local_addr().unwrap().port();
+        let board = Arc::new(Board::default());
+        let (seen, watcher) = counted();
+        let mut scheduler = scheduler(&board, watcher);
+        let gone = CLOSED_PORTS[0];
+        scheduler
+            .reconcile(&state(config(&[("a", gone), ("b", gone), ("slow", slow_port)], "100ms")));
+        wait_for_verdicts(&mut scheduler, &[("a", false), ("b", false)]).await;
+        assert!(seen.load(Ordering::Relaxed) >= 2);
+        // Changing the probe interval keeps the verdict of endpoint `a`. Removing endpoint `b` drops its verdict.
+        scheduler.reconcile(&state(config(&[("a", gone), ("slow", slow_port)], "200ms")));
+        assert_eq!(board.all().len(), 1);
+        let before = *board.watch().borrow();
+        // A changed port makes a new target, which starts without a verdict.
+        scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[1])], "100ms")));
+        assert!(board.all().is_empty());
+        wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
+        assert_eq!(*board.watch().borrow(), before + 2, "another rule and one verdict");
+    }
+
+    #[tokio::test]
+    async fn calculated_monitor_combines_its_probes() {
+        let open = TcpListener::bind("127.0.0.1:0").unwrap();
+        let text = format!(
+            "[[monitors]]\nid = \"m\"\nkind = \"calculated\"\nof = [\"a\", \"b\"]\nneed = \"any\"\n\
+                 [[monitors]]\nid = \"a\"\nkind = \"tcp\"\nport = {}\nfall = 1\n\
+                 [[monitors]]\nid = \"b\"\nkind = \"tcp\"\nport = {}\nfall = 1\n",
+            open.local_addr().unwrap().port(),
+            CLOSED_PORTS[0],
+        );
+        let board = Arc::new(Board::default());
+        let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
+        scheduler.reconcile(&state(monitored(&text)));
+        wait_for_verdicts(&mut scheduler, &[("a", true)]).await;
+        scheduler.reconcile(&state(monitored(&text.replace("any", "all"))));
+        wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
+        assert!(board.all()["a"].reason.starts_with("check b fails: "), "{:?}", board.all());
+    }
+
+    #[tokio::test]
+    async fn rate_limited_endpoint_recovers() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || with_rate_limit(&listener));
+        let board = Arc::new(Board::default());
+        let mut scheduler = scheduler(&board, Arc::new(|_, _, _| {}));
+        let text = format!(
+            "[[monitors]]\nid = \"m\"\nkind = \"http\"\nport = {port}\ninterval = \"700ms\"\ntimeout = \"500ms\"\n\
+                 recheck = \"100ms\"\ncooldown = \"0ms\"\nfall = 1\n"
+        );
+        scheduler.reconcile(&state(monitored(&text)));
+        wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
+        tokio::time::timeout(
+            Duration::from_secs(30),
+            wait_for_verdicts(&mut scheduler, &[("a", true)]),
+        )
+        .await
+        .unwrap();
+    }
+
+    #[tokio::test]
+    async fn dropping_scheduler_stops_probes() {
+        let board = Arc::new(Board::default());
+        let alive = Arc::new(Mutex::new(()));
+        let held = Arc::clone(&alive);
+        let watcher: Watcher = Arc::new(move |_, _, _| drop(held.lock()));
+        let mut scheduler = scheduler(&board, watcher);
+        scheduler.reconcile(&state(config(&[("a", CLOSED_PORTS[0])], "100ms")));
+        wait_for_verdicts(&mut scheduler, &[("a", false)]).await;
+        drop(scheduler);
+        while Arc::strong_count(&alive) > 1 {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    // The test never yields, so no probe is sent.
+    #[tokio::test]
+    async fn changed_configuration_gives_the_tasks_of_a_new_scheduler() {
+        let describe = |scheduler: &Scheduler| {
+            let board = &scheduler.outlets.board;
+            for id in ["e0", "e1", "moved", "n", "new"] {
+                board.set(&id.parse().unwrap(), &"m".parse().unwrap(), true, "");
+            }
+            let targets =
+                scheduler.tasks.keys().map(|id| scheduler.task(id).unwrap().target.clone());
+            (Vec::from_iter(targets), scheduler.checks.len(), scheduler.numbers.len(), board.all())
+        };
+        let start = |state: &Arc<State>| {
+            let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
+            scheduler.reconcile(state);
+            scheduler
+        };
+        let states = Vec::from_iter((0..32).map(variant));
+        for (old, new) in states.iter().flat_map(|old| states.iter().map(move |new| (old, new))) {
+            let mut updated = start(old);
+            updated.reconcile(new);
+            assert_eq!(describe(&updated), describe(&start(new)));
+        }
+    }
+
+    #[tokio::test]
+    async fn first_verdict_restarts_the_probe_of_an_unchanged_pool() {
+        let mut scheduler = scheduler(&Arc::default(), Arc::new(|_, _, _| {}));
+        let put = |state: State, switches| {
+            let put = gslb_state::command::PutConfig::new(Arc::clone(&variant(switches).config));
+            state.dry_run(gslb_state::Command::PutConfig(put)).unwrap()
+        };
+        let old = put(State { generation: Generation::NEWEST, ..State::default() }, 0);
+        scheduler.reconcile(&Arc::new(old.clone()));
+        let tasks = |it: &Scheduler| Vec::from_iter(it.tasks.values().copied());
+        let (before, mut new) = (tasks(&scheduler), put(old, 4));
+        let (since_ms, reason) = (new.time_ms, String::new());
+        let vote = gslb_state::Vote {
+            up: true,
+            since_ms,
+            reason,
+            is_confirmed: false,
+            is_old: false,
+            degraded: None,
+        };
+        let votes = &mut Arc::make_mut(&mut new.health).votes;
+        votes.insert("e0".parse().unwrap(), [(1, vote)].into_iter().collect());
+        scheduler.reconcile(&Arc::new(new));
+        let kept = tasks(&scheduler).into_iter().map(|task| before.contains(&task));
+        assert_eq!(Vec::from_iter(kept), [false, false, true, true], "e0, e1, moved, n");
+    }
 }

@@ -49,11 +49,11 @@ pub(crate) fn set_up(wants_install: bool) -> bool {
 }
 
 /// Runs all scenarios with the debug binaries. Returns whether they passed.
-pub(crate) fn run(slowdown: u32) -> bool {
+pub(crate) fn run() -> bool {
     let target = programs::target().0;
     let mut command = Command::new("python3");
     command.arg("-B").arg(tree::root().join("tests/containers/main.py")).arg(target.join("debug"));
-    command.env("CARGO_TARGET_DIR", target).env(gslb_slowdown::VARIABLE, slowdown.to_string());
+    command.env("CARGO_TARGET_DIR", target);
     let status = command.status().inspect_err(|error| println!("cannot start python3: {error}"));
     status.is_ok_and(|status| status.success())
 }

@@ -3,7 +3,6 @@
 
 #![allow(clippy::disallowed_methods, reason = "a command-line tool for developers")]
 
-mod calibration;
 mod conda;
 mod containers;
 mod disk;
@@ -31,7 +30,7 @@ use summary::Failures;
 ///
 /// Without flags, it runs formatting, lints, all but the longest unit and property tests, the stored data of each
 /// release, the main end-to-end scenarios and a few simulation seeds. It then needs only Rust and a C compiler, and
-/// installs nothing.
+/// installs nothing. It lists the tests that it has left out because they need another program.
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
@@ -54,10 +53,10 @@ struct Arguments {
     /// Run only the checks that every change needs: formatting, lints and unit tests.
     #[arg(long, conflicts_with = "fix")]
     quick: bool,
-    /// Run the tests of CI, and fail if one is skipped. This needs root, and installs other software.
+    /// Run the tests of CI, and leave out none. This needs root, and installs other software.
     #[arg(long, conflicts_with_all = ["fix", "quick"])]
     full: bool,
-    /// Repeat a failed end-to-end test once alone, and list it as flaky if it then passes. CI uses this.
+    /// Repeat a failed live test once alone, and list it as flaky if it then passes. CI uses this.
     #[arg(long, requires = "full", conflicts_with = "release")]
     retry: bool,
     /// Repeat only the steps and tests that failed in the last run. Runs of a single TEST do not count.
@@ -130,7 +129,7 @@ impl Arguments {
 
 /// Runs the steps that the arguments select. Fails if they cannot be started.
 fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
-    runner.slowdown = gslb_slowdown::configured()?;
+    gslb_slowdown::configured()?;
     if arguments.is_whole_run() {
         disk::print_free_space();
     }
@@ -152,25 +151,17 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
         run_selected(runner, &[steps::REFERENCE]);
     } else if arguments.conda {
         require_software(conda::set_up(!arguments.no_setup))?;
-        runner.forbids_skipping = true;
         runner.run(&[&steps::BUILD]);
         runner.prepare_tests();
         runner.run(&[&steps::CONDA]);
     } else if arguments.containers {
         require_software(containers::set_up(!arguments.no_setup))?;
         runner.run(&[&steps::BINARIES]);
-        let slowdown = runner.prepare_tests();
-        runner.run_fn("containers", || containers::run(slowdown));
+        runner.run_fn("containers", containers::run);
     } else if arguments.full || arguments.release || arguments.released.is_some() {
         run_full(runner, arguments)?;
     } else {
-        runner.run(&[&steps::FORMAT]);
-        runner.run(&[&steps::BUILD]);
-        runner.prepare_tests();
-        runner.run(match arguments.quick {
-            true => &[&steps::SHORT_UNIT_TESTS],
-            false => &[&steps::SHORT_UNIT_TESTS, &steps::MAIN_SCENARIOS, &steps::SOME_SEEDS],
-        });
+        run_default(runner, arguments);
     }
     Ok(())
 }
@@ -186,8 +177,22 @@ fn run_selected(runner: &mut Runner, steps: &[steps::Step]) {
     steps.iter().for_each(|step| runner.run(&[step]));
 }
 
+fn run_default(runner: &mut Runner, arguments: &Arguments) {
+    runner.run(&[&steps::FORMAT]);
+    runner.run(&[&steps::BUILD]);
+
+    runner.prepare_tests();
+    runner.leaves_out = true;
+    runner.run(&[&steps::PURE_TESTS]);
+    runner.run(&[&steps::LIVE_TESTS]);
+    if !arguments.quick {
+        runner.run(&[&steps::SOME_SEEDS]);
+        runner.run(&[&steps::SMOKE_TESTS]);
+    }
+}
+
 fn run_full(runner: &mut Runner, arguments: &Arguments) -> Result<(), &'static str> {
-    (runner.forbids_skipping, runner.retries) = (true, arguments.retry && runner.only.is_none());
+    runner.retries = arguments.retry && runner.only.is_none();
     if !arguments.no_setup && runner.only.is_none() {
         packages::require_node_js()?;
     }

@@ -131,7 +131,7 @@ impl Missing {
             println!("  apt-get install {}", self.debian_packages().join(" "));
         }
         if !wants_install {
-            println!("--no-setup installs none of it, so this run will skip tests and fail");
+            println!("--no-setup installs none of it, so this run will fail");
             return Setup::Skip;
         }
         if is_declined() {
@@ -145,7 +145,7 @@ impl Missing {
         self.debian.keys().copied().collect()
     }
 
-    /// Installs the software. A failure shows later, as a skipped test.
+    /// Installs the software. A failure shows later, as a failed test.
     pub(crate) fn install(self) {
         if !self.debian.is_empty() && may_install() {
             install_packages(&self.debian_packages());

@@ -1,5 +1,7 @@
 //! Reads the results of single tests from the standard harness and from cargo-nextest.
 
+use gslb_tools::programs::LACKING;
+
 /// The number of lines that the summary shows of a failure. The rest is only in the log.
 const LINES_MAX: usize = 8;
 const CHARACTERS_MAX: usize = 600;
@@ -10,7 +12,8 @@ pub(crate) enum Outcome {
     Failed,
     /// The test failed, and then passed alone.
     Flaky,
-    Skipped,
+    /// The machine lacks a program or a privilege that the test needs.
+    LeftOut,
 }
 
 #[derive(Debug)]
@@ -18,16 +21,16 @@ pub(crate) struct TestResult {
     pub(crate) name: String,
     pub(crate) outcome: Outcome,
     pub(crate) seconds: f64,
-    /// The start of the failure message, or the reason for skipping.
+    /// The start of the failure message, or the reason for leaving the test out.
     pub(crate) detail: String,
-    /// Whether cargo-nextest ran the test, and it starts real nodes.
-    pub(crate) is_end_to_end: bool,
+    /// Whether cargo-nextest ran the test, and it uses real time.
+    pub(crate) is_live: bool,
 }
 
 impl TestResult {
     pub(crate) fn not_run(name: &str) -> Self {
         let (name, detail) = (name.to_owned(), "it could not be started".to_owned());
-        Self { name, outcome: Outcome::Failed, seconds: 0.0, detail, is_end_to_end: false }
+        Self { name, outcome: Outcome::Failed, seconds: 0.0, detail, is_live: false }
     }
 }
 
@@ -43,8 +46,19 @@ fn excerpt(output: &str, starts: &[&str]) -> String {
         .join("\n")
 }
 
-fn rest_of_line(output: &str, start: &str) -> Option<String> {
-    Some(output.split_once(start)?.1.lines().next()?.to_owned())
+/// Marks the failed tests that lack a program or a privilege as left out. Returns whether they are the only reason why
+/// cargo, which printed `output`, has failed.
+pub(crate) fn leave_out(tests: &mut [TestResult], output: &str) -> bool {
+    for test in tests.iter_mut() {
+        if let Some((_, reason)) = test.detail.split_once(LACKING) {
+            test.detail = reason.to_owned();
+            test.outcome = Outcome::LeftOut;
+        }
+    }
+
+    let has = |outcome| tests.iter().any(|test| test.outcome == outcome);
+    let has_crashed = output.contains("process didn't exit successfully");
+    has(Outcome::LeftOut) && !has(Outcome::Failed) && !has_crashed
 }
 
 /// Parses the lines `test NAME ... ok <1.5s>`. A test that reruns itself in a namespace prints another line without a time.
@@ -52,15 +66,14 @@ pub(crate) fn from_harness(output: &str) -> Vec<TestResult> {
     let parse = |line: &str| {
         let (name, rest) = line.strip_prefix("test ")?.split_once(" ... ")?;
         let (name, (verdict, time)) = (name.split(' ').next()?, rest.split_once(" <")?);
-        let (outcome, detail) = match rest_of_line(output, &format!("SKIPPED {name}: ")) {
-            _ if verdict != "ok" => {
+        let (outcome, detail) = match verdict {
+            "ok" => (Outcome::Passed, String::new()),
+            _ => {
                 (Outcome::Failed, excerpt(output, &[&format!("thread '{name}'"), "to reproduce: "]))
             }
-            Some(reason) => (Outcome::Skipped, reason),
-            None => (Outcome::Passed, String::new()),
         };
         let seconds = time.split_once("s>")?.0.parse().ok()?;
-        Some(TestResult { name: name.to_owned(), outcome, seconds, detail, is_end_to_end: false })
+        Some(TestResult { name: name.to_owned(), outcome, seconds, detail, is_live: false })
     };
     output.lines().filter_map(parse).collect()
 }
@@ -72,23 +85,23 @@ pub(crate) fn from_junit(xml: &str) -> Option<Vec<TestResult>> {
         let output = String::from_iter(
             ["system-err", "system-out"].iter().filter_map(|tag| child(tag)?.text()),
         );
-        let (outcome, detail) =
-            match (child("failure").or(child("error")), rest_of_line(&output, "SKIPPED ")) {
-                (Some(failure), _) => {
-                    let message = excerpt(&output, &["to reproduce: ", "thread '"]);
-                    let kind = failure.attribute("type").unwrap_or_default();
-                    (Outcome::Failed, if message.is_empty() { kind.to_owned() } else { message })
-                }
-                (None, Some(line)) => (Outcome::Skipped, rest_of_line(&line, ": ").unwrap_or(line)),
-                (None, None) => (Outcome::Passed, String::new()),
-            };
+        let (outcome, detail) = match child("failure").or(child("error")) {
+            Some(failure) => {
+                let message = excerpt(&output, &["to reproduce: ", "thread '"]);
+                let kind = failure.attribute("type").unwrap_or_default();
+                (Outcome::Failed, if message.is_empty() { kind.to_owned() } else { message })
+            }
+            None => (Outcome::Passed, String::new()),
+        };
         let binary = case.attribute("classname")?.rsplit("::").next()?;
+        let name = case.attribute("name")?;
         Some(TestResult {
-            name: case.attribute("name")?.to_owned(),
+            name: name.to_owned(),
             outcome,
             seconds: case.attribute("time")?.parse().ok()?,
             detail,
-            is_end_to_end: ["days", "e2e", "faults", "trial"].contains(&binary),
+            is_live: ["days", "e2e", "faults", "trial"].contains(&binary)
+                || name.contains("live::"),
         })
     };
     let report = roxmltree::Document::parse(xml).ok()?;
@@ -101,10 +114,9 @@ mod tests {
 
     #[test]
     fn both_formats_give_the_same_results() {
-        let harness = "test a ... ok\ntest a ... ok <1.500s>\nSKIPPED b: no dig\ntest b ... ok <0.000s>\n\
+        let harness = "test a ... ok\ntest a ... ok <1.500s>\n\
                        test c ... FAILED <2.000s>\nthread 'c' panicked:\n\n1 < 2\nnote: more\n";
         let junit = "<testsuites><testcase name='a' classname='p::e2e' time='1.500'/>\
-            <testcase name='b' classname='p' time='0'><system-err>SKIPPED b: no dig\n</system-err></testcase>\
             <testcase name='c' classname='p' time='2'><failure type='test failure'/>\
             <system-err>thread 'c' panicked:\n\n1 &lt; 2\nnote: more</system-err></testcase></testsuites>";
         for results in [from_harness(harness), from_junit(junit).unwrap()] {
@@ -117,11 +129,29 @@ mod tests {
                 ))),
                 [
                     ("a", Outcome::Passed, 1.5, ""),
-                    ("b", Outcome::Skipped, 0.0, "no dig"),
                     ("c", Outcome::Failed, 2.0, "thread 'c' panicked:\n1 < 2"),
                 ]
             );
         }
         assert!(from_junit(&junit[..90]).is_none());
+    }
+
+    #[test]
+    fn test_that_is_left_out_hides_no_other_failure() {
+        let lacking =
+            format!("test a ... FAILED <0.1s>\nthread 'a' panicked:\n{LACKING}no dig\nnote: \n");
+        for (rest, expected) in [
+            ("test b ... ok <0.1s>", true),
+            ("test b ... FAILED <0.1s>\nthread 'b' panicked:\n1 < 2", false),
+            ("  process didn't exit successfully: `b` (signal: 6, SIGABRT)", false),
+        ] {
+            let output = format!("{lacking}{rest}");
+            let mut tests = from_harness(&output);
+            assert_eq!(leave_out(&mut tests, &output), expected, "{rest}");
+
+            let first = tests.first().map(|test| (test.outcome, test.detail.as_str()));
+            assert_eq!(first, Some((Outcome::LeftOut, "no dig")));
+        }
+        assert!(!leave_out(&mut [], "error: could not compile"));
     }
 }

@@ -3,9 +3,10 @@
 use super::results::{self, Outcome, TestResult};
 use super::steps::{Kind, Step};
 use super::summary::{Failures, StepResult};
-use super::{calibration, disk, documentation, nextest};
+use super::{disk, documentation, nextest};
 use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
+use std::num::NonZero;
 use std::process::Command;
 use std::sync::mpsc;
 use std::thread;
@@ -14,8 +15,8 @@ use std::time::Instant;
 /// More failures than this are no accident, and would take too long to repeat one by one.
 const RETRIES_MAX: usize = 10;
 
-/// Tests mostly wait for nodes, so several of them share a core.
-const TESTS_PER_CORE: usize = 4;
+/// The number of cargo-nextest's slots for each core. `.config/nextest.toml` sets how many slots a test takes.
+const SLOTS_PER_CORE: usize = 4;
 
 #[derive(Default)]
 pub(crate) struct Runner {
@@ -24,11 +25,9 @@ pub(crate) struct Runner {
     pub(crate) are_built: bool,
     /// The value of `TMPDIR` for tests, or `None` to use the system default.
     pub(crate) temporary: Option<&'static str>,
-    /// The factor for the deadlines of tests, or `None` before it is chosen.
-    pub(crate) slowdown: Option<u32>,
-    /// Whether a step fails if one of its tests is skipped.
-    pub(crate) forbids_skipping: bool,
-    /// Whether failed end-to-end tests are repeated alone.
+    /// Whether a test that lacks a program or a privilege is left out. Otherwise it fails its step.
+    pub(crate) leaves_out: bool,
+    /// Whether failed live tests are repeated alone.
     pub(crate) retries: bool,
     /// The failures to which this run is limited.
     pub(crate) only: Option<Failures>,
@@ -37,18 +36,17 @@ pub(crate) struct Runner {
 
 /// The place of a step among those that run at the same time.
 struct Slot {
-    is_live: bool,
-    /// Whether the step only uses the CPU time that the tests leave.
+    /// Whether the step only uses the CPU time that the first step leaves.
     is_background: bool,
     /// Receives a message once cargo has finished building.
     built: mpsc::Sender<()>,
 }
 
 impl Runner {
-    /// Sets the environment of the tests once the binaries are built. Returns the slowdown factor.
-    pub(crate) fn prepare_tests(&mut self) -> u32 {
-        (self.are_built, self.temporary) = (true, disk::in_memory());
-        *self.slowdown.insert(calibration::choose_slowdown(self.slowdown))
+    /// Sets the environment of the tests once the binaries are built.
+    pub(crate) fn prepare_tests(&mut self) {
+        self.are_built = true;
+        self.temporary = disk::in_memory();
     }
 
     /// Returns the tests to which `--failed` limits a step, or `None` if it omits the step.
@@ -68,7 +66,7 @@ impl Runner {
         }
     }
 
-    /// Runs steps at the same time. The first one prints its output live, and the others when they finish.
+    /// Runs steps at the same time. All but the first one run in the background.
     pub(crate) fn run(&mut self, steps: &[&Step]) {
         let this = &*self;
         let results = thread::scope(|scope| {
@@ -78,11 +76,7 @@ impl Runner {
             });
             let threads = selected.enumerate().map(|(at, (step, tests))| {
                 let (built, is_built) = mpsc::channel();
-                let slot = Slot {
-                    is_live: at == 0,
-                    is_background: at > 0 && !step.kind.has_tests(),
-                    built,
-                };
+                let slot = Slot { is_background: at > 0, built };
                 let thread = scope.spawn(move || this.run_step(step, tests, &slot));
                 // The next step could otherwise take cargo's lock first.
                 let _ = is_built.recv();
@@ -101,7 +95,7 @@ impl Runner {
         let (mut passed, mut tests) = self.execute(step, self.command(step, selected), slot);
         let failed = Vec::from_iter(tests.iter_mut().filter(|it| it.outcome == Outcome::Failed));
         if self.retries && (1..=RETRIES_MAX).contains(&failed.len()) {
-            for test in failed.into_iter().filter(|it| it.is_end_to_end) {
+            for test in failed.into_iter().filter(|it| it.is_live) {
                 println!("\nrepeating {} alone", test.name);
                 if self.execute(step, self.command(step, std::slice::from_ref(&test.name)), slot).0
                 {
@@ -121,27 +115,43 @@ impl Runner {
 
     /// Runs the command of a step. Returns whether it passed, and the results of its tests.
     fn execute(&self, step: &Step, command: Command, slot: &Slot) -> (bool, Vec<TestResult>) {
-        let heading = format!("\n== {} ==\n", step.heading);
         if step.kind == Kind::Nextest {
             let _ = std::fs::remove_file(nextest::report());
         }
-        let (mut passed, output) = capture(command, heading, slot).unwrap_or_else(|error| {
+
+        let heading = format!("\n== {} ==\n", step.heading);
+        // The harness reports a test that is left out as failed, so its output is shown only after a real failure.
+        let is_shown = !slot.is_background && !self.leaves_out;
+        if !slot.is_background {
+            print!("{heading}");
+        }
+        let (mut passed, output) = capture(command, is_shown, slot).unwrap_or_else(|error| {
             println!("cargo cannot be started: {error}");
             (false, String::new())
         });
-        let tests = match step.kind {
+
+        let mut tests = match step.kind {
             Kind::Nextest => std::fs::read_to_string(nextest::report())
                 .ok()
                 .and_then(|xml| results::from_junit(&xml)),
             _ => Some(results::from_harness(&output)),
         };
-        let has_skipped = output.contains("SKIPPED ")
-            || tests.iter().flatten().any(|it| it.outcome == Outcome::Skipped);
+        if let Some(tests) = &mut tests
+            && self.leaves_out
+        {
+            passed |= results::leave_out(tests, &output);
+        }
+
         // Cargo prints a summary line for each crate that has warnings, and repeats it in later steps.
         let has_warnings =
             output.lines().any(|it| it.starts_with("warning: `") && it.contains(" generated "));
-        passed &= tests.is_some() && !(has_skipped && self.forbids_skipping);
-        (passed && (self.are_built || !has_warnings), tests.unwrap_or_default())
+        passed &= tests.is_some() && (self.are_built || !has_warnings);
+        if slot.is_background {
+            print!("{heading}{output}");
+        } else if !is_shown && !passed {
+            print!("{output}");
+        }
+        (passed, tests.unwrap_or_default())
     }
 
     /// Returns the command of a step. If `selected` is not empty, it replaces the step's own choice of tests.
@@ -152,14 +162,16 @@ impl Runner {
             .args(line.split_whitespace())
             .args((!filter.is_empty() || step.kind.has_tests()).then_some("--"));
         match selected {
-            [] => command
-                .args(filter.split_whitespace())
-                .args(step.omitted.iter().flat_map(|name| ["--skip", name])),
+            [] => command.args(filter.split_whitespace()),
             _ => command.arg("--exact").args(selected),
         };
         match step.kind {
             Kind::Tests => _ = command.args(["-Zunstable-options", "--report-time"]),
-            Kind::Nextest => nextest::add_to_path(&mut command),
+            Kind::Nextest => {
+                let cores = thread::available_parallelism().map_or(1, NonZero::get);
+                command.env("NEXTEST_TEST_THREADS", (SLOTS_PER_CORE * cores).to_string());
+                nextest::add_to_path(&mut command);
+            }
             Kind::Documentation => documentation::set_up(&mut command),
             Kind::Build | Kind::Check | Kind::WithoutLints => {}
         }
@@ -174,40 +186,31 @@ impl Runner {
         command.env("CARGO_TERM_COLOR", "never").envs(step.flag.map(|name| (name, "1")));
         command.envs(self.are_built.then_some((programs::ARE_BUILT, "1")));
         command.envs(self.temporary.map(|directory| ("TMPDIR", directory)));
-        command.envs(self.slowdown.map(|factor| (gslb_slowdown::VARIABLE, factor.to_string())));
-        let threads =
-            TESTS_PER_CORE * thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        let unset = ["RUST_TEST_THREADS", "NEXTEST_TEST_THREADS"]
-            .into_iter()
-            .filter(|it| std::env::var_os(it).is_none());
-        command.envs(unset.map(|name| {
-            (name, (threads / self.slowdown.unwrap_or(1) as usize).max(2).to_string())
-        }));
         command
     }
 }
 
-/// Runs a command, and prints its output below `heading`. Returns whether it succeeded, and the output.
-fn capture(mut command: Command, heading: String, slot: &Slot) -> std::io::Result<(bool, String)> {
+/// Runs a command, and prints each line of its output if `is_shown`. Returns whether it succeeded, and the output.
+fn capture(mut command: Command, is_shown: bool, slot: &Slot) -> std::io::Result<(bool, String)> {
     let (reader, writer) = std::io::pipe()?;
     let mut child = command.stdout(writer.try_clone()?).stderr(writer).spawn()?;
     // Drop the command to close its write ends of the pipe, or the reader would never see EOF.
     drop(command);
     if slot.is_background {
-        let _ = Command::new("renice").args(["-n", "19", "-p", &child.id().to_string()]).output();
+        let id = child.id().to_string();
+        let _ = Command::new("chrt").args(["--idle", "--all-tasks", "--pid", "0", &id]).output();
     }
-    let lines = BufReader::new(reader).split(b'\n').map_while(Result::ok);
-    let lines = [heading]
-        .into_iter()
-        .chain(lines.map(|line| format!("{}\n", String::from_utf8_lossy(&line))));
+
     let mut output = String::new();
-    for line in lines {
+    for line in BufReader::new(reader).split(b'\n').map_while(Result::ok) {
+        let line = format!("{}\n", String::from_utf8_lossy(&line));
         if line.trim_start().starts_with("Finished `") {
             let _ = slot.built.send(());
         }
-        print!("{}", if slot.is_live { &line } else { "" });
+        if is_shown {
+            print!("{line}");
+        }
         output += &line;
     }
-    print!("{}", if slot.is_live { "" } else { &output });
     Ok((child.wait()?.success(), output))
 }

@@ -11,7 +11,7 @@ pub(crate) fn steps(wanted: &str, arguments: &[String]) -> Vec<Step> {
     let (mut named, mut containing) = (BTreeMap::new(), BTreeMap::new());
     for file in tree::files("", ".rs") {
         let Some(Location { target, flags, module }) = Location::of(&file) else { continue };
-        if target == wanted {
+        if target == wanted.trim_start_matches("gslb-test-") {
             named.insert(flags, (target, ""));
         } else if test_paths(&module, &read_to_string(&file).unwrap_or_default())
             .iter()
@@ -71,13 +71,17 @@ impl Location {
 
 /// Returns the paths of the tests in formatted source code.
 fn test_paths(module: &str, source: &str) -> Vec<String> {
-    let (mut paths, mut inner, mut is_test) = (Vec::new(), String::new(), false);
+    let (mut paths, mut is_test) = (Vec::new(), false);
+    // The inline modules around the current line, each with the line that closes it.
+    let mut inner: Vec<(String, String)> = Vec::new();
     for line in source.lines() {
         if let Some((_, name)) = line.strip_suffix(" {").and_then(|it| it.split_once("mod ")) {
-            inner = format!("{name}::");
-        } else if line == "}" {
-            inner.clear();
+            let indent = line.len() - line.trim_start().len();
+            inner.push((format!("{name}::"), format!("{:indent$}}}", "")));
+        } else if inner.last().is_some_and(|(_, end)| line == end) {
+            inner.pop();
         } else if let Some((_, rest)) = line.split_once("fn ").filter(|_| is_test) {
+            let inner = String::from_iter(inner.iter().map(|(name, _)| name.as_str()));
             paths.extend(rest.split('(').next().map(|name| format!("{module}{inner}{name}")));
             is_test = false;
         }

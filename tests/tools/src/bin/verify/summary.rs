@@ -34,7 +34,7 @@ pub(crate) fn print(steps: &[StepResult]) {
     let with = |outcome| tests.iter().filter(move |it| it.outcome == outcome);
     let mut counts = format!("{} tests passed", with(Outcome::Passed).count());
     for (outcome, word) in
-        [(Outcome::Failed, "failed"), (Outcome::Flaky, "flaky"), (Outcome::Skipped, "skipped")]
+        [(Outcome::Failed, "failed"), (Outcome::Flaky, "flaky"), (Outcome::LeftOut, "left out")]
     {
         with(outcome).for_each(|it| println!("\n== {word}: {} ==\n{}", it.name, it.detail));
         counts += &format!(", {} {word}", with(outcome).count());

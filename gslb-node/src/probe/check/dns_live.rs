@@ -1,6 +1,6 @@
 //! Tests of DNS probes against a mock server.
 
-use super::http_tests::prober;
+use super::http_live::prober;
 use crate::probe::observation::Observation;
 use gslb_model::Check;
 use gslb_model::monitor::DnsCheck;

@@ -10,7 +10,7 @@ use gslb_identity::{ClusterKey, Peer};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/control/tests/rights.txt");
+const TABLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/control/live/rights.txt");
 
 /// The requests that create the objects which the table refers to.
 const SETUP: &str = r#"

@@ -2,9 +2,9 @@
 
 use crate::capacity::balancers::ProbeResult;
 use crate::context::reports::member_lines;
+use crate::control::live::test_node::{TestNode, as_served};
 use crate::control::status::clients::{Clients, CurrentAnswers};
 use crate::control::status::overview::{Collected, describe};
-use crate::control::tests::test_node::{TestNode, as_served};
 use crate::incidents::history::recorder::Recorder;
 use crate::incidents::scene::{Scene, steady_rates};
 use crate::outcomes::requests::Requests;

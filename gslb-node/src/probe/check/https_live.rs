@@ -1,6 +1,6 @@
 //! Tests of HTTPS probes against a real TLS server: certificate verification and server names.
 
-use super::http_tests::{get, prober, target};
+use super::http_live::{get, prober, target};
 use super::prober::Prober;
 use crate::probe::observation::Observation;
 use crate::probe::tls::TlsSettings;

@@ -6,7 +6,7 @@ use serde_json::json;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
 
-use super::super::http_tests::{get, prober};
+use super::super::http_live::{get, prober};
 use super::*;
 
 /// The pages of one kind of load balancer.

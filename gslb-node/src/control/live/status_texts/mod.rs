@@ -166,7 +166,7 @@ async fn status_matches_the_snapshots() {
         ("forced-up", forced_up()),
     ];
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let directory = package.join("src/control/tests/status_texts/snapshots");
+    let directory = package.join("src/control/live/status_texts/snapshots");
     let node = TestNode::start().await;
 
     let mut outdated = Vec::new();

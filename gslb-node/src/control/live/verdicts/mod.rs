@@ -224,28 +224,32 @@ fn findings<'r>(reply: &'r Value, field: &str) -> Vec<&'r str> {
     findings.map(|finding| text(&finding[field])).collect()
 }
 
-#[tokio::test]
-async fn preview_and_commit_agree() {
-    let mut seen = BTreeSet::new();
-    let seeds = std::env::var("GSLB_TEST_SEEDS").unwrap_or_else(|_| SEEDS.to_owned());
-    let (first, end) = seeds.split_once("..").unwrap();
-    for seed in first.parse().unwrap()..end.parse().unwrap() {
-        let mut run = Run::start(seed).await;
-        for round in 0..ROUNDS {
-            run.position = format!("seed {seed}, round {round}");
-            run.round().await;
+mod long {
+    use super::*;
+
+    #[tokio::test]
+    async fn preview_and_commit_agree() {
+        let mut seen = BTreeSet::new();
+        let seeds = std::env::var("GSLB_TEST_SEEDS").unwrap_or_else(|_| SEEDS.to_owned());
+        let (first, end) = seeds.split_once("..").unwrap();
+        for seed in first.parse().unwrap()..end.parse().unwrap() {
+            let mut run = Run::start(seed).await;
+            for round in 0..ROUNDS {
+                run.position = format!("seed {seed}, round {round}");
+                run.round().await;
+            }
+            seen.append(&mut run.seen);
         }
-        seen.append(&mut run.seen);
+        for outcome in [
+            "drill started",
+            "drill skipped",
+            "emergency change refused",
+            "emergency changes committed",
+            "harmful record",
+            "harmless record",
+        ] {
+            assert!(seen.remove(outcome), "the seeds never reach {outcome:?}: {seen:?}");
+        }
+        assert!(seen.len() >= 11, "the seeds reach too few findings: {seen:?}");
     }
-    for outcome in [
-        "drill started",
-        "drill skipped",
-        "emergency change refused",
-        "emergency changes committed",
-        "harmful record",
-        "harmless record",
-    ] {
-        assert!(seen.remove(outcome), "the seeds never reach {outcome:?}: {seen:?}");
-    }
-    assert!(seen.len() >= 11, "the seeds reach too few findings: {seen:?}");
 }

@@ -1,6 +1,6 @@
 //! Tests of gRPC and HTTP/2 probes against a mock HTTP/2 server.
 
-use super::http_tests::{get, prober};
+use super::http_live::{get, prober};
 use crate::probe::observation::Observation;
 use bytes::Bytes;
 use gslb_model::Check;
