@@ -30,7 +30,7 @@ use summary::Failures;
 ///
 /// Without flags, it runs formatting, lints, all but the longest unit and property tests, the stored data of each
 /// release, the main end-to-end scenarios and a few simulation seeds. It then needs only Rust and a C compiler, and
-/// installs nothing. It lists the tests that it has left out because they need another program.
+/// installs nothing. It lists the tests that it has left out because they lack a program or a privilege.
 #[derive(Parser)]
 #[command(name = "cargo verify")]
 struct Arguments {
@@ -95,9 +95,13 @@ fn main() -> ExitCode {
     let (mut runner, mut line) = (Runner::default(), Vec::from_iter(std::env::args()));
     if Arguments::parse().failed {
         let Some(failures) = Failures::load() else {
+            println!("no run without a TEST argument is recorded; run `cargo verify` first");
+            return ExitCode::FAILURE;
+        };
+        if failures.steps.is_empty() {
             println!("no test was run: the last run without a TEST argument left no failures");
             return ExitCode::SUCCESS;
-        };
+        }
         (line, runner.only) = (failures.arguments.clone(), Some(failures));
     }
     let arguments = Arguments::parse_from(&line);

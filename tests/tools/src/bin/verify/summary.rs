@@ -65,7 +65,7 @@ impl Failures {
         let mut lines = text.lines().map(|line| line.split('\t').map(str::to_owned));
         let arguments = lines.next()?.collect();
         let steps = lines.filter_map(|mut fields| Some((fields.next()?, fields.collect())));
-        Some(Self { arguments, steps: steps.collect() }).filter(|it| !it.steps.is_empty())
+        Some(Self { arguments, steps: steps.collect() })
     }
 
     pub(crate) fn store(arguments: &[String], steps: &[StepResult]) -> std::io::Result<()> {
