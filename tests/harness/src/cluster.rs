@@ -143,7 +143,7 @@ impl Cluster {
         let shown = out.display().to_string();
         let (raft, api) = (node.raft(), node.api());
         let args = ["--raft", &raft, "--api", &api, "--for", validity, "--out", &shown];
-        self.operator.run(&format!("node invite {}", node.name), &args);
+        self.operator.retry(&format!("node invite {}", node.name), &args);
         out
     }
 
