@@ -96,7 +96,9 @@ impl Hosts {
             .args(["--net", "--mount", "sh", "-c", CAPABILITY_CHECK])
             .output();
         if !tried.is_ok_and(|output| output.status.success()) {
-            return Err("bridges between network namespaces are not allowed here".to_owned());
+            return Err(
+                "network namespaces need root, with CAP_SYS_ADMIN and CAP_NET_ADMIN".to_owned()
+            );
         }
         let this = std::env::current_exe().expect("the path of the test binary is known");
         let mut command = Command::new("unshare");

@@ -50,7 +50,7 @@ struct Arguments {
     /// Instead of checking, format the code, apply clippy's fixes and regenerate `docs/reference` (`cargo fixup`).
     #[arg(long)]
     fix: bool,
-    /// Run only the checks that every change needs: formatting, lints and unit tests.
+    /// Run only the checks that every change needs: formatting, lints, and the short tests that start no `gslb-node`.
     #[arg(long, conflicts_with = "fix")]
     quick: bool,
     /// Run the tests of CI, and leave out none. This needs root, and installs other software.
@@ -146,6 +146,9 @@ fn run(runner: &mut Runner, arguments: &Arguments) -> Result<(), String> {
             );
         }
         run_selected(runner, &steps);
+        if !*runner.has_found_tests.get_mut() {
+            return Err("no test matches the arguments after `--`".into());
+        }
     } else if arguments.binaries {
         runner.run(&[&steps::BINARIES]);
     } else if arguments.record {

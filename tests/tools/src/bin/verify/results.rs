@@ -57,8 +57,12 @@ pub(crate) fn leave_out(tests: &mut [TestResult], output: &str) -> bool {
     }
 
     let has = |outcome| tests.iter().any(|test| test.outcome == outcome);
-    let has_crashed = output.contains("process didn't exit successfully");
-    has(Outcome::LeftOut) && !has(Outcome::Failed) && !has_crashed
+    has(Outcome::LeftOut) && !has(Outcome::Failed) && !has_crashed(output)
+}
+
+/// Returns whether cargo's output shows that a test binary has ended before it reported all its tests.
+pub(crate) fn has_crashed(output: &str) -> bool {
+    output.contains("process didn't exit successfully")
 }
 
 /// Parses the lines `test NAME ... ok <1.5s>`. A test that reruns itself in a namespace prints another line without a time.

@@ -8,6 +8,7 @@ use gslb_tools::{programs, tree};
 use std::io::{BufRead as _, BufReader};
 use std::num::NonZero;
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc;
 use std::thread;
 use std::time::Instant;
@@ -32,6 +33,8 @@ pub(crate) struct Runner {
     /// The failures to which this run is limited.
     pub(crate) only: Option<Failures>,
     pub(crate) results: Vec<StepResult>,
+    /// Whether the filters of any step have matched a test.
+    pub(crate) has_found_tests: AtomicBool,
 }
 
 /// The place of a step among those that run at the same time.
@@ -151,7 +154,17 @@ impl Runner {
         } else if !is_shown && !passed {
             print!("{output}");
         }
-        (passed, tests.unwrap_or_default())
+        if results::has_crashed(&output) && output.contains("\nrunning ") {
+            println!(
+                "a test has ended its process, so it is not counted; `-- --test-threads 1` prints its name last"
+            );
+        }
+
+        let tests = tests.unwrap_or_default();
+        if !tests.is_empty() || !output.contains("running 0 tests") {
+            self.has_found_tests.store(true, Ordering::Relaxed);
+        }
+        (passed, tests)
     }
 
     /// Returns the command of a step. If `selected` is not empty, it replaces the step's own choice of tests.

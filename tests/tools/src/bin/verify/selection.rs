@@ -8,26 +8,45 @@ use std::path::Path;
 
 /// Returns the steps that run the target with the name `wanted`, or else the tests whose paths contain it.
 pub(crate) fn steps(wanted: &str, arguments: &[String]) -> Vec<Step> {
-    let (mut named, mut containing) = (BTreeMap::new(), BTreeMap::new());
+    let mut named = BTreeMap::new();
+    let mut containing = BTreeMap::new();
     for file in tree::files("", ".rs") {
         let Some(Location { target, flags, module }) = Location::of(&file) else { continue };
-        if target == wanted.trim_start_matches("gslb-test-") {
-            named.insert(flags, (target, ""));
-        } else if test_paths(&module, &read_to_string(&file).unwrap_or_default())
-            .iter()
-            .any(|path| path.contains(wanted))
-        {
-            containing.insert(flags, (target, wanted));
+        let mut paths = test_paths(&module, &read_to_string(&file).unwrap_or_default());
+
+        let selection = if target == wanted.trim_start_matches("gslb-test-") {
+            named.entry(flags).or_insert(Selection { target, filter: "", runs_alone: false })
+        } else {
+            paths.retain(|path| path.contains(wanted));
+            if paths.is_empty() {
+                continue;
+            }
+            let selection = Selection { target, filter: wanted, runs_alone: false };
+            containing.entry(flags).or_insert(selection)
+        };
+        selection.runs_alone |= paths.iter().any(|path| path.contains("run_alone::"));
+    }
+
+    let selections = if named.is_empty() { containing } else { named };
+    selections.into_iter().map(|(flags, selection)| selection.step(&flags, arguments)).collect()
+}
+
+/// The selected tests of one target.
+struct Selection<'f> {
+    target: String,
+    filter: &'f str,
+    /// Whether one of the tests must run alone, so that all of them run one at a time.
+    runs_alone: bool,
+}
+
+impl Selection<'_> {
+    fn step(self, flags: &str, arguments: &[String]) -> Step {
+        let line = format!("test --locked {flags} -- {} {}", self.filter, arguments.join(" "));
+        Step {
+            flag: self.runs_alone.then_some("RUST_TEST_THREADS"),
+            ..step(Kind::Tests, self.target.leak(), line.leak())
         }
     }
-    let to_step = |(flags, (target, filter)): (String, (String, &str))| {
-        step(
-            Kind::Tests,
-            target.leak(),
-            format!("test --locked {flags} -- {filter} {}", arguments.join(" ")).leak(),
-        )
-    };
-    if named.is_empty() { containing } else { named }.into_iter().map(to_step).collect()
 }
 
 /// The target and the module of a source file.
@@ -110,6 +129,16 @@ mod tests {
                 .into_iter()
                 .map(|it| it.line.trim_start_matches("test --locked").trim());
             assert_eq!(Vec::from_iter(lines), expected);
+        }
+    }
+
+    #[test]
+    fn selection_with_a_test_that_runs_alone_gets_one_thread() {
+        for (wanted, expected) in
+            [("dns::syscalls::", Some("RUST_TEST_THREADS")), ("dns::floods::", None)]
+        {
+            let flags = Vec::from_iter(steps(wanted, &[]).iter().map(|step| step.flag));
+            assert_eq!(flags, [expected], "{wanted}");
         }
     }
 }

@@ -72,7 +72,7 @@ impl Failures {
         let mut text = arguments.join("\t");
         for step in steps.iter().filter(|it| !it.passed) {
             text += &format!("\n{}", step.heading);
-            let failed = step.tests.iter().filter(|it| it.outcome != Outcome::Passed);
+            let failed = step.tests.iter().filter(|it| it.outcome == Outcome::Failed);
             text.extend(failed.map(|it| format!("\t{}", it.name)));
         }
         std::fs::write(Self::path(), text)
