@@ -15,7 +15,6 @@ mod history;
 mod overrides;
 mod retries;
 mod serials;
-mod since;
 mod status;
 mod tape;
 mod weights;

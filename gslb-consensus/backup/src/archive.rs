@@ -14,19 +14,12 @@ use super::file::MAGIC;
 use super::{Backup, BackupError};
 use gslb_identity::PendingFile;
 use gslb_model::digest::hex;
+use gslb_state::Generation;
 use gslb_state::feed::GeoIpFileInfo;
-use gslb_state::{Feature, Generation};
 
-const WITH_GEOIP: u8 = Feature::GeoIpBackups.generation().formats().backup;
-
-/// Returns the oldest format that can hold a backup.
-fn format_of(backup: &Backup, has_geoip: bool) -> u8 {
-    match backup.state.generation {
-        generation if generation.has(Feature::ExtensibleFormats) => generation.formats().backup,
-        _ if has_geoip => WITH_GEOIP,
-        _ => backup.format(),
-    }
-}
+/// The first format with this layout. The older ones hold only the state.
+const WITH_GEOIP: u8 = 3;
+const FORMAT: u8 = Generation::NEWEST.formats().backup;
 
 /// File mode of a backup. Only the owner may read the file, because it contains the whole configuration.
 const MODE: u32 = 0o600;
@@ -43,16 +36,11 @@ pub struct Archive {
 }
 
 impl Archive {
-    /// Writes the backup in the oldest format that can hold it.
     pub fn write_to(self, out: &mut impl Write) -> io::Result<()> {
         let state = self.backup.encode().map_err(io::Error::other)?;
-        let format = format_of(&self.backup, !self.geoip.is_empty());
-        if format < WITH_GEOIP {
-            return out.write_all(&state);
-        }
         let mut out = Hashed::new(out);
         out.write_all(MAGIC)?;
-        out.write_all(&[b'0' + format])?;
+        out.write_all(&[b'0' + FORMAT])?;
         write_part(&mut out, &state)?;
         drop(state);
         out.write_all(&(self.geoip.len() as u64).to_le_bytes())?;
@@ -98,9 +86,8 @@ impl BackupFile {
         };
         let file = File::open(path).map_err(io_error)?;
         let mut input = Hashed::new(BufReader::with_capacity(BUFFER_BYTES, &file));
-        let Parts { state, geoip, checksum } = read_parts(&mut input).map_err(io_error)?;
+        let Parts { format, state, geoip, checksum } = read_parts(&mut input).map_err(io_error)?;
         let backup = Backup::decode(&state)?;
-        let format = format_of(&backup, !geoip.is_empty());
         Ok(Self { backup, bytes: input.bytes, sha256: hex(&checksum), format, geoip, file })
     }
 
@@ -130,6 +117,7 @@ impl BackupFile {
 }
 
 struct Parts {
+    format: u8,
     /// A backup of format 1 or 2, which has its own checksum.
     state: Vec<u8>,
     geoip: Vec<(GeoIpFileInfo, u64)>,
@@ -139,18 +127,17 @@ struct Parts {
 fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
     let damaged = |reason: &str| io::Error::new(io::ErrorKind::InvalidData, reason);
     let head: [u8; 8] = read_array(input)?;
-    match head.strip_prefix(MAGIC) {
-        None => return Err(damaged("it is not a backup file")),
-        Some([digit])
-            if (WITH_GEOIP..=Generation::NEWEST.formats().backup)
-                .contains(&digit.wrapping_sub(b'0')) => {}
-        Some(_) => {
-            let mut state = head.to_vec();
-            input.read_to_end(&mut state)?;
-            let checksum = state.last_chunk().copied().ok_or(io::ErrorKind::UnexpectedEof)?;
-            return Ok(Parts { state, geoip: Vec::new(), checksum });
-        }
+    let Some([digit]) = head.strip_prefix(MAGIC) else {
+        return Err(damaged("it is not a backup file"));
+    };
+    let format = digit.wrapping_sub(b'0');
+    if !(WITH_GEOIP..=FORMAT).contains(&format) {
+        let mut state = head.to_vec();
+        input.read_to_end(&mut state)?;
+        let checksum = state.last_chunk().copied().ok_or(io::ErrorKind::UnexpectedEof)?;
+        return Ok(Parts { format, state, geoip: Vec::new(), checksum });
     }
+
     let state = read_part(input)?;
     let mut geoip = Vec::new();
     for _ in 0..u64::from_le_bytes(read_array(input)?) {
@@ -164,7 +151,7 @@ fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
     if read_array(input)? != checksum || input.read(&mut [0])? > 0 {
         return Err(damaged("its checksum does not match"));
     }
-    Ok(Parts { state, geoip, checksum })
+    Ok(Parts { format, state, geoip, checksum })
 }
 
 fn read_array<const N: usize>(input: &mut impl Read) -> io::Result<[u8; N]> {
@@ -286,9 +273,9 @@ mod tests {
     #[test]
     fn geoip_files_round_trip() {
         let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&["city", "asn"]));
-        assert!(bytes.starts_with(b"GSLBBAK3"));
+        assert!(bytes.starts_with(b"GSLBBAK4"));
         let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
-        assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 3, bytes.len() as u64));
+        assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 4, bytes.len() as u64));
         assert_eq!(read.sha256, hex(&sha256(&bytes[..bytes.len() - 32])));
         let mut extracted = Vec::new();
         let extract = |file: &GeoIpFileInfo, content: &mut dyn Read| {
@@ -300,9 +287,8 @@ mod tests {
     }
 
     #[test]
-    fn backup_without_geoip_keeps_earlier_format() {
-        let (dir, bytes) = (tempfile::tempdir().unwrap(), encoded(&[]));
-        assert_eq!(bytes, backup().encode().unwrap());
+    fn backup_of_format_1_opens() {
+        let (dir, bytes) = (tempfile::tempdir().unwrap(), backup().encode().unwrap());
         let read = save(&dir.path().join("lab.gslb"), &bytes).unwrap();
         assert_eq!((&read.backup, read.format, read.bytes), (&backup(), 1, bytes.len() as u64));
         assert_eq!(read.sha256, hex(&bytes[bytes.len() - 32..]));

@@ -96,11 +96,6 @@ impl Backup {
         self.sealed.is_some()
     }
 
-    /// Returns the format version: 2 if the backup has sealed secrets, otherwise 1.
-    pub fn format(&self) -> u8 {
-        if self.is_sealed() { 2 } else { 1 }
-    }
-
     /// Encodes the backup, followed by a SHA-256 checksum of all preceding bytes.
     pub fn encode(&self) -> Result<Vec<u8>, BackupError> {
         let about = toml::to_string(&self.about)

@@ -121,7 +121,7 @@ pub(crate) mod tests {
         let bytes = backup(state.clone()).seal(&key).unwrap().encode().unwrap();
         assert!(!contains_secret(&bytes) && bytes.starts_with(b"GSLBBAK2"));
         let read = Backup::decode(&bytes).unwrap();
-        assert_eq!((read.format(), read.state.audit.entries.len()), (2, 1));
+        assert_eq!((read.is_sealed(), read.state.audit.entries.len()), (true, 1));
         assert_eq!(read.state.audit.verify(), Ok(()));
         let error = read.clone().open(&ClusterKey::create().unwrap()).unwrap_err();
         assert!(error.to_string().contains("another cluster.key"), "{error}");
@@ -145,7 +145,7 @@ pub(crate) mod tests {
         let (mut state, key) = (State::default(), ClusterKey::create().unwrap());
         Arc::make_mut(&mut state.tsig_keys).insert("acme.".parse().unwrap(), tsig);
         let sealed = backup(state).seal(&key).unwrap();
-        assert_eq!((sealed.format(), sealed.about.key_id), (1, Some(key.id())));
+        assert_eq!((sealed.is_sealed(), sealed.about.key_id), (false, Some(key.id())));
     }
 
     #[test]
@@ -153,6 +153,6 @@ pub(crate) mod tests {
         let key = ClusterKey::create().unwrap();
         let plain = backup(State { history: 1, index: 7, ..State::default() });
         assert_eq!(plain.clone().seal(&key).unwrap(), plain);
-        assert_eq!(plain.format(), 1);
+        assert!(!plain.is_sealed());
     }
 }

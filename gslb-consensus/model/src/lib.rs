@@ -59,7 +59,7 @@ pub use filter::{
     Client, FENCED_OFF, Failover, FailoverTier, Fence, FenceRule, Filter, Geo, GeoRule, Latency,
     OWN_WEIGHT, Return, Spill, Subnet, SubnetOrder, format_subnet_rule,
 };
-pub use generation::{Feature, Formats, Generation};
+pub use generation::{Feature, Formats, Generation, UPGRADE_EFFECTS};
 pub use id::{AppId, EndpointId, MonitorId, PolicyId, PoolId, RegionId};
 pub use load_limits::LoadLimits;
 pub use monitor::{Check, Monitor};

@@ -18,7 +18,7 @@ use gslb_state::{Encoding, decode_message, encode_message};
 /// The entry of the data directory that holds the file.
 const DIRECTORY: &str = "emergency";
 
-/// Returns the format of a file with this body. Only changes that need `Feature::EmergencyApps` result in format 2.
+/// Returns the format of a file with this body. Only the changes of weights and addresses of an app result in format 2.
 fn format_of(body: &[u8]) -> u8 {
     match Encoding::detect(body).0 {
         Encoding::Released => 1,

@@ -67,8 +67,6 @@ pub(crate) struct Core {
     pub(crate) status: watch::Sender<Arc<RaftStatus>>,
     pub(crate) started: Instant,
     pub(crate) time: Timekeeper,
-    /// Lock held while raising the cluster's format generation.
-    pub(crate) generation_lock: tokio::sync::Mutex<()>,
     pub(crate) objections: Arc<Objections>,
     /// The ID of the last removed node that contacted this node, and the time of that contact.
     pub(crate) last_stray: Mutex<Option<(u64, Instant)>>,

@@ -56,6 +56,8 @@ mod cluster_tests;
 mod feed_tests;
 #[cfg(test)]
 mod test_cluster;
+#[cfg(test)]
+mod upgrade_tests;
 
 pub use crate::follow::FeedStatus;
 pub use acceptance::Acceptance;

@@ -28,7 +28,7 @@ use crate::raft::disk::log::{DataDir, OpenError};
 use crate::raft::disk::space_keeper;
 use crate::raft::leader::wall_clock::ms;
 use gslb_state::feed::{Assembly, FeedHop, GeoIpEdition, GeoIpFileInfo, Serving};
-use gslb_state::{Feature, Revision, State};
+use gslb_state::{Generation, Revision, State};
 
 /// Maximum number of nodes that the feed may pass through before it reaches an observer. The count includes the member
 /// at which the feed starts.
@@ -167,10 +167,10 @@ impl Core {
         traffic.stop();
     }
 
-    /// Follows the traffic feed for this observer's configuration, once all nodes support it.
+    /// Follows the traffic feed for this observer's configuration, once the cluster has left its old generation.
     async fn follow_traffic(&self, part: &ObserverPart) {
         let mut main = self.view.watch_state();
-        let _ = main.wait_for(|state| state.has(Feature::BulkTransfers)).await;
+        let _ = main.wait_for(|state| state.stored().generation >= Generation::FLOOR).await;
         loop {
             let state = self.view.state();
             let (revision, config) = (config_revision(&state), Arc::clone(&state.config));

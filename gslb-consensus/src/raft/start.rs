@@ -96,7 +96,6 @@ pub(super) fn new_core(
         status: watch::Sender::new(Arc::new(RaftStatus::stopped(config.identity.node_id))),
         started: Instant::now(),
         time: Timekeeper::new(config.clock.clone()),
-        generation_lock: tokio::sync::Mutex::new(()),
         objections: Objections::load(&config.data_dir, data_dir.data_uuid()).into(),
         last_stray: Mutex::default(),
         lost_entries: Arc::default(),

@@ -25,6 +25,7 @@ use super::machine::StateMachine;
 use super::timers::SNAPSHOT_BYTES;
 use super::types::{Dial, Raft};
 use crate::background::in_place;
+use crate::raft::disk::barrier::{Barrier, Step};
 use crate::raft::disk::log::{DataDir, LogStore, OpenError};
 use crate::raft::disk::log_age::LogAge;
 use crate::raft::transport::network::Network;
@@ -155,6 +156,15 @@ impl Running {
         }
     }
 
+    /// Takes the next step that removes the entries of an older format generation from the log.
+    async fn pass_barrier(&self, barrier: &mut Barrier, applied: u64, snapshot: u64) {
+        let _ = match barrier.next_step(&self.store, applied, snapshot) {
+            Some(Step::Snapshot) => self.raft.trigger().snapshot().await,
+            Some(Step::PurgeUpTo(index)) => self.raft.trigger().purge_log(index).await,
+            None => Ok(()),
+        };
+    }
+
     async fn stop(self) {
         let _ = timeout(STOP_TIMEOUT, self.raft.shutdown()).await;
         in_place(|| self.store.close());
@@ -233,6 +243,7 @@ async fn monitor(core: &Core, running: &Running) -> Stop {
     let mut metrics = raft.metrics();
     let mut snapshot = None;
     let mut age = LogAge::new(snapshot, Instant::now());
+    let mut barrier = Barrier::default();
     let mut applied = core.view.watch_applied();
     let mut halted = core.view.watch_halted();
     let mut space = core.space.subscribe();
@@ -252,6 +263,10 @@ async fn monitor(core: &Core, running: &Running) -> Stop {
                     snapshot = newest;
                     age.update(newest, Instant::now());
                     running.purge_large_entries(newest).await;
+                }
+                let last_applied = metrics.borrow_watched().last_applied;
+                if let Some(last) = last_applied {
+                    running.pass_barrier(&mut barrier, last.index, newest.unwrap_or(0)).await;
                 }
             }
             _ = applied.changed() => {

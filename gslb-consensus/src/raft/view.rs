@@ -1,4 +1,6 @@
 //! The applied state as published to the rest of the node. It remains available across Raft restarts.
+//!
+//! Below `Generation::FLOOR`, the published state is a raised copy. Only [`View::committed`] returns the original.
 
 use parking_lot::Mutex;
 use std::sync::Arc;
@@ -43,7 +45,7 @@ impl View {
         published.clone_from(meta);
         if self.state.borrow().index != state.index || self.state.borrow().history != state.history
         {
-            self.state.send_replace(Arc::new(state.clone()));
+            self.state.send_replace(Arc::new(state.clone()).raised_copy());
         }
         self.applied.send_replace(applied);
     }
@@ -54,18 +56,19 @@ impl View {
         self.set_prepared(None);
         self.reset_unsaved();
         self.hashes.restart_at(&state);
-        self.state.send_replace(Arc::new(state));
+        self.state.send_replace(Arc::new(state).raised_copy());
         self.applied.send_replace(meta.last_log_id.map(|id| id.index));
         *published = meta;
     }
 
-    /// Returns the published state together with its last log ID and membership.
+    /// Returns the state to which the next log entry applies, together with its last log ID and membership.
     pub(crate) fn committed(&self) -> (SnapshotMeta, Arc<State>) {
         let published = self.meta.lock();
-        (published.clone(), self.state())
+        let state = self.state();
+        (published.clone(), state.raised_from.clone().unwrap_or(state))
     }
 
-    /// Like [`Self::committed`], but without copying the membership.
+    /// Returns the published state together with its last log ID.
     pub(crate) fn last_applied(&self) -> (Option<LogId>, Arc<State>) {
         let published = self.meta.lock();
         (published.last_log_id, self.state())
@@ -73,7 +76,7 @@ impl View {
 
     pub(crate) fn publish_from_feed(&self, state: Arc<State>) {
         let applied = Some(state.index);
-        self.state.send_replace(state);
+        self.state.send_replace(state.raised_serving_copy());
         self.applied.send_replace(applied);
     }
 

@@ -4,7 +4,7 @@ use super::addresses::AddressInputs;
 use super::audit::AuditEntry;
 use super::command::change::{Scope, Sender};
 use super::{Command, Drill, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
-use crate::Feature;
+use crate::OldFeature;
 use crate::safety::{Risk, Violation};
 use std::sync::Arc;
 
@@ -280,7 +280,7 @@ impl State {
             actor: envelope.actor.clone(),
             role,
             change: match (&sent.command, &proposal.command) {
-                (_, Command::PutConfig(put)) if self.has(Feature::ChangeSummaries) => {
+                (_, Command::PutConfig(put)) if self.has(OldFeature::ChangeSummaries) => {
                     proposal.with_flags(put.summary_of_changes(self), self.generation)
                 }
                 (Command::Revert(_), Command::PutConfig(_)) => proposal.summary_in(self.generation),

@@ -5,7 +5,7 @@
 //! oldest remaining record proves that all earlier records had expired.
 
 use crate::command::change::{Change, Sender, describe_both};
-use crate::{AuditEntry, Feature, Generation, Reply, State};
+use crate::{AuditEntry, Generation, OldFeature, Reply, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::AUDIT_MAX;
 use serde::{Deserialize, Serialize};
@@ -92,7 +92,7 @@ impl State {
     pub(crate) fn set_back_audit_cutoff(&mut self, by_ms: u64) {
         let tomorrow_ms = self.record_ms(self.time_ms).saturating_add(AGE_MS_MIN);
         let was_changed = self.audit.entries.back().is_some_and(|it| it.at_ms > tomorrow_ms);
-        if self.has(Feature::CalendarRecords) && was_changed {
+        if self.has(OldFeature::CalendarRecords) && was_changed {
             let reached = &mut self.audit_retention.reached;
             reached.before_ms = reached.before_ms.saturating_sub(by_ms);
         }
@@ -192,7 +192,7 @@ mod tests {
     #[test]
     fn retention_requires_generation_15() {
         let command = set(Some(1_000), None);
-        assert_eq!((command.kind(), command.generation()), (200, Generation::FIFTEENTH));
+        assert_eq!(command.kind(), 200);
         assert_eq!(command.append_to(Vec::new()), b"\x01\xe8\x07\x00\x01x");
         let format = |generation| State { generation, ..State::default() }.encode()[0];
         assert_eq!([Generation::FOURTEENTH, Generation::FIFTEENTH].map(format), [12, 13]);

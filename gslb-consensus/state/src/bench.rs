@@ -61,10 +61,8 @@ impl Bench {
             stamp_ms: self.now_ms,
             proposal: proposal.into(),
         };
-        // Every command must survive a round trip through both log encodings.
-        for bytes in [envelope.encode(), envelope.encode_in(Generation::NEWEST)] {
-            assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
-        }
+        // Every command must survive a round trip through the log.
+        assert_eq!(Envelope::decode(&envelope.encode()).as_ref(), Ok(&envelope));
         self.state.apply_next(&envelope)
     }
 
@@ -242,14 +240,13 @@ pub(crate) fn overriding(reason: &str, command: Command) -> Proposal {
     Proposal { override_safety: Some(reason.to_owned()), ..command.into() }
 }
 
-/// Asserts that a command encodes to the given kind and body, and decodes back to itself.
+/// Asserts that a log entry of format 1 with the given kind and body holds a command.
 pub(crate) fn golden(proposal: impl Into<Proposal>, kind: u8, body: &[u8]) {
     let (actor, proposal) = ("ann".to_owned(), proposal.into());
     let envelope = Envelope { client: 1, seq: 2, actor, caller: None, stamp_ms: 300, proposal };
     let head = [1, kind, 0, 1, 0, 8, 0, 0, 0, 1, 2, 3, b'a', b'n', b'n', 0xac, 2];
     let bytes = [&head[..], body].concat();
-    assert_eq!(envelope.encode(), bytes, "{kind}");
-    assert_eq!(Envelope::decode(&bytes), Ok(envelope));
+    assert_eq!(Envelope::decode(&bytes), Ok(envelope), "{kind}");
 }
 
 impl State {

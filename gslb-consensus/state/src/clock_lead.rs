@@ -4,7 +4,7 @@
 //! clocks.
 
 use crate::command::change::{Change, Sender};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -43,7 +43,11 @@ impl State {
 
     /// Converts a current cluster time to the date of an audit record or an event.
     pub fn record_ms(&self, cluster_ms: u64) -> u64 {
-        if self.has(Feature::CalendarRecords) { self.calendar_ms(cluster_ms) } else { cluster_ms }
+        if self.has(OldFeature::CalendarRecords) {
+            self.calendar_ms(cluster_ms)
+        } else {
+            cluster_ms
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 use super::State;
 use super::audit::{AuditEntry, cluster_action};
 use super::command::change::NONE;
-use crate::Feature;
+use crate::OldFeature;
 use crate::sites::Unprobed;
 use std::sync::Arc;
 
@@ -103,7 +103,7 @@ impl State {
         self.confirm_paths();
 
         // These steps also follow each command, but not one that is refused early or is a retry.
-        if self.has(Feature::CompleteSchedule) {
+        if self.has(OldFeature::CompleteSchedule) {
             self.reconcile_outer_pools();
         }
         self.evaluate_drills();

@@ -1,8 +1,7 @@
-//! Raises the format generation of the cluster. `gslb_model::Generation` lists the generations and their features.
+//! Raises the format generation of the cluster. `gslb_model::Generation` lists the generations.
 
 use super::command::change::{Change, Sender, describe_both};
-use super::{Feature, Generation, Reply, State};
-
+use super::{Command, Generation, OldFeature, Reply, State};
 use crate::formats::check_generation;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
@@ -35,9 +34,7 @@ impl Change for SetGeneration {
         if self.to <= state.generation {
             refuse!(Conflict, "the cluster is at generation {} already", state.generation);
         }
-        let before = state.clone();
         state.raise_generation(self.to);
-        state.raise_serials_for_record_rules(&before);
         Ok(None)
     }
 }
@@ -67,8 +64,7 @@ impl Change for FinishUpgrade {
 }
 
 impl State {
-    /// Returns whether the cluster uses a feature. Code that also runs on observers needs [`Self::steers_with`].
-    pub fn has(&self, feature: Feature) -> bool {
+    pub fn has(&self, feature: impl Into<Generation>) -> bool {
         self.generation.has(feature)
     }
 
@@ -78,18 +74,64 @@ impl State {
         self.generation == Generation::default() && self.config_index == 0 && self.history == 0
     }
 
+    /// Returns the state from which a member serves: this one, or a copy that is raised to [`Generation::FLOOR`].
+    ///
+    /// The copy bridges the time until the log has the raise. Members raise it at different entries, so it must not be
+    /// stored, and no entry may be applied to it. Use [`Self::stored`] for both.
+    pub fn raised_copy(self: Arc<Self>) -> Arc<Self> {
+        if self.generation >= Generation::FLOOR {
+            return self;
+        }
+        let raise = Command::SetGeneration(SetGeneration { to: Generation::FLOOR });
+        let Ok(raised) = self.dry_run(raise) else { return self };
+
+        // The raise has not happened, so it gets no revision, and nothing that nodes record or secondaries compare.
+        Arc::new(Self {
+            index: self.index,
+            sessions: Arc::clone(&self.sessions),
+            audit: Arc::clone(&self.audit),
+            audit_retention: self.audit_retention,
+            changes: Arc::clone(&self.changes),
+            health_transitions: Arc::clone(&self.health_transitions),
+            serials: Arc::clone(&self.serials),
+            raised_from: Some(self),
+            ..raised
+        })
+    }
+
+    /// Like [`Self::raised_copy`], for a state that has only the inputs of the answers, as on an observer. Without
+    /// votes and monitors, the copy must take no decision of its own.
+    pub fn raised_serving_copy(self: Arc<Self>) -> Arc<Self> {
+        if self.generation >= Generation::FLOOR {
+            return self;
+        }
+        let mut copy = Self::clone(&self);
+        copy.raise_meanings(Generation::FLOOR);
+        copy.generation = Generation::FLOOR;
+        if !self.has(OldFeature::OwnAliases) {
+            copy.resolve_own_hosts();
+        }
+        copy.raised_from = Some(self);
+        Arc::new(copy)
+    }
+
+    /// Returns the state as the log or the feed has it, which differs from this one only if that is a raised copy.
+    pub fn stored(&self) -> &Self {
+        self.raised_from.as_deref().unwrap_or(self)
+    }
+
     /// Raises the format generation, and initializes the data that the new generation adds.
     pub(crate) fn raise_generation(&mut self, to: Generation) {
-        if to.has(Feature::AuditRetention) {
+        let before = self.clone();
+        if to.has(OldFeature::AuditRetention) {
             self.limit_audit_if_new();
         }
-        if !self.has(Feature::NewMeanings) && to.has(Feature::NewMeanings) {
-            self.keep_old_meanings();
-        }
-        let recounts_votes = [Feature::SiteVotes, Feature::ActiveSites, Feature::JudgedChecks]
-            .iter()
-            .any(|it| !self.has(*it) && to.has(*it));
-        if to.has(Feature::ReceivedMoves) {
+        self.raise_meanings(to);
+        let recounts_votes =
+            [OldFeature::SiteVotes, OldFeature::ActiveSites, OldFeature::JudgedChecks]
+                .iter()
+                .any(|it| !self.has(*it) && to.has(*it));
+        if to.has(OldFeature::ReceivedMoves) {
             self.slow_since = Arc::default();
         }
         self.generation = to;
@@ -103,5 +145,6 @@ impl State {
         // generation 1 does not track them.
         let health = Arc::clone(&self.health);
         health.votes.keys().for_each(|endpoint| self.update_dispute(endpoint));
+        self.raise_serials_for_record_rules(&before);
     }
 }

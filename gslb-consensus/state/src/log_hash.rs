@@ -1,6 +1,6 @@
 //! The hash over the applied log entries, by which members check that they have applied the same log.
 
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::digest::sha256;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +21,7 @@ impl LogHash {
 impl State {
     /// Adds the log entry that was just applied to the hash.
     pub fn chain_entry(&mut self, entry: &[u8]) {
-        if self.has(Feature::LogHashes) {
+        if self.has(OldFeature::LogHashes) {
             let LogHash { since, digest } =
                 self.log_hash.unwrap_or(LogHash { since: self.index, digest: [0; 32] });
             let link = [&digest[..], &self.index.to_le_bytes(), &sha256(entry)].concat();

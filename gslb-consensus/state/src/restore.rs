@@ -1,7 +1,6 @@
 //! Prepares the state of a cluster that is restored from a backup.
 
-use crate::Feature;
-use crate::{AuditEntry, Caller, NodeRecord, Proof, State};
+use crate::{AuditEntry, Caller, Generation, NodeRecord, Proof, State};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,6 +35,10 @@ impl State {
         record: NodeRecord,
         details: RestoreDetails,
     ) -> Self {
+        // The node is the only member, so the generation needs no log entry.
+        if self.generation < Generation::FLOOR {
+            self.raise_generation(Generation::FLOOR);
+        }
         self.keep_sticky_clients();
         self.history = history;
         for (member, _) in Arc::clone(&self.nodes).iter().filter(|(_, old)| **old != record) {
@@ -45,9 +48,7 @@ impl State {
         let lead_ms = self.clock_lead_ms.min(self.time_ms.saturating_sub(details.at_ms));
         self.reset_for_restore();
         // Without the rest of the lead, records would get a future date until the leader has measured it again.
-        if self.has(Feature::CalendarRecords) {
-            self.clock_lead_ms = lead_ms;
-        }
+        self.clock_lead_ms = lead_ms;
         // Drop all invites, because one may have been used since the backup and must not be usable again.
         let joining = Arc::make_mut(&mut self.joining);
         joining.invites.clear();
@@ -92,11 +93,10 @@ impl State {
     /// Adds the audit record of the restore. It has no log entry, because the new log starts with this state.
     fn audit_restore(&mut self, details: RestoreDetails) {
         let after = format!("history {}, revision {}", self.history, self.revision());
-        let earliest_ms = if self.has(Feature::CalendarRecords) { 0 } else { self.time_ms };
         Arc::make_mut(&mut self.audit).add(AuditEntry {
             history: self.history,
             index: self.index,
-            at_ms: details.at_ms.max(earliest_ms),
+            at_ms: details.at_ms,
             actor: details.by,
             caller: Caller { proof: Proof::Node, from: details.from, ..Caller::default() },
             change: format!("snapshot restore of {}", details.backup),

@@ -12,7 +12,7 @@
 
 use crate::command::change::Scope;
 use crate::health::HealthTable;
-use crate::{Command, Feature, State, SwitchCause};
+use crate::{Command, OldFeature, State, SwitchCause};
 use gslb_model::{Pool, PoolId};
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -81,7 +81,7 @@ struct Row {
 }
 
 impl Trigger {
-    /// Returns whether the trigger needs [`Feature::CompleteSchedule`]. Without it, the pools wait for another trigger.
+    /// Returns whether the trigger needs [`OldFeature::CompleteSchedule`]. Without it, the pools wait for another trigger.
     fn needs_complete_schedule(self) -> bool {
         matches!(self, Self::VotesChanged | Self::HealthChangedByPass)
     }
@@ -151,7 +151,7 @@ impl State {
         trigger: Trigger,
         pools: impl IntoIterator<Item = &'p P>,
     ) {
-        if trigger.needs_complete_schedule() && !self.has(Feature::CompleteSchedule) {
+        if trigger.needs_complete_schedule() && !self.has(OldFeature::CompleteSchedule) {
             return;
         }
         let pools: Vec<&Pool> = pools.into_iter().map(P::borrow).collect();
@@ -237,7 +237,7 @@ impl State {
     /// Settles the pools in a scope, after their settings have changed.
     pub(crate) fn settle_settings(&mut self, scope: &Scope) {
         let config = Arc::clone(&self.config);
-        let pools = if self.has(Feature::ScopedReconciliation) {
+        let pools = if self.has(OldFeature::ScopedReconciliation) {
             scope.pools(&config)
         } else {
             // The first two format generations recompute every pool.
@@ -250,7 +250,7 @@ impl State {
 
     /// Recomputes the part of a decoded snapshot that its format generation does not store.
     pub(crate) fn settle_after_decoding(&mut self) {
-        if !self.has(Feature::HeldInFeed) {
+        if !self.has(OldFeature::HeldInFeed) {
             self.update_all_held(Scheduled(()));
         }
     }

@@ -45,7 +45,7 @@ macro_rules! state {
             /// Returns whether two states share their structure. Large parts are compared by pointer.
             pub fn has_same_structure(&self, other: &Self) -> bool {
                 self.history == other.history
-                    && self.steering_generation() == other.steering_generation()
+                    && self.generation == other.generation
                     $(&& state!(@same self.$s, other.$s, $s_type, $($s_same,)? |_, _| false))+
             }
 
@@ -62,6 +62,8 @@ macro_rules! state {
             $($(#[$doc])* pub $field: $type,)+
             /// Whether an observer has skipped the large objects of the feed, such as zones. It is not stored.
             pub is_partial: bool,
+            /// The state from which [`State::raised_copy`] has made this copy. It is not stored.
+            pub raised_from: Option<Arc<State>>,
             pub memo: $crate::Memo,
         }
 

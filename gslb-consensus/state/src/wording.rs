@@ -7,7 +7,7 @@
 /// may contain variable names in braces.
 macro_rules! worded {
     ($generation:expr, $now:literal, $before:literal) => {
-        if $generation.has($crate::Feature::PlainWording) {
+        if $generation.has($crate::OldFeature::PlainWording) {
             format!($now)
         } else {
             format!($before)

@@ -24,7 +24,6 @@ pub const OPENAPI: &str = include_str!("openapi.json");
 mod string_enum;
 
 pub mod operations;
-pub mod released_text;
 pub mod shell;
 pub mod version;
 

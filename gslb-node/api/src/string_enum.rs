@@ -92,7 +92,7 @@ mod tests {
     fn enums_serialize_to_released_strings() {
         assert_released(MemberKind::KNOWN, "voter, learner, added, observer, member, lost");
         assert_released(NodeRole::KNOWN, "leader, candidate, follower, learner, observer, stopped");
-        assert_released(ProbePhase::KNOWN, "unknown, up, falling, down, rising, held");
+        assert_released(ProbePhase::KNOWN, "unknown, up, falling, down, rising");
         assert_released(RolloverStage::KNOWN, "next, previous, retired, signing, leaving");
         assert_released(RouteState::KNOWN, "announced, kept, draining, drained, withdrawn, gone");
         assert_released(AddressFamily::KNOWN, "ipv4, ipv6");

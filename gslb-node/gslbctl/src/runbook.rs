@@ -139,17 +139,7 @@ mod tests {
             .collect();
         assert!(pages.len() >= 9, "{pages:?}");
 
-        let pages_of_0_8 = [
-            "degradation-rules.md",
-            "manual-failback.md",
-            "no-quorum.md",
-            "recipes/elected-leader.md",
-            "runbooks/everything-down.md",
-            "runbooks/lost-quorum.md",
-            "runbooks/region-down.md",
-            "runbooks/slow-region.md",
-        ];
-        for page in pages.into_iter().chain(pages_of_0_8) {
+        for page in pages {
             assert_embedded(&format!("docs/{page}"));
         }
     }

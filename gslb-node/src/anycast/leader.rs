@@ -4,7 +4,7 @@
 use crate::context::Context;
 use gslb_api::{NodeStatus, SiteCondition};
 use gslb_state::anycast::{Condition, ReportAnnouncer};
-use gslb_state::{Command, Feature, State};
+use gslb_state::{Command, State};
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -23,9 +23,6 @@ pub(crate) async fn record_observers(context: &Context) {
         let announces = |id: &u64| state.observers.contains_key(id);
         let any = state.anycast.announcers.keys().any(announces);
         sleep(if any { POLL_INTERVAL } else { IDLE_POLL_INTERVAL }).await;
-        if !state.has(Feature::Anycast) {
-            continue;
-        }
         let observers = context.observers(&state).await;
         let is_settled = context.started.elapsed() > STARTUP_GRACE;
         for report in changed_reports(&state, &observers, is_settled) {

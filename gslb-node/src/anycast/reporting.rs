@@ -4,7 +4,7 @@ use super::announcer::Announcer;
 use super::drain::SAMPLE_INTERVAL;
 use gslb_consensus::raft::{Cluster, Origin};
 use gslb_state::anycast::{Condition, ReportAnnouncer};
-use gslb_state::{Command, Feature, Reply};
+use gslb_state::{Command, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -25,8 +25,7 @@ pub(super) async fn report(announcer: Announcer) {
         let (site, condition) = (site.to_owned(), announcer.reported_condition());
         let report = ReportAnnouncer { node, site, condition };
         let state = Arc::clone(&states.borrow_and_update());
-        let can_report = state.has(Feature::Anycast) && state.nodes.contains_key(&node);
-        if can_report && report.changes_state(&state) {
+        if state.nodes.contains_key(&node) && report.changes_state(&state) {
             send(cluster, report).await;
             continue;
         }

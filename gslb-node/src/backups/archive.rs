@@ -11,7 +11,7 @@ use gslb_backup::{About, Archive, Backup, BackupError};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
 use gslb_identity::Identity;
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::collections::BTreeSet;
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -65,18 +65,13 @@ impl Write for ChunkSender {
 
 /// Builds a backup archive from a state and the rolled-out GeoIP files that the state refers to. Files that this node
 /// lacks are omitted. Blocks while it verifies the files.
-///
-/// The GeoIP files are included only from format generation 15 on. They require backup format 3, which earlier versions
-/// cannot restore.
 pub(crate) fn build_archive(
     identity: &Identity,
     state: &State,
     store: &PlaceStore,
 ) -> Result<Archive, BackupError> {
-    let mut files = BTreeSet::new();
-    if state.has(Feature::GeoIpBackups) {
-        files.extend(state.places.file_sets().flatten());
-    }
+    let state = state.stored();
+    let files = BTreeSet::from_iter(state.places.file_sets().flatten());
     let geoip = files.into_iter().filter_map(|file| Some((file.clone(), store.open(file)?)));
     Ok(Archive { geoip: geoip.collect(), backup: build_backup(identity, state)? })
 }

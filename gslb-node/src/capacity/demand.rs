@@ -10,7 +10,7 @@ use futures::future::join_all;
 use gslb_consensus::follow::ObserverReport;
 use gslb_data_path::demand::{Arrivals, Tally, WINDOW_S};
 use gslb_model::host_name::HostName;
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -186,7 +186,7 @@ impl Capacity {
         let up_ms = u64::try_from(self.context.started.elapsed().as_millis()).unwrap_or(u64::MAX);
         let mut demand = ClusterDemand::new(&state, reports.into_iter(), up_ms);
         let is_nested = |host: &HostName| matches!(host, HostName::Steered(_));
-        if state.has(Feature::NestedLoad) && state.own_hosts.values().any(is_nested) {
+        if state.own_hosts.values().any(is_nested) {
             let (tally, served) = (demand.tally.clone(), self.context.cluster.served_state());
             let marked = spawn_blocking(move || tally.with_followed(&served)).await;
             demand.tally = marked.unwrap_or(demand.tally);

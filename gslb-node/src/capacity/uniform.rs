@@ -2,7 +2,7 @@
 
 use geo::Continent;
 use gslb_data_path::demand::Cells;
-use gslb_state::{Feature, Revision, State};
+use gslb_state::{Revision, State};
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,15 +12,11 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct UniformDemand(Mutex<Option<(Key, Arc<Cells>)>>);
 
-type Key = (Revision, bool, BTreeSet<Continent>);
+type Key = (Revision, BTreeSet<Continent>);
 
 impl UniformDemand {
     pub(crate) fn cells(&self, state: &State) -> Arc<Cells> {
-        let key = (
-            state.config_revision(),
-            state.steers_with(Feature::FullRanking),
-            state.continents_with_detours(),
-        );
+        let key = (state.config_revision(), state.continents_with_detours());
         let mut cached = self.0.lock();
         cached.take_if(|(cached_key, _)| *cached_key != key);
         let (_, cells) = cached.get_or_insert_with(|| (key, Arc::new(Cells::uniform(state))));

@@ -8,7 +8,7 @@ use gslb_api::shell::add_token;
 use gslb_api::{CertificateReport, Expiry, ExpiryKind, NodeStatus};
 use gslb_clock as clock;
 use gslb_identity::{USER_LIFETIME, Validity};
-use gslb_state::{Command, Credential, Credentials, Feature, NoteCredentials, State};
+use gslb_state::{Command, Credential, Credentials, NoteCredentials, State};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -68,10 +68,7 @@ impl Expiries {
                 let all = self.credentials(&state, used).entries.into_iter();
                 Vec::from_iter(all.filter(Expiry::is_due).map(|it| (it.name, it.ends_s)))
             };
-            if used.is_empty()
-                || !state.has(Feature::LongCertificates)
-                || self.context.cluster.status().leader.is_none()
-            {
+            if used.is_empty() || self.context.cluster.status().leader.is_none() {
                 idle_at = clock::now();
             } else if clock::now() - idle_at > COMMIT_INTERVAL
                 || due(&used) != due(&state.credentials)

@@ -16,7 +16,7 @@ use gslb_api::{CertificateReply, CertificateRequest, ErrorCode};
 use gslb_consensus::raft::Origin;
 use gslb_identity::{ClusterKey, IssuingKey, NodeName, Peer, hosts_of, key_of_request};
 use gslb_state::command::GrantCertificate;
-use gslb_state::{Caller, Command, Feature, Granted, NodeRecord, State};
+use gslb_state::{Caller, Command, Granted, NodeRecord, State};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use tokio::time::timeout;
@@ -62,15 +62,13 @@ pub(crate) async fn sign_granted(
     let (Some(record), Some(granted)) = (record, granted) else {
         return Err(ApiError::not_found(format!("there is no node {id}")));
     };
-    let Granted { from_ms, ends_ms, .. } = *granted;
+    let Granted { from_ms, .. } = *granted;
     let (_, issuing) = issuing_key(context, &state)?;
     let hosts = hosts_of(&record.api, &record.raft);
     let node = NodeName { id, name: record.name.clone(), hosts };
     // Cluster time is ahead of the clocks after they have been set back.
     let from = UNIX_EPOCH + Duration::from_millis(from_ms.min(context.cluster.voters_ms()));
-    let lifetime = (!state.has(Feature::LongCertificates))
-        .then(|| Duration::from_millis(ends_ms.saturating_sub(from_ms)));
-    let signed = issuing.sign(&node, request, from, lifetime);
+    let signed = issuing.sign(&node, request, from, None);
     let signed = signed.map_err(ApiError::bad_request)?;
     Ok((record.clone(), signed))
 }

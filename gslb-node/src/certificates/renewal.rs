@@ -1,7 +1,7 @@
 //! Renews this node's certificate with a new key before it expires, if the cluster issued the certificate.
 
 use gslb_identity::{Identity, NodeKey, Validity};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -42,7 +42,7 @@ pub(crate) async fn run(context: Arc<Context>) {
 fn is_due(own: Validity, state: &State, now_s: i64) -> bool {
     let issuer_ends_s = state.joining.issuer.as_ref().map_or(0, |it| it.ends_s.cast_signed());
     // An issuer that outlasts this node's CAs belongs to a new CA, which the node does not trust yet.
-    let is_last = state.has(Feature::LongCertificates) && issuer_ends_s <= own.authority_ends_s;
+    let is_last = issuer_ends_s <= own.authority_ends_s;
     issuer_ends_s > own.ends_s && (is_last || own.ends_s.saturating_sub(now_s) <= RENEW_BEFORE_S)
 }
 
@@ -57,22 +57,16 @@ async fn renew(context: &Context, identity: &Identity) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use gslb_state::Generation;
     use gslb_state::joining::SealedIssuer;
 
     #[test]
     fn renewal_needs_a_longer_certificate_from_a_trusted_ca() {
         let day = 86_400;
         let own = Validity { begins_s: -day, ends_s: 90 * day, authority_ends_s: 900 * day };
-        let (old, new) = (Generation::LAST_AUTOMATIC, Generation::NEWEST);
-        for (generation, issuer_days, today, due) in [
-            (old, 900, 58, false),
-            (old, 900, 59, true),
-            (new, 900, 0, true),
-            (new, 901, 0, false),
-            (new, 90, 89, false),
-        ] {
-            let mut state = State { generation, ..State::default() };
+        for (issuer_days, today, due) in
+            [(900, 0, true), (901, 58, false), (901, 59, true), (90, 89, false)]
+        {
+            let mut state = State::default();
             let issuer = SealedIssuer { sealed: Vec::new(), ends_s: issuer_days * 86_400 };
             Arc::make_mut(&mut state.joining).issuer = Some(issuer);
             assert_eq!(is_due(own, &state, today * day), due, "{issuer_days} {today}");

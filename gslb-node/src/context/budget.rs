@@ -9,7 +9,7 @@ use gslb_consensus::background::{Priority, on_thread};
 use gslb_consensus::raft::Origin;
 use gslb_serve::xdp_frame_bytes;
 use gslb_state::nodes::ReportBudget;
-use gslb_state::{Command, Feature, RefusalCode, State};
+use gslb_state::{Command, RefusalCode, State};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -103,9 +103,7 @@ impl Context {
     /// Keeps this member's budget in the replicated state up to date. Spawn this task once.
     pub(crate) async fn record_budget(self: Arc<Self>) {
         let (mut states, node) = (self.cluster.watch(), self.node_id());
-        let is_member = |state: &Arc<State>| {
-            state.has(Feature::RecordedBudgets) && state.nodes.contains_key(&node)
-        };
+        let is_member = |state: &Arc<State>| state.nodes.contains_key(&node);
         while states.wait_for(is_member).await.is_ok() {
             let budget = own_budget(&self.budget);
             if self.cluster.state().budgets.get(&node) != Some(&budget) {

@@ -63,10 +63,9 @@ impl<'c> Routes<'c> {
 
     fn add(self, path: &str, access: Access, handler: MethodRouter<Control>) -> Self {
         let handler = match self.body_max {
-            Some(bytes) => handler.route_layer((
-                DefaultBodyLimit::max(bytes),
-                from_fn_with_state(self.control.clone(), assign_change_id),
-            )),
+            Some(bytes) => {
+                handler.route_layer((DefaultBodyLimit::max(bytes), from_fn(assign_change_id)))
+            }
             None => handler.route_layer(DefaultBodyLimit::disable()),
         };
         let checks = (

@@ -14,7 +14,7 @@
 
 use gslb_consensus::disk_watch::DiskWatch;
 use gslb_data_path::compile::pending_change::with_structure_of;
-use gslb_state::{Feature, Generation, HealthTable, Revision, State};
+use gslb_state::{Generation, HealthTable, Revision, State};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -53,6 +53,7 @@ pub(super) fn read_header(data: &Path) -> Option<Header> {
 
 pub(super) fn read_state(data: &Path) -> Option<State> {
     let structure = State::decode(split(&fs::read(data.join(STRUCTURE)).ok()?)?.1).ok()?;
+    let structure = Arc::new(structure).raised_serving_copy();
     let traffic = fs::read(data.join(TRAFFIC)).ok().and_then(|bytes| State::decode(&bytes).ok());
     let traffic = State { config: Arc::clone(&structure.config), ..traffic.unwrap_or_default() };
     Some(with_structure_of(&traffic, &structure).state)
@@ -63,19 +64,13 @@ fn split(bytes: &[u8]) -> Option<(Header, &[u8])> {
     postcard::take_from_bytes(rest).ok()
 }
 
-/// Returns the generation in which a state is stored, which a downgraded node must be able to read. An observer's state
-/// may claim generation 1, whose format lacks most fields.
-fn stored_generation(state: &State) -> Generation {
-    state.steering_generation().max(Feature::SecondaryZones.generation())
-}
-
 pub(super) fn write_structure(
     data: &Path,
     disk: &DiskWatch,
     header: Header,
     state: &State,
 ) -> io::Result<()> {
-    let (generation, config_index) = (stored_generation(state), state.config_index);
+    let (generation, config_index) = (state.generation.max(Generation::FLOOR), state.config_index);
     let mut structure =
         State { generation, config_index, ..State::default() }.with_structure(state.structure());
     let latency = Arc::make_mut(&mut structure.latency);
@@ -91,7 +86,7 @@ pub(super) fn write_traffic(data: &Path, disk: &DiskWatch, state: &State) -> io:
             agreed: state.health.agreed.clone(),
             ..HealthTable::default()
         }),
-        generation: state.generation.max(Generation::LAST_AUTOMATIC),
+        generation: state.generation.max(Generation::FLOOR),
         ..State::default().with_traffic(state.traffic())
     };
     replace(data, disk, TRAFFIC, &traffic.encode())

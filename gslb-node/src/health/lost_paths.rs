@@ -221,7 +221,7 @@ mod tests {
     #[test]
     fn one_passing_probe_shows_that_the_path_works() {
         assert!(warnings_at(60_000, &FROM_SIN[1..], ProbePhase::Down).is_empty());
-        assert!(warnings_at(60_000, &FROM_SIN, ProbePhase::Held).is_empty());
+        assert!(warnings_at(60_000, &FROM_SIN, ProbePhase::Rising).is_empty());
     }
 
     #[test]

@@ -108,12 +108,6 @@ impl PeerMeasurements {
     }
 }
 
-/// Returns the probe measurements of all reachable nodes.
-pub(crate) async fn all_measurements(probes: &Probes) -> Vec<ProbeLine> {
-    let remote = PeerMeasurements::fetch(probes).await;
-    sorted(probes.lines().into_iter().chain(remote.decode()).collect())
-}
-
 pub(crate) fn sorted(mut lines: Vec<ProbeLine>) -> Vec<ProbeLine> {
     lines.sort_by(|a, b| (&a.endpoint, &a.monitor, a.node).cmp(&(&b.endpoint, &b.monitor, b.node)));
     lines

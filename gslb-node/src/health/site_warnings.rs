@@ -6,9 +6,9 @@ use crate::context::text::{first_and_more, format_span, node_name};
 use gslb_api::{NodeStatus, Uplink, WarningCode};
 use gslb_model::moment::utc;
 use gslb_model::{Config, Monitor, MonitorId, PoolId, Region, RegionId};
+use gslb_state::State;
 use gslb_state::command::PutConfig;
 use gslb_state::sites::{Site, SiteLossObstacle, Unprobed};
-use gslb_state::{Feature, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long `status` reports a failover that the majority has reversed.
@@ -123,8 +123,7 @@ fn monitor_notes(
 
 /// Returns a note if some `pools` rely on a fallback, but no node can confirm a timeout.
 fn fallback_note(state: &State, pools: &[&PoolId]) -> Option<Finding> {
-    // Older format generations do not record which nodes have reached their references.
-    if !state.has(Feature::Uplinks) || !state.uplinks.is_empty() || pools.is_empty() {
+    if !state.uplinks.is_empty() || pools.is_empty() {
         return None;
     }
 

@@ -3,8 +3,8 @@
 use crate::probe::ReferenceCheck;
 use gslb_api::Uplink;
 use gslb_consensus::raft::{Cluster, Origin};
+use gslb_state::Command;
 use gslb_state::sites::ReportUplink;
-use gslb_state::{Command, Feature};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -53,10 +53,7 @@ pub async fn watch_uplink(
 /// Proposes a node's verdict if the replicated state has another one. The next round repeats a report that fails.
 async fn report(cluster: &Cluster, node: u64, is_up: Option<bool>) {
     let state = cluster.state();
-    if state.has(Feature::Uplinks)
-        && state.nodes.contains_key(&node)
-        && state.uplinks.get(&node).copied() != is_up
-    {
+    if state.nodes.contains_key(&node) && state.uplinks.get(&node).copied() != is_up {
         let report = Command::ReportUplink(ReportUplink { node, is_up });
         let _ = cluster.propose_within(report, Origin::new(format!("node {node}")), INTERVAL).await;
     }

@@ -8,7 +8,7 @@ use super::{HostNames, Reports};
 use crate::context::Context;
 use gslb_model::DnsName;
 use gslb_state::hosts::PutHosts;
-use gslb_state::{Command, Feature, Hosts, State};
+use gslb_state::{Command, Hosts, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -146,11 +146,8 @@ impl UnusedNames {
         let unused = state.hosts.keys().filter(|name| !in_use.contains(*name));
         let since = |name: &DnsName| self.0.get(name).copied().unwrap_or_else(Instant::now);
         self.0 = unused.map(|name| (name.clone(), since(name))).collect();
-        // Older members do not look up unused names, so the addresses would become stale.
         let retains = |name: &DnsName, since: &Instant| {
-            state.has(Feature::HostExpiry)
-                && state.resolves(name)
-                && since.elapsed() < UNUSED_RETENTION
+            state.resolves(name) && since.elapsed() < UNUSED_RETENTION
         };
         let expired = self.0.iter().filter(|(name, since)| !retains(name, since));
         expired.map(|(name, _)| name.clone()).collect()
@@ -206,8 +203,6 @@ mod tests {
         let (in_use, mut unused) = (BTreeSet::from([used]), UnusedNames::default());
         let (only_gone, both) = (BTreeSet::from([gone.clone()]), BTreeSet::from([gone, old]));
         assert_eq!(unused.expired(&state, &in_use), only_gone);
-        let older = State { generation: Generation::FOURTEENTH, ..state.clone() };
-        assert_eq!(unused.expired(&older, &in_use), both);
         tokio::time::advance(UNUSED_RETENTION - Duration::from_secs(1)).await;
         assert_eq!(unused.expired(&state, &in_use), only_gone);
         tokio::time::advance(Duration::from_secs(1)).await;

@@ -6,7 +6,7 @@ use crate::context::text::first_and_more;
 use gslb_model::host_name::HostName;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::{DnsName, EndpointId};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::collections::BTreeSet;
 
 /// Maximum number of warnings about single endpoints.
@@ -21,23 +21,13 @@ fn flattened(state: &State) -> impl Iterator<Item = (&EndpointId, &DnsName)> {
 
 /// Returns an error if `after` flattens an alias that cannot be flattened, and `before` does not.
 pub(crate) fn new_flattening_error(before: &State, after: &State) -> Option<String> {
-    let is_unusable = |state: &State, host: &DnsName| match state.has(Feature::OwnAliases) {
-        true => state.is_fenced(host),
-        false => state.host_name(host) == HostName::Own(Vec::new()),
-    };
-    let mut found = flattened(after).filter(|(_, host)| is_unusable(after, host)).peekable();
+    let mut found = flattened(after).filter(|(_, host)| after.is_fenced(host)).peekable();
     found.peek()?;
-    let known: BTreeSet<_> = flattened(before).filter(|(_, it)| is_unusable(before, it)).collect();
+    let known: BTreeSet<_> = flattened(before).filter(|(_, host)| before.is_fenced(host)).collect();
     let (id, host) = found.find(|alias| !known.contains(alias))?;
-    Some(match after.has(Feature::OwnAliases) {
-        true => format!(
-            "endpoint {id}: {host} has a fence, which flattening would bypass: use `same_as`, or a CNAME answer"
-        ),
-        false => format!(
-            "endpoint {id}: {host} has no address in the traffic file: flattening other names of your zones is \
-             possible after gslbctl cluster finish-upgrade"
-        ),
-    })
+    Some(format!(
+        "endpoint {id}: {host} has a fence, which flattening would bypass: use `same_as`, or a CNAME answer"
+    ))
 }
 
 /// Returns a warning for each flattened alias whose answers differ from the records of its host name, or are empty.
@@ -134,14 +124,10 @@ mod tests {
 
     #[test]
     fn only_a_new_flattening_error_is_refused() {
-        for (generation, alias, expected) in [
-            (Generation::NEWEST, "x.eu", "has a fence"),
-            (Generation::FIFTEENTH, "dynamic", "finish-upgrade"),
-        ] {
-            let [good, bad] = ["ns1", alias].map(|it| state(generation, &[it.to_owned()], ""));
-            assert!(new_flattening_error(&good, &bad).unwrap().contains(expected));
-            assert_eq!(new_flattening_error(&bad, &bad), None);
-        }
+        let [good, bad] =
+            ["ns1", "x.eu"].map(|alias| state(Generation::NEWEST, &[alias.to_owned()], ""));
+        assert!(new_flattening_error(&good, &bad).unwrap().contains("has a fence"));
+        assert_eq!(new_flattening_error(&bad, &bad), None);
         let empty = state(Generation::NEWEST, &["dynamic".to_owned()], "");
         assert_eq!(new_flattening_error(&State::default(), &empty), None);
     }

@@ -54,7 +54,7 @@ pub(crate) struct Report(pub(super) BTreeMap<DnsName, (LookupResult, [Outcome; 2
 /// The reports of the members that responded, by node ID.
 pub(crate) type Reports = BTreeMap<u64, Report>;
 
-/// The wire layout of a report. The flag of each name is unused, but 0.8 expects it.
+/// The wire layout of a report. The flag of each name is unused, but 0.9 expects it.
 type Encoded = (BTreeMap<DnsName, (bool, LookupResult)>, Vec<[Outcome; 2]>);
 
 impl Report {

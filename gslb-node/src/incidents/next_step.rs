@@ -10,7 +10,7 @@ use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, Degradation, Feature, OverrideKind, OverrideTarget, State};
+use gslb_state::{Command, Degradation, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeSet;
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
@@ -250,8 +250,7 @@ impl Incident {
         }
 
         let advice = format!("Repair {broken}; the clients return by themselves");
-        let is_learned = state.has(Feature::Relearning)
-            && self.failures.iter().all(Failure::may_be_normal)
+        let is_learned = self.failures.iter().all(Failure::may_be_normal)
             && state.config.pools.get(pool).is_some_and(|pool| learns(state, pool));
         if is_learned {
             let advice = format!("{advice}. If its present behaviour is normal now");

@@ -11,7 +11,7 @@ use gslb_api::NodeReport;
 use gslb_model::latency::{Measured, Sample, Samples};
 use gslb_state::command::StageChunk;
 use gslb_state::latency::{Latency, PutMeasured, UseMeasured};
-use gslb_state::{Command, Feature, Revision, State};
+use gslb_state::{Command, Revision, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -100,7 +100,7 @@ pub(crate) async fn run(tables: &LatencyTables, reports: &Reports, trial_runner:
         let state = tables.context.cluster.state();
         let latency = &state.latency;
         is_due |= newest.was_rolled_back(latency);
-        if !state.has(Feature::Latency) || latency.held.is_some() {
+        if latency.held.is_some() {
             // Build a new table as soon as updates are allowed again.
             is_due = true;
             continue;

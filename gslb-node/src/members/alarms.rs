@@ -239,6 +239,7 @@ pub(crate) mod tests {
                 timers,
                 when_stale,
                 generation,
+                supports_takeover: generation >= Generation::FIFTEENTH,
                 other_side,
                 in_maintenance,
             }
@@ -290,8 +291,8 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn unfinished_upgrade_and_outdated_node_alarm() {
-        let [first, second]: [Generation; 2] = [1, 2].map(|at| at.to_string().parse().unwrap());
+    fn member_that_is_too_old_has_an_alarm() {
+        let (old, floor, newest) = (Generation::FIFTEENTH, Generation::FLOOR, Generation::NEWEST);
         let upgrade_alarms_for = |reads: [Option<u16>; 3], at| {
             let mut cluster = TestCluster::new(3);
             for (id, reads) in (1..).zip(reads) {
@@ -304,20 +305,14 @@ pub(crate) mod tests {
             }
             texts(&upgrade_alarms(&cluster.nodes, at))
         };
-        assert_eq!(upgrade_alarms_for([Some(1); 3], first), [""; 0]);
-        assert_eq!(upgrade_alarms_for([Some(2); 3], second), [""; 0]);
-        assert_eq!(
-            upgrade_alarms_for([Some(2); 3], first),
-            [""; 0],
-            "the generation is about to be raised"
-        );
-        assert_eq!(upgrade_alarms_for([Some(2), Some(2), None], second), [""; 0]);
-        let unfinished = upgrade_alarms_for([Some(1), Some(2), None], first);
-        let wanted = "the upgrade is not finished: n1 runs an older version, n3 is unreachable. ";
-        assert!(unfinished[0].starts_with(wanted), "{unfinished:?}");
-        let lost = upgrade_alarms_for([Some(2), Some(1), Some(2)], second);
+        for generation in [old, floor] {
+            assert_eq!(upgrade_alarms_for([Some(21), Some(20), None], generation), [""; 0]);
+        }
+        let blocked = upgrade_alarms_for([Some(21), Some(19), Some(19)], old);
+        assert!(blocked[0].contains("these members are older than 0.9: n2, n3"), "{blocked:?}");
+        let lost = upgrade_alarms_for([Some(21), Some(20), Some(21)], newest);
         assert!(lost[0].starts_with("node n2 runs a version that is too old"), "{lost:?}");
-        assert_eq!((unfinished.len(), lost.len()), (1, 1));
+        assert_eq!((blocked.len(), lost.len()), (1, 1));
     }
 
     #[test]
@@ -377,7 +372,7 @@ pub(crate) mod tests {
             assert!(alarms[0].contains(part), "{alarms:#?}");
         }
         let upgrading = cluster.alarms_in(Generation::FOURTEENTH)[0].text();
-        assert!(upgrading.contains("restore a backup") && !upgrading.contains("add --emergency"));
+        assert!(upgrading.contains("restore a backup") && !upgrading.contains("take-over"));
         cluster.raft.leader = Some(1);
         let alarms = cluster.alarms();
         assert!(alarms[0].starts_with("changes may be refused. A quorum needs 2"), "{alarms:#?}");
@@ -441,16 +436,6 @@ pub(crate) mod tests {
             cluster.report(3).quorum_age_ms = Some(age_ms);
             assert!(cluster.alarms()[0].contains(advice), "{:#?}", cluster.alarms());
         }
-    }
-
-    #[test]
-    fn upgrade_that_waits_for_observer_reports_has_a_warning() {
-        use crate::members::upgrade::finishing_warning;
-        let mut nodes = TestCluster::new(3).nodes;
-        assert!(finishing_warning(&nodes, Generation::FOURTEENTH).is_none());
-        nodes[2].node.member = MemberKind::Observer;
-        assert!(finishing_warning(&nodes, Generation::FOURTEENTH).is_some());
-        assert!(finishing_warning(&nodes, Generation::NEWEST).is_none());
     }
 
     #[test]

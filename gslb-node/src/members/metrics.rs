@@ -62,7 +62,7 @@ pub(crate) fn write_raft(context: &Context, out: &mut Exposition<'_>) -> fmt::Re
 }
 
 pub(crate) fn write_generation(cluster: &Cluster, out: &mut Exposition<'_>) -> fmt::Result {
-    let current = cluster.state().generation.number();
+    let current = cluster.state().stored().generation.number();
     out.gauge("generation", "Format generation that the cluster writes", f64::from(current))?;
     let newest = f64::from(Generation::NEWEST.number());
     out.gauge("generation_read", "Newest format generation that this node reads", newest)

@@ -102,14 +102,13 @@ fn member_alarms(inputs: &Inputs<'_>, in_maintenance: &BTreeSet<u64>) -> Vec<Fin
         raft: inputs.raft,
         timers: context.cluster.timers(),
         when_stale: context.when_stale,
-        generation: state.generation,
+        generation: state.stored().generation,
+        supports_takeover: state.supports_takeover(),
         other_side: &other_side,
         in_maintenance,
     };
 
-    let mut alarms = members.alarms(inputs.revision);
-    alarms.extend(upgrade::finishing_warning(inputs.nodes, state.generation));
-    alarms
+    members.alarms(inputs.revision)
 }
 
 fn is_unheard_voter(status: &NodeStatus) -> bool {
@@ -124,8 +123,9 @@ pub(crate) struct Members<'a> {
     pub(crate) raft: &'a RaftStatus,
     pub(crate) timers: Timers,
     pub(crate) when_stale: WhenStale,
-    /// The format generation of the replicated state.
+    /// The format generation that the log has reached.
     pub(crate) generation: Generation,
+    pub(crate) supports_takeover: bool,
     /// The nodes that have committed a different log. Their revisions are not comparable with this node's.
     pub(crate) other_side: &'a BTreeSet<u64>,
     /// The nodes that are unreachable because of planned work.

@@ -229,8 +229,7 @@ fn name_servers(state: &State) -> BTreeMap<DnsName, Vec<&DnsName>> {
 /// Returns the records of a name in the zone `apex`, including dynamic and transferred records.
 fn records_of<'s>(state: &'s State, apex: &DnsName, name: &'s DnsName) -> Vec<RecordRef<'s>> {
     state.zone(apex).map_or_else(Vec::new, |zone| {
-        let (dynamic, rules) = (&*state.dynamic_records, state.record_rules());
-        ServedZone { config: &state.config, zone, dynamic, rules }.records_of(name)
+        ServedZone::new(&state.config, zone, &state.dynamic_records).records_of(name)
     })
 }
 

@@ -5,7 +5,7 @@ use crate::context::consistency::{QUORUM_AGE_MS_MAX, has_lost_quorum};
 use crate::context::finding::Finding;
 use gslb_api::{CriticalSite, Miss, WarningCode};
 use gslb_consensus::raft::RaftStatus;
-use gslb_state::{Feature, Revision, State};
+use gslb_state::{Revision, State};
 
 /// Returns the only alarm of a node that was removed from the cluster, and therefore receives no more updates.
 pub(super) fn removed_alarm() -> Finding {
@@ -27,8 +27,8 @@ pub(super) const NO_MARGIN: &str = "If one more fails, changes are refused";
 const EMERGENCY: &str =
     "To move traffic meanwhile, add --emergency to drain, force, set-weight or clear";
 
-/// The advice for a cluster that lost its quorum before it supported emergency changes and takeovers.
-const WITHOUT_UPGRADE: &str = "--emergency and cluster take-over are unavailable, because the upgrade to \
+/// The advice for a cluster that lost its quorum before it supported takeovers.
+const WITHOUT_UPGRADE: &str = "A takeover is unavailable, because the upgrade to \
                                version 0.4 has not finished. If the quorum cannot return, restore a backup";
 
 /// Why there is no quorum, and how to get it back.
@@ -94,8 +94,7 @@ impl Members<'_> {
     /// Describes since when changes are refused, and what happens to DNS answers meanwhile.
     fn refusal(&self) -> String {
         let meanwhile = if self.has_state() {
-            let exception = if self.supports_emergency() { " without --emergency" } else { "" };
-            format!("changes are refused{exception}; {}", self.when_stale.describe())
+            format!("changes are refused without --emergency; {}", self.when_stale.describe())
         } else {
             "changes are refused, and this node has no data yet to answer DNS queries".to_owned()
         };
@@ -110,10 +109,6 @@ impl Members<'_> {
             // loss yet, or Raft reaches more voters than this node's heartbeats do.
             Some(_) => "changes may be refused".to_owned(),
         }
-    }
-
-    fn supports_emergency(&self) -> bool {
-        self.generation.has(Feature::EmergencyChanges)
     }
 
     /// Returns whether this node has any data from which to answer DNS queries. A node that never joined has no data.
@@ -244,7 +239,7 @@ impl Members<'_> {
             )
         };
 
-        if self.supports_emergency() {
+        if self.supports_takeover {
             Recovery::with_takeover(cause, &remedy)
         } else {
             Recovery::new(cause, format!("{remedy}. {WITHOUT_UPGRADE}"))

@@ -393,7 +393,7 @@ impl RunningNode {
             metrics.probed(endpoint.as_str(), observation.ok, observation.took, up);
         });
         let histories = Arc::new(Histories::read(&self.config.data));
-        self.tasks.spawn(Arc::clone(&histories).write(self.config.data.clone(), cluster.watch()));
+        self.tasks.spawn(Arc::clone(&histories).write(self.config.data.clone()));
         let outlets = Outlets {
             histories,
             board: Arc::clone(&board),

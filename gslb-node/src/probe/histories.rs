@@ -6,14 +6,13 @@ use super::schedule::TaskId;
 use super::target::Target;
 use super::verdict::Learned;
 use gslb_identity::write_atomic;
-use gslb_state::{Feature, State};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
@@ -76,13 +75,9 @@ impl Histories {
         }
     }
 
-    /// Writes the file after each change, once the upgrade is finished.
-    pub(crate) async fn write(
-        self: Arc<Self>,
-        directory: PathBuf,
-        mut states: watch::Receiver<Arc<State>>,
-    ) {
-        while states.wait_for(|it| it.has(Feature::ResponseTimeFile)).await.is_ok() {
+    /// Writes the file after each change.
+    pub(crate) async fn write(self: Arc<Self>, directory: PathBuf) {
+        loop {
             self.changed.notified().await;
             let tasks = self.current.lock().clone();
             let path = directory.join(FILE_NAME);
@@ -102,7 +97,7 @@ mod live {
     use super::*;
     use crate::probe::usual_time::UsualTime;
     use crate::probe::{parse_config, targets};
-    use gslb_state::Generation;
+    use gslb_state::State;
 
     fn target(path: &str) -> (TaskId, Target) {
         let config = parse_config(&format!(
@@ -127,11 +122,7 @@ mod live {
         };
         let (id, own) = target("/a");
         histories.put(&id, Some((&own, Learned { times: UsualTime::starting_at(180), flaps: 3 })));
-        let states = watch::Sender::new(Arc::new(State {
-            generation: Generation::NEWEST,
-            ..State::default()
-        }));
-        tokio::spawn(histories.write(directory.path().to_owned(), states.subscribe()));
+        tokio::spawn(histories.write(directory.path().to_owned()));
         while usual_ms("/a").is_none() {
             tokio::task::yield_now().await;
         }

@@ -3,8 +3,8 @@
 use futures::future::BoxFuture;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
-use gslb_state::command::{ExpireProbingNode, ReportFailures, ReportProbes};
-use gslb_state::{Command, Degradation, Feature, ProbingNode, Report, Revision, State};
+use gslb_state::command::{ExpireProbingNode, ReportProbes};
+use gslb_state::{Command, ProbingNode, Report, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -184,14 +184,12 @@ impl Reporter {
             BTreeMap::from_iter(whole.into_iter().map(|(it, verdict)| (it.endpoint, verdict)));
         self.open
             .extend(own.iter().filter(|(id, it)| !is_committed(id, it)).map(|(id, _)| id.clone()));
-        let degradation =
-            |it: &OwnVerdict| it.degraded.filter(|_| state.has(Feature::DegradedAddresses));
         changed.retain(|(subject, verdict)| {
             state
                 .vote_on(subject, self.node)
                 .filter(|vote| !vote.is_old)
                 .map(|vote| (vote.up, vote.degraded))
-                != Some((verdict.up, degradation(verdict)))
+                != Some((verdict.up, verdict.degraded))
         });
         self.open.extend(changed.iter().map(|(it, _)| it.endpoint.clone()));
         if changed.is_empty() || !state.nodes.contains_key(&self.node) {
@@ -201,7 +199,7 @@ impl Reporter {
         changed.sort_by_key(|(_, verdict)| verdict.up);
         let probed = state.probed_addresses();
         let reports = changed.into_iter().filter_map(|(subject, verdict)| {
-            let (degraded, OwnVerdict { up, reason, .. }) = (degradation(&verdict), verdict);
+            let OwnVerdict { up, reason, degraded, .. } = verdict;
             let (address, endpoint) = (subject.address?, subject.endpoint);
             let is_probed = probed.get(&endpoint)?.contains(&address);
             is_probed.then_some(AddressReport { endpoint, address, up, reason, degraded })
@@ -225,16 +223,10 @@ impl Reporter {
         let (node, incarnation, seq) = (self.node, self.incarnation, self.seq);
         let report = Report { node, incarnation, seq, changes };
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
-        if state.has(Feature::AddressHealth) {
-            let cause = |id: &EndpointId| Some((id.clone(), degradation(state, own.get(id)?)?));
-            let degraded: BTreeMap<_, _> = known.union(&confirmed).filter_map(cause).collect();
-            let report = ReportProbes::new(state, report, confirmed, addresses);
-            return Command::ReportProbes(ReportProbes { degraded, ..report });
-        }
-        if confirmed.is_empty() {
-            return Command::ReportHealth(report);
-        }
-        Command::ReportFailures(ReportFailures { report, confirmed })
+        let cause = |id: &EndpointId| Some((id.clone(), own.get(id)?.degraded?));
+        let degraded: BTreeMap<_, _> = known.union(&confirmed).filter_map(cause).collect();
+        let report = ReportProbes::new(state, report, confirmed, addresses);
+        Command::ReportProbes(ReportProbes { degraded, ..report })
     }
 
     /// Withdraws this node's votes while its own network appears to be broken, normally until a reference host is
@@ -357,9 +349,6 @@ fn unconfirmed_failures<'o>(
     own: &'o BTreeMap<EndpointId, OwnVerdict>,
     changes: Option<&[Verdict]>,
 ) -> Vec<(&'o EndpointId, &'o OwnVerdict)> {
-    if !state.has(Feature::ConfirmedFailures) {
-        return Vec::new();
-    }
     let changes: BTreeSet<&EndpointId> =
         changes.into_iter().flatten().map(|change| &change.0).collect();
     let may_be_held = |id: &EndpointId| {
@@ -374,11 +363,6 @@ fn unconfirmed_failures<'o>(
     down.filter(|(id, _)| changes.contains(id) || may_be_held(id)).collect()
 }
 
-/// Returns the degradation that a vote can carry. A verdict may outlive a switch to a cluster of an older generation.
-fn degradation(state: &State, verdict: &OwnVerdict) -> Option<Degradation> {
-    verdict.degraded.filter(|it| state.has(it.feature()))
-}
-
 /// Returns a predicate for whether a verdict equals the committed vote of this start of the node.
 fn is_committed(
     state: &State,
@@ -389,9 +373,8 @@ fn is_committed(
     let counts = probing_node.is_some_and(|it| it.live && it.incarnation >= incarnation);
     move |id, verdict| {
         let vote = state.health.votes.get(id).and_then(|votes| votes.get(&node));
-        vote.filter(|vote| counts && !vote.is_old).is_some_and(|vote| {
-            (vote.up, vote.degraded) == (verdict.up, degradation(state, verdict))
-        })
+        vote.filter(|vote| counts && !vote.is_old)
+            .is_some_and(|vote| (vote.up, vote.degraded) == (verdict.up, verdict.degraded))
     }
 }
 

@@ -38,6 +38,7 @@ impl MockCluster {
     fn new() -> Arc<Self> {
         let (state, reports, refuse) = Default::default();
         let cluster = Arc::new(Self { state, reports, refuse });
+        cluster.change(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
         cluster.add_node("");
         cluster.change(Command::PutConfig(PutConfig::new(parse_config(&traffic_file()))));
         cluster
@@ -62,8 +63,8 @@ impl MockCluster {
         Arc::new(move |_, command| {
             let cluster = Arc::clone(&cluster);
             Box::pin(async move {
-                if let Command::ReportHealth(report) = &command {
-                    cluster.reports.lock().push((Instant::now(), report.clone()));
+                if let Command::ReportProbes(probes) = &command {
+                    cluster.reports.lock().push((Instant::now(), probes.report.clone()));
                 }
                 let mut refuse = cluster.refuse.lock();
                 if *refuse > 0 {
@@ -270,7 +271,6 @@ async fn node_registers_when_vantages_are_limited() {
 #[tokio::test(start_paused = true)]
 async fn later_failures_are_confirmed_in_frozen_pool() {
     let cluster = MockCluster::new();
-    cluster.change(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
     let text = traffic_file().replace("\"b\"\nregion = \"eu\"", "\"b\"\nregion = \"us\"");
     let config = parse_config(&(text + "[[regions]]\nid = \"us\"\n"));
     cluster.change(Command::PutConfig(PutConfig::new(config)));
@@ -315,7 +315,6 @@ async fn no_report_while_votes_match_verdicts() {
 #[tokio::test(start_paused = true)]
 async fn verdict_on_an_address_is_reported_once() {
     let cluster = MockCluster::new();
-    cluster.change(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
     let mut file = TrafficFile::default();
     file.zone("a.example").records(
         "@ 60 SOA ns1 host 1 2 3 4 5\n@ 60 NS ns1\nns1 60 A 192.0.2.53\nlb 60 A 192.0.2.7",

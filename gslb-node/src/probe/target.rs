@@ -63,10 +63,6 @@ pub struct LegacyFigures {
     pub counts_rows: bool,
     /// Whether the connections are those to the backend servers, instead of those of the clients.
     pub backend_connections: bool,
-    /// Whether a page is evaluated even if it is incomplete, and without Envoy's listeners.
-    pub partial_pages: bool,
-    /// Whether the errors are those of all attempts to reach a server, instead of those that clients got.
-    pub counts_attempts: bool,
 }
 
 impl LegacyFigures {
@@ -78,8 +74,6 @@ impl LegacyFigures {
         Self {
             counts_rows: pool.is_some_and(|pool| state.keeps_old_partial_weight(pool)),
             backend_connections: state.counts_backend_connections(&endpoint.region),
-            partial_pages: !state.has(gslb_state::Feature::WholeBalancerPages),
-            counts_attempts: !state.has(gslb_state::Feature::FinalResponses),
         }
     }
 }
@@ -267,23 +261,20 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn balancers_report_old_figures_in_a_mixed_cluster() {
+    fn balancers_report_old_figures_until_the_upgrade_is_finished() {
         let mut file = TrafficFile::default();
         file.region("fra").value("limits", "{ connections = 10 }");
         file.monitor("m", "haproxy");
         file.pool("web").monitor("m").value("partial_weight", true);
         file.endpoint("a", "fra").address("192.0.2.1");
         let config = parse_config(&file.finish());
-        for (generation, is_old) in [(Generation::FOURTEENTH, true), (Generation::FIFTEENTH, false)]
-        {
-            let state = State { config: Arc::clone(&config), generation, ..State::default() };
-            let target = targets(&state, &|_, _| true).into_values().next().unwrap();
-            let expected = LegacyFigures {
-                counts_rows: is_old,
-                backend_connections: is_old,
-                partial_pages: true,
-                counts_attempts: true,
-            };
+        let old = State { config, generation: Generation::FOURTEENTH, ..State::default() };
+        let upgraded = Arc::new(old).raised_copy();
+        let finish = gslb_state::command::SetGeneration { to: Generation::NEWEST };
+        let finished = upgraded.dry_run(gslb_state::Command::SetGeneration(finish)).unwrap();
+        for (state, is_old) in [(&*upgraded, true), (&finished, false)] {
+            let target = targets(state, &|_, _| true).into_values().next().unwrap();
+            let expected = LegacyFigures { counts_rows: is_old, backend_connections: is_old };
             assert_eq!(target.legacy, expected);
         }
     }

@@ -8,7 +8,7 @@ use super::usual_time::UsualTime;
 use gslb_api::ProbePhase;
 use gslb_model::{Check, Monitor};
 use gslb_state::health::SETTLING_MS;
-use gslb_state::{Degradation, Feature, State, Subject};
+use gslb_state::{Degradation, State, Subject};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
@@ -19,12 +19,10 @@ use std::time::{Duration, Instant};
 ///            ok                          fail * fall
 ///  Unknown ------> Up                    Unknown ------> Down
 ///
-///        fail          fail * fall          ok           ok * rise, not held
-///  Up -------> Falling -----------> Down -------> Rising --------------------> Up
-///  ^              |                  ^ ^             | |                       ^
-///  +------ ok ----+                  | +--- fail ----+ | ok * rise             |
-///                                    |                 v        ok, hold over  |
-///                                    +---- fail ---- Held ---------------------+
+///        fail          fail * fall          ok           ok * rise
+///  Up -------> Falling -----------> Down -------> Rising ---------> Up
+///  ^              |                   ^              |
+///  +------ ok ----+                   +---- fail ----+
 /// ```
 ///
 /// An endpoint goes down after `fall` consecutive failures, and comes back up after `rise` consecutive successes. If
@@ -32,8 +30,7 @@ use std::time::{Duration, Instant};
 /// success.
 ///
 /// A failure or degradation starts a cooldown, which doubles each time that the endpoint fails again soon after it
-/// became healthy. An endpoint that recovers during the cooldown is `Up` but degraded. `Held` is used only where there
-/// is no degraded state: before format generation 16, and for single addresses before 18.
+/// became healthy. An endpoint that recovers during the cooldown is `Up` but degraded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No verdict yet, with the number of consecutive failures. The endpoint keeps its previously committed state.
@@ -44,14 +41,11 @@ pub enum Phase {
     Down,
     /// Still down, with the number of consecutive successes so far.
     Rising(u8),
-    /// The endpoint passes its checks, but stays down until its cooldown ends.
-    Held,
 }
 
 /// The facts about the cluster on which a verdict depends.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Surroundings {
-    pub(super) can_degrade: bool,
     /// Whether the endpoint is down, and its region has been up without it.
     pub(super) has_region_stayed_up: bool,
     /// Whether the endpoint is slow, and clients get it all the same.
@@ -70,15 +64,12 @@ impl Surroundings {
         passes: bool,
         alternatives: Option<Alternatives>,
     ) -> Self {
-        let can_degrade = state
-            .has(subject.address.map_or(Feature::DegradedState, |_| Feature::DegradedAddresses));
-        let is_rising = can_degrade && passes && verdict.phase.up() == Some(false);
+        let is_rising = passes && verdict.phase.up() == Some(false);
         let share = || {
             let (pool, endpoint) = state.config.endpoint(&subject.endpoint)?;
             state.error_share(&pool.id, &endpoint.region)
         };
         Self {
-            can_degrade,
             has_region_stayed_up: is_rising && state.has_region_stayed_up(subject),
             keeps_clients: matches!(verdict.degradation, Some(Degradation::SlowerThanUsual { .. }))
                 && state.keeps_clients_while_slow(subject),
@@ -158,9 +149,7 @@ impl Verdict {
         self.reset_flaps_if_stable(monitor, now);
         let (was_up, was_degraded) = (self.phase.up(), self.degradation);
         let had_symptoms = self.symptoms.degradation().is_some();
-        if !around.can_degrade {
-            self.symptoms = Symptoms::default();
-        } else if probe.ok || self.phase != Phase::Down {
+        if probe.ok || self.phase != Phase::Down {
             // The probes during an outage are left out, because they show nothing about the time after it.
             self.symptoms.record(probe, monitor, around, now);
         }
@@ -175,8 +164,7 @@ impl Verdict {
             self.held_until = None;
         }
         let held = self.held_until.is_some_and(|until| now < until);
-        self.phase =
-            self.phase.after(probe.ok, monitor.rise, monitor.fall, held && !around.can_degrade);
+        self.phase = self.phase.after(probe.ok, monitor.rise, monitor.fall);
         let (up, symptom) = (self.phase.up(), self.symptoms.degradation());
         let has_fallen = up == Some(false) && was_up != up;
         let was_healthy = was_up != Some(false) && was_degraded.is_none();
@@ -184,13 +172,13 @@ impl Verdict {
             self.flaps = self.flaps.saturating_add(was_healthy.into());
             self.held_until = now.checked_add(self.hold(monitor));
         }
-        if has_fallen && around.can_degrade {
+        if has_fallen {
             // A flapping endpoint waits for the next interval, which limits the rate of log entries.
             self.watched_until =
                 now.checked_add(Duration::from_millis(SETTLING_MS)).filter(|_| was_healthy);
         }
         let cooldown = held.then_some(was_degraded.unwrap_or(Degradation::Cooldown));
-        self.degradation = symptom.or(cooldown).filter(|_| around.can_degrade && up == Some(true));
+        self.degradation = symptom.or(cooldown).filter(|_| up == Some(true));
         if (was_up, was_degraded) == (up, self.degradation) {
             return None;
         }
@@ -343,18 +331,17 @@ impl Phase {
         match self {
             Self::Unknown(_) => None,
             Self::Up | Self::Falling(_) => Some(true),
-            Self::Down | Self::Rising(_) | Self::Held => Some(false),
+            Self::Down | Self::Rising(_) => Some(false),
         }
     }
 
-    fn after(self, ok: bool, rise: u8, fall: u8, held: bool) -> Self {
+    fn after(self, ok: bool, rise: u8, fall: u8) -> Self {
         let failed = |failures: u8, short: fn(u8) -> Self| match failures.saturating_add(1) {
             failures if failures >= fall => Self::Down,
             failures => short(failures),
         };
-        let risen = if held { Self::Held } else { Self::Up };
         let passed = |successes: u8| match successes.saturating_add(1) {
-            successes if successes >= rise => risen,
+            successes if successes >= rise => Self::Up,
             successes => Self::Rising(successes),
         };
         match (self, ok) {
@@ -362,10 +349,9 @@ impl Phase {
             (Self::Unknown(failures), false) => failed(failures, Self::Unknown),
             (Self::Up, false) => failed(0, Self::Falling),
             (Self::Falling(failures), false) => failed(failures, Self::Falling),
-            (Self::Down | Self::Rising(_) | Self::Held, false) => Self::Down,
+            (Self::Down | Self::Rising(_), false) => Self::Down,
             (Self::Down, true) => passed(0),
             (Self::Rising(successes), true) => passed(successes),
-            (Self::Held, true) => risen,
         }
     }
 }
@@ -378,7 +364,6 @@ impl From<Phase> for ProbePhase {
             Phase::Falling(_) => Self::Falling,
             Phase::Down => Self::Down,
             Phase::Rising(_) => Self::Rising,
-            Phase::Held => Self::Held,
         }
     }
 }
@@ -418,17 +403,12 @@ mod tests {
         (Phase::Down, false, false, Phase::Down, None, INTERVAL),
         (Phase::Down, false, true, Phase::Down, None, INTERVAL),
         (Phase::Rising(1), true, false, Phase::Up, Some(true), INTERVAL),
-        (Phase::Rising(1), true, true, Phase::Held, None, INTERVAL),
+        (Phase::Rising(1), true, true, Phase::Up, Some(true), INTERVAL),
         (Phase::Rising(1), false, false, Phase::Down, None, INTERVAL),
         (Phase::Rising(1), false, true, Phase::Down, None, INTERVAL),
-        (Phase::Held, true, true, Phase::Held, None, INTERVAL),
-        (Phase::Held, true, false, Phase::Up, Some(true), INTERVAL),
-        (Phase::Held, false, true, Phase::Down, None, INTERVAL),
-        (Phase::Held, false, false, Phase::Down, None, INTERVAL),
     ];
 
     impl Verdict {
-        /// Records a result where there is no degraded state.
         fn step(&mut self, ok: bool, monitor: &Monitor, now: Instant) -> Option<bool> {
             let probe = Observation { ok, ..Observation::failed("x", Duration::ZERO) };
             self.observe(&probe, monitor, Surroundings::default(), now)
@@ -441,6 +421,8 @@ mod tests {
         (monitor.rise, monitor.fall) = (rise, fall);
         let times = [INTERVAL, RECHECK, COOLDOWN, HOLD].map(|time| time.as_millis() as u64);
         [monitor.interval_ms, monitor.recheck_ms, monitor.cooldown_ms, monitor.hold_ms] = times;
+        // The symptoms have their own tests.
+        monitor.degrade.bad_probes = None;
         monitor
     }
 
@@ -450,15 +432,26 @@ mod tests {
         let later = start + RECHECK;
         for (before, ok, held, after, edge, pause) in TABLE {
             let held_until = Some(if *held { later + RECHECK } else { later });
-            let mut verdict =
-                Verdict { phase: *before, flaps: 1, held_until, ..Verdict::new(start) };
+            let is_cooling = *held && before.up() == Some(true);
+            let degradation = is_cooling.then_some(Degradation::Cooldown);
+            let mut verdict = Verdict {
+                phase: *before,
+                flaps: 1,
+                held_until,
+                degradation,
+                ..Verdict::new(start)
+            };
             let cell = format!("{before:?}, {ok} and held {held}");
             assert_eq!(verdict.step(*ok, &monitor(2, 3), later), *edge, "{cell}");
             assert_eq!(verdict.phase(), *after, "{cell}");
             assert_eq!(verdict.needs_confirmation(), *pause == RECHECK, "{cell}");
             let since = if edge.is_some() { later } else { start };
             assert_eq!(verdict.since, since, "{cell}");
-            assert_eq!(verdict.flaps(), 1 + u32::from(*edge == Some(false)), "{cell}");
+            assert_eq!(
+                verdict.flaps(),
+                1 + u32::from(*edge == Some(false) && !is_cooling),
+                "{cell}"
+            );
         }
     }
 
@@ -480,15 +473,18 @@ mod tests {
         assert_eq!(verdict.step(false, &monitor(2, 2), now), Some(false));
     }
 
-    /// Takes the verdict down at `now`, and returns how long it is held down.
+    /// Takes the verdict down at `now`, and returns the time until it is healthy again.
     fn hold_after_a_fall(verdict: &mut Verdict, now: &mut Instant) -> Duration {
         let one = monitor(1, 1);
         assert_eq!(verdict.step(false, &one, *now), Some(false));
         let down = *now;
-        while verdict.step(true, &one, *now).is_none() {
+        loop {
+            verdict.step(true, &one, *now);
+            if verdict.is_healthy() {
+                return *now - down;
+            }
             *now += RECHECK;
         }
-        *now - down
     }
 
     #[test]

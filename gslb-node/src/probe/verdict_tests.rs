@@ -29,7 +29,7 @@ impl Target {
         let (mut monitor, start) =
             (Monitor::new("m".parse().unwrap(), Check::Icmp), gslb_clock::now());
         change(&mut monitor);
-        let around = Surroundings { can_degrade: true, ..Surroundings::default() };
+        let around = Surroundings::default();
         let (verdict, history) = (Verdict::new(start), ErrorHistory::default());
         let mut target = Self { monitor, around, verdict, start, at_s: 0, counts: None, history };
         target.probe(".");

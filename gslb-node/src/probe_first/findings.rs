@@ -8,8 +8,7 @@ use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
 use gslb_model::text::abbreviated_list;
 use gslb_model::{DnsName, Endpoint, EndpointId, PoolId};
-use gslb_state::Feature;
-use gslb_state::health::{FirstProbes, FirstVerdict, FirstVotes};
+use gslb_state::health::{FirstProbes, FirstVerdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of endpoints that a report lists.
@@ -137,7 +136,7 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
         has_votes && !subject.is_fallback && !is_left_out
     };
     let counted = round.probed.iter().filter(counts);
-    let mut verdicts = Vec::from_iter(counted.filter_map(|probed| first_verdict(plan, probed)));
+    let mut verdicts = Vec::from_iter(counted.map(first_verdict));
 
     // Of several servers that pass in a new election, the first one leads.
     let served = plan.served_in_elections();
@@ -145,28 +144,14 @@ fn first_verdicts(plan: &Plan, round: &Round, observed: &Observed) -> Vec<FirstV
     verdicts
 }
 
-/// Returns the results of one endpoint for the log, or `None` if they would commit a standby as a failed server.
-fn first_verdict(plan: &Plan, probed: &Probed) -> Option<FirstVerdict> {
-    let Probed { subject, votes } = probed;
-    let verdict = FirstVerdict {
+/// Returns the results of one endpoint for the log.
+fn first_verdict(Probed { subject, votes }: &Probed) -> FirstVerdict {
+    FirstVerdict {
         endpoint: subject.endpoint.id.clone(),
         passed: votes.passed.clone(),
         failed: votes.failed.clone(),
         is_unroutable: votes.is_unroutable,
-    };
-    let is_elected = plan.next.config.pools.get(&subject.pool)?.expects_one();
-    if !is_elected || votes.is_unroutable || plan.before.has(Feature::FirstLeaders) {
-        return Some(verdict);
     }
-
-    // Older formats commit every failure as such. That is still better than the votes on the check of an ordinary pool,
-    // which could elect a standby.
-    let old = plan.before.config.endpoint(&subject.endpoint.id);
-    if old.is_some_and(|(old_pool, _)| !old_pool.expects_one()) {
-        return Some(verdict);
-    }
-    let passes = probed.verdict(&plan.next) == Some(true);
-    passes.then(|| FirstVerdict { failed: FirstVotes::default(), ..verdict })
 }
 
 /// Returns the results that need attention. Those of the failing names come first, and failures before missing results.

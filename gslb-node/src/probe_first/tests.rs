@@ -429,11 +429,3 @@ fn new_and_leaderless_pools_are_not_refused() {
         assert_eq!(found.report.unwrap().failed, 2);
     }
 }
-
-#[test]
-fn older_formats_get_no_failure_of_a_standby() {
-    let before = State { generation: Generation::NINETEENTH, ..with_leader() };
-    let found = findings_if_leading(&before, &database(true, "/leader"), &["192.0.2.1"]);
-    let FirstProbes::Done(verdicts) = found.first_probes else { panic!("no verdicts") };
-    assert_eq!(Vec::from_iter(verdicts.iter().map(|only| only.endpoint.as_str())), ["db-fra"]);
-}

@@ -38,7 +38,6 @@ impl Overrun {
             sentences.push(format!("Largest costs: {}", causes.join(", ")));
         }
         sentences.push(self.remedy(subject));
-        // Reuse the refusal code `Limit`, because older nodes that forward a change could not decode a new code.
         Reply::refused(RefusalCode::Limit, sentences.join(". "))
     }
 

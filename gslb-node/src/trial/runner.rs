@@ -217,10 +217,7 @@ impl LatencyOverride {
 pub(super) fn refusal_warnings(nodes: &[NodeStatus]) -> Vec<Finding> {
     let mut warnings = Vec::new();
     for report in reachable_reports(nodes) {
-        for (position, reason) in report.refused_changes.iter().enumerate() {
-            // A node of version 0.8 sends no subjects, so only the position identifies its refusals.
-            let subject = report.refused_subjects.get(position).cloned();
-            let subject = subject.unwrap_or_else(|| position.to_string());
+        for (reason, subject) in report.refused_changes.iter().zip(&report.refused_subjects) {
             let warning = Finding::warning(WarningCode::OverBudget, "refused", reason);
             warnings.push(warning.object(format!("{}:{subject}", report.name)));
         }

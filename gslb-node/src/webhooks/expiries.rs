@@ -4,8 +4,8 @@ use super::message::about_expiries;
 use crate::certificates::expiries::{Expiries, certificate_reports};
 use crate::context::reports::{Reports, known_nodes};
 use gslb_api::{Expiry, ExpiryKind};
+use gslb_state::Command;
 use gslb_state::webhooks::{Message, QueueMessages};
-use gslb_state::{Command, Feature};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::sleep;
@@ -23,7 +23,7 @@ pub(crate) async fn lead(expiries: &Expiries, reports: &Reports) {
         let names = Vec::from_iter(
             state.webhooks.iter().filter(|(_, it)| it.app.is_none()).map(|(name, _)| name),
         );
-        if names.is_empty() || !state.has(Feature::LongCertificates) {
+        if names.is_empty() {
             continue;
         }
         let (members, observers) = known_nodes(reports, &state, &context.cluster.status()).await;

@@ -6,7 +6,6 @@ use super::primary::failed_copies::FailedCopies;
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::WarningCode;
-use gslb_api::released_text::HAS_EXPIRED;
 use gslb_model::DnsName;
 use gslb_model::limits::LOSS_REPORTED_MS;
 use gslb_state::State;
@@ -46,7 +45,7 @@ fn zone_warning(state: &State, apex: &DnsName, zone: &SecondaryZone, now_ms: u64
             let left = format_span(at_ms.saturating_sub(now_ms).div_ceil(1_000));
             ("not-refreshed", format!("cannot be refreshed, and expires in {left}"))
         }
-        None if zone.transferred_ms > 0 => ("expired", HAS_EXPIRED.to_owned()),
+        None if zone.transferred_ms > 0 => ("expired", "has expired".to_owned()),
         None => ("not-transferred", "has not been transferred yet".to_owned()),
     };
     let is_failing = zone.zone.is_none() && !state.is_catalog(apex);

@@ -248,14 +248,12 @@ mod older_releases {
         let (cluster, edge) = upgraded_on(1);
         let (operator, doctor) = (&cluster.operator, "doctor --no-delegation --json");
         wait_for_all_nodes(operator);
-        let steps = ["node renew n1 ", "node renew edge ", "cluster issuer", "90-day certificates"];
+        let steps = ["node renew n1 ", "node renew edge ", "cluster issuer"];
         let before = operator.attempt(doctor, &[]);
         assert!(steps.iter().all(|step| before.out.contains(step)), "{before:?}");
         [&cluster.nodes[0], &edge].iter().for_each(|node| renew_node(&cluster, node, ""));
         operator.retry("cluster issuer", &[]);
         let joined = Identity::load(&cluster.nodes[1].directory).unwrap().validity();
-        assert_eq!(joined.ends_s - joined.begins_s, 91 * 86_400);
-        operator.retry("cluster finish-upgrade", &[]);
         operator.until("all nodes to last as long as the CA", "status", |status| {
             list(&status["nodes"])
                 .iter()

@@ -5,7 +5,7 @@ use crate::failures::takeover::{
     STUB_ATTEMPTS, assert_refused, is_signed_answer, lookup, validating_resolver,
 };
 use crate::traffic::{self, steers_to, www};
-use gslb_state::{Feature, Generation};
+use gslb_state::Generation;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::endpoint::Endpoint;
@@ -35,8 +35,6 @@ struct Lab {
     new_ctl: Operator,
     /// The number of acknowledged records.
     records: usize,
-    /// The generation of the cluster until the upgrade is finished.
-    generation: Generation,
 }
 
 fn restart(node: &mut Node, programs: &Programs) {
@@ -145,8 +143,8 @@ impl Lab {
             // The state in `serving` follows its format, a revision and five versions, which are eight varints.
             let structure = read("serving");
             let format = structure.split_inclusive(|byte| *byte < 0x80).nth(8).unwrap();
-            let state = self.generation.formats().state;
-            assert!((12..=state).contains(&format[0]), "{format:?}");
+            let state = Generation::FLOOR.formats().state;
+            assert_eq!(format[0], state);
             assert_eq!(
                 [structure[0], read("builds")[0], read("serving-traffic")[0]],
                 [1, 1, state]
@@ -165,16 +163,6 @@ impl Lab {
         restart(&mut self.edge, old);
         www().dnssec().until(self.edge.dns(), |answer| is_signed_answer(0, answer));
         self.edge.restart_with(|_| config);
-    }
-
-    /// Writes a traffic file with a setting that 0.4 lacks, and returns its path.
-    fn file_with_uplink(&self) -> String {
-        let text = traffic::file(&self.servers).replacen(
-            "id = \"fra\"\n",
-            "id = \"fra\"\nuplink = \"fra\"\n",
-            1,
-        );
-        self.cluster.write("uplink.toml", &text)
     }
 
     /// Asserts that both versions of `gslbctl` save a backup, and that `reader` can list each backup.
@@ -214,7 +202,7 @@ impl Lab {
 
 #[test]
 fn upgrade_is_rolled_back_and_finished_without_a_lost_change_or_lookup() {
-    upgrade_and_downgrade([RELEASED[8]; 2], "0.9", Generation::TWENTIETH);
+    upgrade_and_downgrade([RELEASED[8]; 2], "0.9");
 }
 
 /// Tests that only `cargo verify --released` runs.
@@ -223,17 +211,17 @@ mod older_releases {
 
     #[test]
     fn unfinished_upgrade_from_fourth_release_is_continued() {
-        upgrade_and_downgrade([RELEASED[3], RELEASED[8]], "0.9", Generation::FIFTEENTH);
+        upgrade_and_downgrade([RELEASED[3], RELEASED[8]], "0.9");
     }
 
     #[test]
     fn unfinished_upgrade_from_eighth_release_is_continued() {
-        upgrade_and_downgrade([RELEASED[7], RELEASED[8]], "0.9", Generation::NINETEENTH);
+        upgrade_and_downgrade([RELEASED[7], RELEASED[8]], "0.9");
     }
 }
 
 /// Runs the scenario on a cluster that the first of `commits` has created, and that runs the second, which is `release`.
-fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generation) {
+fn upgrade_and_downgrade(commits: [&str; 2], release: &str) {
     programs::need(&["unbound"]);
     let new = Programs::built();
     let [first, old] = commits.map(old::release);
@@ -249,7 +237,7 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     let new_ctl = Operator::new(cluster.operator.context());
     let mut old_ctl = new_ctl.clone();
     old_ctl.program = old.ctl();
-    let mut lab = Lab { cluster, edge, servers, old_ctl, new_ctl, records: 0, generation };
+    let mut lab = Lab { cluster, edge, servers, old_ctl, new_ctl, records: 0 };
     if commits[0] != commits[1] {
         lab.restart_members(&old);
         restart(&mut lab.edge, &old);
@@ -265,19 +253,15 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
         find(&lab.new_ctl.json("status")["findings"], "code", "upgrade_unfinished")["severity"],
         "note"
     );
-    if !generation.has(Feature::Uplinks) {
-        let refused = lab.new_ctl.attempt("apply -f", &[&lab.file_with_uplink()]);
-        assert!(refused.code == 1 && refused.err.contains("cluster finish-upgrade"), "{refused:?}");
-    }
     lab.work_through_an_outage();
-    lab.assert_works(generation);
+    lab.assert_works(Generation::FLOOR);
     lab.assert_files_have_released_formats();
     lab.assert_backups_open_with(&lab.old_ctl);
     let settings = lab.settings();
 
     lab.downgrade_observer(&old);
     lab.restart_members(&old);
-    lab.assert_works(generation);
+    lab.assert_works(Generation::FLOOR);
     assert_eq!(lab.settings(), settings);
 
     lab.restart_members(&new);
@@ -289,6 +273,5 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str, generation: Generati
     lab.assert_backups_open_with(&lab.new_ctl);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);
-    lab.new_ctl.retry("apply --wait -f", &[&lab.file_with_uplink()]);
     lookups.assert_all_answered(100);
 }

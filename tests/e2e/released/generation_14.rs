@@ -2,7 +2,7 @@
 
 use super::column;
 use crate::updates::message::Key;
-use gslb_state::{Feature, State};
+use gslb_state::{Generation, State};
 use gslb_tests::client::Query;
 use gslb_tests::node::Node;
 use gslb_tests::operator::{Operator, find};
@@ -53,7 +53,7 @@ pub(super) fn every_node_serves_the_stored_records(cluster: &Reopened<'_>) {
                 .until(node.dns(), |answer| answer.answers.iter().any(|rr| rr.contains(data)));
         }
     }
-    let count = if cluster.snapshot.has(Feature::OwnAliases) { 8 } else { 6 };
+    let count = if cluster.snapshot.generation >= Generation::SIXTEENTH { 8 } else { 6 };
     assert_eq!(column(&cluster.operator.json("record list"), "records", "name").len(), count);
 }
 
@@ -94,6 +94,11 @@ fn old_meanings_are_listed(operator: &Operator) {
     assert!(!status["warnings"].to_string().contains("old meaning"), "{status}");
     let text = operator.run("status --wide", &[]).out;
     assert!(text.contains("partial_weight keeps its old meaning in pools balanced, web"), "{text}");
+
+    let plan = operator.retry("cluster finish-upgrade --leave-behind --plan --json", &[]).out;
+    for change in ["new meaning in pools balanced, web", "new meaning in region ams"] {
+        assert!(plan.contains(change), "{plan}");
+    }
 }
 
 fn geoip_files_are_loaded(operator: &Operator) {
@@ -115,5 +120,5 @@ fn only_a_new_backup_has_the_geoip_files(cluster: &Reopened<'_>) {
     assert_eq!((&old["format"], &old["geoip_files"]), (&json!(2), &json!([])), "{old}");
     assert_ne!(old["missing_geoip_files"], json!([]), "{old}");
     let new = run("snapshot save --consistency linearizable --json", "upgraded.gslb");
-    assert_eq!((&new["format"], &new["missing_geoip_files"]), (&json!(3), &json!([])), "{new}");
+    assert_eq!((&new["format"], &new["missing_geoip_files"]), (&json!(4), &json!([])), "{new}");
 }

@@ -6,7 +6,6 @@ use gslb_backup::BackupFile;
 use gslb_tests::client::Query;
 use gslb_tests::endpoint::Endpoint;
 use gslb_tests::operator::{find, list};
-use gslb_tests::wait;
 use serde_json::json;
 use std::path::Path;
 
@@ -17,26 +16,6 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     assert!(!cluster.snapshot.address_health.is_empty());
     let backup = BackupFile::open(&cluster.directory.join("saved.gslb")).unwrap();
     assert_eq!((backup.format, backup.missing_geoip_files().count()), (3, 0));
-    finishing_protects_an_answer_in_use(cluster);
-}
-
-/// Hides a dynamic record behind a steered wildcard. A finished upgrade would give its name to the record.
-fn finishing_protects_an_answer_in_use(Reopened { operator, directory, nodes, .. }: &Reopened<'_>) {
-    let (name, file) = ("acme.clients.shop.example.", directory.join("clients.toml"));
-    operator.retry("record set", &[name, "TXT", "verified"]);
-    let wildcard = "\n[[names]]\nname = '*.clients.shop.example'\npool = 'plain'\n";
-    std::fs::write(&file, operator.export() + wildcard).unwrap();
-    operator.retry("apply --override-safety --reason test -f", &[&file.display().to_string()]);
-    let finish = |flags| operator.attempt("cluster finish-upgrade --leave-behind", flags);
-    wait::until("the plan to find the answer in use", || {
-        Query::new(name, "A").until(nodes[0].dns(), |answer| !answer.data().is_empty());
-        let plan = finish(&["--plan", "--json"]);
-        if plan.code == 1 && plan.out.contains("lost-answers") { Ok(()) } else { Err(plan) }
-    });
-    let refused = finish(&[]);
-    assert!(refused.code == 1 && refused.err.contains("--accept lost-answers"), "{refused:?}");
-    operator.retry("cluster finish-upgrade --leave-behind --plan --accept lost-answers", &[]);
-    operator.retry("record remove", &[name, "TXT"]);
 }
 
 /// The content of a cluster that was stopped without a quorum.
@@ -76,14 +55,14 @@ pub(super) fn check_outage(dir: &Path, outage: &Outage) {
     for pool in outage.failed_over {
         operator.wait_for("status --json", &format!("region lon of pool {pool} failed over"));
     }
+    assert_eq!(
+        operator.json("status")["old_meaning"],
+        json!({ "partial_weight": ["balanced"], "connection_limits": ["ams"] })
+    );
     finish_upgrade(&operator);
     let status = operator.json("status");
     assert_eq!(find(&status["regions"], "id", "sin")["weight"], 70);
     assert_eq!(find(&status["regions"], "id", "fra")["overridden"], json!(null));
-    assert_eq!(
-        status["old_meaning"],
-        json!({ "partial_weight": ["balanced"], "connection_limits": ["ams"] })
-    );
     let held =
         list(&status["findings"]).iter().filter(|finding| finding["code"] == "transfer_held");
     assert_eq!(Vec::from_iter(held.map(|finding| &finding["severity"])), ["critical"; 2]);

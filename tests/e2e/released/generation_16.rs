@@ -26,12 +26,6 @@ pub(super) fn check(cluster: &Reopened<'_>) {
     let file = directory.join("traffic/apps/shop.toml").display().to_string();
     let planned = operator.run("apply --app shop --dry-run --json -f", &[&file]).json();
     assert_eq!(planned["changes"], serde_json::json!([]));
-    // Imports write disabled endpoints, which this generation cannot store.
-    let disabled = "[[pools.endpoints]]\nid = 'off'\nregion = 'fra'\naddress = '192.0.2.250'\nenabled = false\n";
-    let exported = operator.run("export --app shop", &[]).out;
-    std::fs::write(&file, exported + disabled).unwrap();
-    let applied = operator.retry("apply --app shop --json -f", &[&file]);
-    assert!(applied.out.contains("are omitted, such as off"), "{applied:?}");
     assert!(operator.run("weights", &[]).out.contains("canary.shop.example"));
     // Read these from the stored snapshot, because they expire or follow new probes.
     assert_eq!(snapshot.overrides.values().map(|top| top.all().count()).max(), Some(3));

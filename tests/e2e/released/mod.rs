@@ -7,9 +7,11 @@ mod generation_17;
 mod generation_18;
 mod generation_19;
 mod generation_20;
+mod old_generations;
 mod strict_files;
 
 use generation_14::Reopened;
+use gslb_backup::BackupFile;
 use gslb_state::{Generation, State};
 use gslb_tests::node::Node;
 use gslb_tests::operator::Operator;
@@ -202,6 +204,9 @@ fn unpack(release: &Release) -> TempDir {
     let archive = decompress(release, "data.tar", dir.path());
     let unpacked = Command::new("tar").arg("-xf").arg(archive).arg("-C").arg(dir.path()).status();
     assert!(unpacked.unwrap().success());
+    if UdpSocket::bind("127.0.0.11:53").is_err() {
+        NODES.iter().for_each(|(name, _)| remove_anycast(&dir.path().join(name).join("node.toml")));
+    }
     dir
 }
 
@@ -287,9 +292,6 @@ fn older_clusters_reopen_with_all_data() {
 fn check_release(release: &Release) {
     let dir = unpack(release);
     let snapshot = assert_state_round_trips(dir.path(), release.snapshot);
-    if UdpSocket::bind("127.0.0.11:53").is_err() {
-        NODES.iter().for_each(|(name, _)| remove_anycast(&dir.path().join(name).join("node.toml")));
-    }
     let (nodes, operator) = start(dir.path(), NODES);
 
     let weights = operator.json("weights");
@@ -317,17 +319,9 @@ fn check_release(release: &Release) {
     }
     assert_config_matches_export(&operator, dir.path(), release);
 
-    // Weights that were set before the upgrade must give the same shares after the format generation has risen.
+    assert_members_agree_at_the_floor(dir.path(), &nodes[..3]);
+    // Weights that were set before the upgrade must give the same shares after it is finished.
     let before = shares(&operator);
-    wait::until("the generation to rise", || {
-        let status = operator.json("status");
-        if status["generation"] == snapshot.generation.max(Generation::LAST_AUTOMATIC).number() {
-            Ok(())
-        } else {
-            Err(status["warnings"].to_string())
-        }
-    });
-    assert_eq!(shares(&operator), before);
     let retention = operator.run("audit retention", &[]).out;
     assert!(retention.contains(release.retention), "{retention}");
     let warnings = operator.json("status")["warnings"].to_string();
@@ -346,13 +340,48 @@ fn check_release(release: &Release) {
     }
 }
 
+fn stored_node(dir: &Path, (name, address): (&str, [u8; 4])) -> Node {
+    Node::new(name, dir.join(name), address.into(), DNS_PORT)
+}
+
+/// Returns an operator whose context lists only one member.
+fn operator_of(dir: &Path, member: &Node) -> Operator {
+    let context = fs::read_to_string(dir.join("cluster/ctl.toml")).unwrap();
+    let mut context: toml::Table = context.parse().unwrap();
+    let servers = context["servers"].as_array_mut().unwrap();
+    servers.retain(|server| server.to_string().contains(&format!("//{}:", member.address())));
+
+    let path = dir.join(format!("cluster/ctl-{}.toml", member.name));
+    fs::write(&path, context.to_string()).unwrap();
+    Operator::new(&path)
+}
+
+/// Returns the state that a member stores, without its secrets.
+fn saved_state(dir: &Path, member: &Node) -> State {
+    let file = dir.join(format!("{}.gslb", member.name));
+    operator_of(dir, member).retry("snapshot save", &[&file.display().to_string()]);
+    BackupFile::open(&file).unwrap().backup.state
+}
+
+/// Waits until all members are at the previous release's generation and at one revision. Asserts that their states are
+/// equal, and that their audit trails are intact.
+fn assert_members_agree_at_the_floor(dir: &Path, members: &[Node]) {
+    let states = wait::until("one revision at the floor", || {
+        let states: Vec<State> = members.iter().map(|member| saved_state(dir, member)).collect();
+        let found: Vec<_> =
+            states.iter().map(|state| (state.generation, state.revision())).collect();
+        let wanted = (Generation::FLOOR, states[0].revision());
+        if found.iter().all(|position| *position == wanted) { Ok(states) } else { Err(found) }
+    });
+    for (member, state) in members.iter().zip(&states) {
+        assert_eq!(state.differing_sections(&states[0]), [""; 0], "{}", member.name);
+    }
+    operator_of(dir, &members[0]).retry("audit verify", &[]);
+}
+
 fn start(dir: &Path, nodes: [(&str, [u8; 4]); 4]) -> ([Node; 4], Operator) {
-    let start = |(name, address): (&str, [u8; 4])| {
-        let mut node = Node::new(name, dir.join(name), address.into(), DNS_PORT);
-        node.start();
-        node
-    };
-    let nodes = nodes.map(start);
+    let mut nodes = nodes.map(|node| stored_node(dir, node));
+    nodes.iter_mut().for_each(Node::start);
     let operator = Operator::new(&dir.join("cluster/ctl.toml"));
     wait::until("the cluster to have a leader", || {
         let output = operator.attempt("status --json", &[]);
@@ -365,10 +394,9 @@ fn start(dir: &Path, nodes: [(&str, [u8; 4]); 4]) -> ([Node; 4], Operator) {
 fn finish_upgrade(operator: &Operator) {
     let reply = operator.retry("cluster finish-upgrade --leave-behind --json", &[]).json();
     assert!(reply["done"] == true && reply["answers"].is_null(), "{reply}");
-    assert_eq!(
-        operator.json("status --consistency linearizable")["generation"],
-        Generation::NEWEST.number()
-    );
+    let status = operator.json("status --consistency linearizable");
+    assert_eq!(status["generation"], Generation::NEWEST.number());
+    assert!(status["old_meaning"].is_null(), "{status}");
 }
 
 mod smoke {

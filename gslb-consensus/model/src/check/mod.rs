@@ -16,12 +16,10 @@ mod probing_sites;
 mod region_records;
 mod risks;
 mod same_endpoints;
-mod since;
 mod single_site;
 mod unmonitored_limits;
 mod unseen_overload;
 mod whole;
 
 pub use risks::{aliases_to_sources, opened_pools, risks};
-pub use since::{required_generation, unsupported_by};
 pub use whole::{check, check_new, check_next, notes, warnings};

@@ -145,7 +145,7 @@ mod tests {
             assert_eq!(filter.ranks(&regions, &location).unwrap()[..], ranks, "{asn:?}");
             assert_eq!(filter.reason(regions[0], &location).as_deref(), Some(reason));
         }
-        assert_eq!((filter.keyword(), filter.required_generation().number()), ("asn", 13));
+        assert_eq!(filter.keyword(), "asn");
         for (invalid, expected) in [
             ("asn = [0]", "such as 3320 or AS3320"),
             ("asn = [\"Telekom\"]", "such as 3320 or AS3320"),

@@ -123,7 +123,7 @@ mod tests {
         let config = read(&text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
-        assert_eq!((filter.keyword(), filter.required_generation().number()), ("fence", 14));
+        assert_eq!(filter.keyword(), "fence");
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
         for (continent, country, ranks, reason) in [
             ("EU", "DE", [0, FENCED_OFF], "clients in continent EU may not get it"),

@@ -168,10 +168,7 @@ mod tests {
         let config = read(&text).unwrap_or_else(|errors| panic!("{errors}"));
         assert_eq!(read(&write(&config)).unwrap(), config);
         let filter = &config.policies["p"].filters[0];
-        assert_eq!(
-            (filter.keyword(), filter.required_generation().number(), filter.networks().len()),
-            ("subnet", 14, 3)
-        );
+        assert_eq!((filter.keyword(), filter.networks().len()), ("subnet", 3));
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
         for (network, ranks, reason) in [
             (Some("10.0.0.0/8"), [0, 1], "listed in the rule for 10.0.0.0/8"),

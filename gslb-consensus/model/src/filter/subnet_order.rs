@@ -174,10 +174,7 @@ mod tests {
             { prefixes = ["10.9.0.0/16"], regions = ["r1", "r3"] }"#;
         let config = read(4, rules).unwrap();
         let filter = &config.policies["p"].filters[0];
-        assert_eq!(
-            (filter.keyword(), filter.required_generation().number(), filter.networks().len()),
-            ("subnet", 15, 4)
-        );
+        assert_eq!((filter.keyword(), filter.networks().len()), ("subnet", 4));
         let regions: Vec<&Region> = config.regions.values().map(AsRef::as_ref).collect();
         let place = Place::default();
         for (network, ranks, reason) in [
@@ -197,11 +194,6 @@ mod tests {
     fn filter_without_a_second_choice_keeps_the_released_form() {
         let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1"] }"#).unwrap();
         assert_matches!(config.policies["p"].filters[0], Filter::Subnet(_));
-        assert_eq!(crate::check::required_generation(&config).number(), 14);
-        let config = read(2, r#"{ prefixes = ["10.0.0.0/8"], order = ["r1", "r0"] }"#).unwrap();
-        let errors =
-            crate::check::unsupported_by(crate::Generation::FOURTEENTH, &config).to_string();
-        assert!(errors.contains("`order` in a subnet rule is possible once"), "{errors}");
     }
 
     #[test]

@@ -15,7 +15,6 @@ use crate::document::Sources;
 use crate::document::input::Fields;
 use crate::id::RegionId;
 use crate::traffic::region::{PerRegion, Region};
-use crate::{Feature, Generation};
 use ::geo::{Prefix, Selector};
 use serde::{Deserialize, Serialize};
 
@@ -46,22 +45,18 @@ pub enum Filter {
 
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Filter;
 
-/// For each filter kind: its keyword, the feature that it needs, and its parser.
-const READERS: [(&str, Feature, Reader); 10] = [
-    ("geo", Feature::Basics, |fields, _| Filter::Geo(geo::read(fields))),
-    ("proximity", Feature::Basics, |_, _| Filter::Proximity),
-    ("failover", Feature::Basics, |fields, _| Filter::Failover(failover::read(fields))),
-    ("weighted", Feature::Basics, |fields, _| {
-        weighted::read(fields).map_or(Filter::Weighted, Filter::Weights)
-    }),
-    ("asn", Feature::AsnFilter, |fields, _| Filter::Asn(asn::read(fields))),
-    ("sticky", Feature::SteeringFilters, |_, _| Filter::Sticky),
-    ("subnet", Feature::SteeringFilters, |fields, _| subnet::read(fields)),
-    ("all", Feature::SteeringFilters, |_, _| Filter::All),
-    ("fence", Feature::SteeringFilters, |fields, _| Filter::Fence(fence::read(fields))),
-    ("latency", Feature::Latency, |fields, sources| {
-        Filter::Latency(latency::read(fields, sources))
-    }),
+/// For each filter kind: its keyword and its parser.
+const READERS: [(&str, Reader); 10] = [
+    ("geo", |fields, _| Filter::Geo(geo::read(fields))),
+    ("proximity", |_, _| Filter::Proximity),
+    ("failover", |fields, _| Filter::Failover(failover::read(fields))),
+    ("weighted", |fields, _| weighted::read(fields).map_or(Filter::Weighted, Filter::Weights)),
+    ("asn", |fields, _| Filter::Asn(asn::read(fields))),
+    ("sticky", |_, _| Filter::Sticky),
+    ("subnet", |fields, _| subnet::read(fields)),
+    ("all", |_, _| Filter::All),
+    ("fence", |fields, _| Filter::Fence(fence::read(fields))),
+    ("latency", |fields, sources| Filter::Latency(latency::read(fields, sources))),
 ];
 
 /// The field names of all filter kinds. If a filter's `kind` is invalid, these fields are treated as known, so that
@@ -175,17 +170,6 @@ impl Filter {
     /// Returns whether the merged rank can hold more than one of `regions` regions.
     pub fn merges_ranks_of(&self, regions: usize) -> bool {
         self.merged_rank().is_some_and(|rank| regions > usize::from(rank) + 1)
-    }
-
-    /// Returns the first format generation that supports this filter.
-    pub fn required_generation(&self) -> Generation {
-        let reader = READERS.iter().find(|(keyword, ..)| *keyword == self.keyword());
-        let feature = match self {
-            Self::Weights(_) => Feature::PoolWeights,
-            Self::SubnetOrder(_) => Feature::SubnetOrder,
-            _ => reader.map_or(Feature::Basics, |(_, feature, _)| *feature),
-        };
-        feature.generation()
     }
 
     /// Returns whether this is a `subnet` filter, with or without an `order`.

@@ -143,10 +143,7 @@ mod tests {
         assert_eq!(weights("FR", "EU"), (vec![3, 1], "weight 3 for continent EU".to_owned()));
         assert_eq!(weights("DE", "EU"), (vec![0, 1], "weight 0 for DE".to_owned()));
         assert_eq!(weights("JP", "AS").0, [OWN_WEIGHT; 2]);
-        assert_eq!(
-            (filter.required_generation().number(), filter.depends_on_location()),
-            (14, true)
-        );
+        assert!(filter.depends_on_location());
         let written = write(&config);
         assert_eq!(read_new(&written, None, &|_| Err(String::new())).unwrap().config, config);
         for (invalid, reason) in [

@@ -136,8 +136,7 @@ fn check_kind(fields: &Fields<'_, '_>, check: &Check) {
 
 #[cfg(test)]
 mod tests {
-    use crate::check::required_generation;
-    use crate::{Generation, document};
+    use crate::document;
 
     /// Returns the settings after a round trip through the canonical form, or the error.
     fn read(kind: &str, settings: &str) -> Result<(u8, u32, u16), String> {
@@ -146,11 +145,6 @@ mod tests {
         let config = parse(&text).map_err(|errors| errors.to_string())?;
         assert_eq!(parse(&document::write(&config)).unwrap(), config);
         let limits = config.monitors["m"].degrade;
-        assert_eq!(required_generation(&config) >= Generation::SIXTEENTH, !limits.is_default());
-        assert_eq!(
-            required_generation(&config) == Generation::EIGHTEENTH,
-            settings.contains("Auto")
-        );
         Ok((
             limits.bad_probes.map_or(0, |share| share.percent()),
             limits.response_time_ms.unwrap_or(0),

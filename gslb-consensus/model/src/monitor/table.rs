@@ -13,7 +13,6 @@ use super::tcp::{self, TcpCheck};
 use super::tls::{self, TlsOptions};
 use crate::document::Sources;
 use crate::document::input::Fields;
-use crate::{Feature, Generation};
 use serde::{Deserialize, Serialize};
 
 /// The kind of check that a monitor performs, with its settings.
@@ -35,40 +34,34 @@ pub enum Check {
 /// Parses a check from its fields. Returns `None` after recording an error.
 type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Option<Check>;
 
-/// For each check kind: its keyword, the feature that it needs, its fields, and its parser.
-const READERS: [(&str, Feature, &[&str], Reader); 14] = [
-    ("http", Feature::Basics, http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
-    ("https", Feature::Basics, tls::FIELDS, |fields, sources| {
+/// For each check kind: its keyword, its fields, and its parser.
+const READERS: [(&str, &[&str], Reader); 14] = [
+    ("http", http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
+    ("https", tls::FIELDS, |fields, sources| {
         http::read(fields, Some(tls::read(fields, sources))).map(Check::Http)
     }),
-    ("tcp", Feature::Basics, tcp::FIELDS, |fields, _| tcp::read(fields).map(Check::Tcp)),
-    ("tls", Feature::ProtocolChecks, handshake::FIELDS, |fields, sources| {
-        handshake::read(fields, sources).map(Check::Tls)
-    }),
-    ("dns", Feature::ProtocolChecks, dns::FIELDS, |fields, _| dns::read(fields).map(Check::Dns)),
-    ("grpc", Feature::ProtocolChecks, grpc::FIELDS, |fields, _| {
-        grpc::read(fields, None).map(Check::Grpc)
-    }),
-    ("grpcs", Feature::ProtocolChecks, tls::FIELDS, |fields, sources| {
+    ("tcp", tcp::FIELDS, |fields, _| tcp::read(fields).map(Check::Tcp)),
+    ("tls", handshake::FIELDS, |fields, sources| handshake::read(fields, sources).map(Check::Tls)),
+    ("dns", dns::FIELDS, |fields, _| dns::read(fields).map(Check::Dns)),
+    ("grpc", grpc::FIELDS, |fields, _| grpc::read(fields, None).map(Check::Grpc)),
+    ("grpcs", tls::FIELDS, |fields, sources| {
         grpc::read(fields, Some(tls::read(fields, sources))).map(Check::Grpc)
     }),
-    ("icmp", Feature::ProtocolChecks, &[], |_, _| Some(Check::Icmp)),
-    ("push", Feature::ProtocolChecks, &[], |_, _| Some(Check::Push)),
-    ("calculated", Feature::ProtocolChecks, calculated::FIELDS, |fields, _| {
+    ("icmp", &[], |_, _| Some(Check::Icmp)),
+    ("push", &[], |_, _| Some(Check::Push)),
+    ("calculated", calculated::FIELDS, |fields, _| {
         Some(Check::Calculated(calculated::read(fields)))
     }),
-    ("haproxy", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
+    ("haproxy", balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Haproxy).map(Check::Balancer)
     }),
-    ("nginx", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
+    ("nginx", balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Nginx).map(Check::Balancer)
     }),
-    ("envoy", Feature::BalancerChecks, balancer::FIELDS, |fields, sources| {
+    ("envoy", balancer::FIELDS, |fields, sources| {
         balancer::read(fields, sources, BalancerKind::Envoy).map(Check::Balancer)
     }),
-    ("agent", Feature::BalancerChecks, agent::FIELDS, |fields, _| {
-        agent::read(fields).map(Check::Agent)
-    }),
+    ("agent", agent::FIELDS, |fields, _| agent::read(fields).map(Check::Agent)),
 ];
 
 /// Properties that every check has.
@@ -110,7 +103,7 @@ impl Check {
         let keyword = fields.kind(&READERS.map(|(keyword, ..)| keyword));
         let Some((.., read)) = READERS.iter().find(|(known, ..)| Some(*known) == keyword) else {
             // The `kind` is invalid. Mark the fields of all check kinds as known, so that they cause no further errors.
-            READERS.iter().for_each(|(_, _, known, _)| fields.mark_known(known));
+            READERS.iter().for_each(|(_, known, _)| fields.mark_known(known));
             return None;
         };
         read(fields, sources)
@@ -118,15 +111,6 @@ impl Check {
 
     pub(crate) fn write(&self, out: &mut String) {
         self.kind().write(out);
-    }
-
-    /// Returns the first format generation that supports this kind of check.
-    pub fn required_generation(&self) -> Generation {
-        READERS
-            .iter()
-            .find(|(keyword, ..)| *keyword == self.keyword())
-            .map_or(Feature::Basics, |(_, feature, ..)| *feature)
-            .generation()
     }
 
     pub fn port(&self) -> Option<u16> {

@@ -48,19 +48,16 @@ pub(crate) fn check(zone: &Zone, errors: &mut Faults) {
     }
 }
 
-/// Reports records that a delegation occludes. Older versions reject a zone with such records.
-pub(crate) fn hidden_records(zone: &Zone, errors: &mut Faults) {
+/// Returns the path of the first record of each name that a delegation occludes, and the name of that delegation.
+pub fn hidden_records(zone: &Zone) -> Vec<(String, DnsName)> {
+    let mut hidden = Vec::new();
     for (records, cut) in with_cuts(zone) {
         let Some(cut) = cut else { continue };
         if let Some(record) = records.clone().find(|record| is_hidden(record, &cut)) {
-            let cut = cut.owner_name();
-            let message = format!(
-                "{cut} is delegated: records beside NS, DS and glue can stand there once every node runs a version \
-                 that keeps them"
-            );
-            errors.add(path(zone, record), message);
+            hidden.push((path(zone, record), cut.owner_name()));
         }
     }
+    hidden
 }
 
 /// Runs the zone checks that apply only to new traffic files: name servers without an address, truncated digests,
@@ -238,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn occluded_records_warn_and_need_newer_generation() {
+    fn occluded_records_warn() {
         for (line, hidden) in [
             ("w NS ns\nx.w TXT a\ny.w MX 10 ns", Some("2 records")),
             ("w NS ns\nw TXT a", Some("1 record")),
@@ -246,9 +243,10 @@ mod tests {
             ("w NS ns\nw DS 1 8 2 aa\na.w A 192.0.2.3\nw-w TXT a\nx TXT a", None),
             ("*.w.x TXT a\nw NS ns\nw.x TXT a\nww TXT a", None),
         ] {
-            let refused = errors_for(line, |zone, _, errors| hidden_records(zone, errors));
-            assert_eq!(refused.contains("w.example.org. is delegated"), hidden.is_some(), "{line}");
             let config = config(line);
+            let found = hidden_records(config.zones.values().next().unwrap());
+            let is_found = found.iter().any(|(_, cut)| cut.to_string() == "w.example.org.");
+            assert_eq!(is_found, hidden.is_some(), "{line}");
             let warnings = warnings(config.zones.values().next().unwrap(), &config);
             assert_eq!(warnings.len(), hidden.iter().count(), "{line}: {warnings:?}");
             assert!(hidden.is_none_or(|count| warnings[0].message.contains(count)), "{warnings:?}");

@@ -1,13 +1,11 @@
 //! The letter case of domain names in RDATA, which is preserved but ignored in comparisons (RFC 4343).
 
-use super::{Records, RecordsBuilder, Zone};
-use crate::config::Config;
+use super::{Records, RecordsBuilder};
 use crate::dns::record::RecordRef;
 use crate::dns::wire_name;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::Arc;
 
 /// Returns the position of the domain names in RDATA. In every record type, the names are adjacent.
 fn names_in(rtype: u16, rdata: &[u8]) -> Option<Range<usize>> {
@@ -90,33 +88,10 @@ impl Records {
     }
 }
 
-impl Zone {
-    /// Converts the names in all RDATA to lower case, as nodes before format generation 15 expect.
-    pub fn lowercase_rdata(zone: &mut Arc<Self>) {
-        if !zone.records.iter().any(has_capitals) {
-            return;
-        }
-        let mut builder = RecordsBuilder::default();
-        for record in zone.records.iter() {
-            let rdata = lowercase_names(record.rtype, record.rdata);
-            // This cannot fail, because a record of the same size was already packed once.
-            let _ = builder.push(RecordRef { rdata: &rdata, ..record });
-        }
-        Arc::make_mut(zone).records = builder.finish();
-    }
-}
-
-impl Config {
-    /// Calls [`Zone::lowercase_rdata`] for every zone.
-    pub fn lowercase_rdata(&mut self) {
-        self.zones.values_mut().for_each(Zone::lowercase_rdata);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::zone::{parse_rdata, read, type_number, write};
+    use crate::zone::{Zone, parse_rdata, read, type_number, write};
 
     fn zone(text: &str) -> Zone {
         read::read(&"a.example.".parse().unwrap(), &format!("$TTL 60\n{text}")).unwrap()
@@ -161,9 +136,6 @@ mod tests {
             "sub.a.example. 60 IN MX 10 MX.Example.NET.\n\
              www.sub.a.example. 60 IN CNAME Web.Sub.A.Example.\n"
         );
-        let mut lower = Arc::new(zone);
-        Zone::lowercase_rdata(&mut lower);
-        assert_eq!(*lower, self::zone(&text.to_ascii_lowercase()));
     }
 
     #[test]

@@ -20,6 +20,7 @@ mod records;
 mod targets;
 
 pub use builder::{PackError, RecordsBuilder};
+pub use check::hidden_records;
 pub use declared::{Soa, Zone, is_newer};
 pub use digests::digest_error;
 pub use expected::rdata_matches;

@@ -80,7 +80,7 @@ impl Zone {
 #[cfg(test)]
 mod tests {
     use crate::document::{read, write};
-    use crate::{Config, Faults, check};
+    use crate::{Config, Faults};
 
     fn zone(lines: &str) -> Result<Config, Faults> {
         let pem = |_: &str| Ok(b"-----BEGIN CERTIFICATE-----\nAA==\n".to_vec());
@@ -88,14 +88,13 @@ mod tests {
     }
 
     #[test]
-    fn secondary_zone_round_trips_and_needs_generation_14() {
+    fn secondary_zone_round_trips() {
         let lines = "primaries = [\"192.0.2.1\", \"2001:db8::1@5353\"]\nkey = \"Hidden\"\ncatalog = true\n\
                      tls = true\nserver_name = \"primary.example\"\nca_file = \"ca.pem\"";
         let config = zone(lines).unwrap();
         let text = write(&config);
         assert!(text.contains("primaries = [\"192.0.2.1:853\", \"[2001:db8::1]:5353\"]"), "{text}");
         assert_eq!(read(&text, None, &|_| Err(String::new())).unwrap(), config);
-        assert_eq!(check::required_generation(&config).number(), 14);
     }
 
     #[test]

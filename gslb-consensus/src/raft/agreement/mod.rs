@@ -34,7 +34,7 @@ use clones::Clones;
 use gslb_identity::Peer;
 use gslb_identity::crypto::unique_number;
 use gslb_state::command::PassTime;
-use gslb_state::{Command, Feature, LogHash, Revision};
+use gslb_state::{Command, LogHash, Revision};
 pub(super) use hashes::RecentHashes;
 
 pub(super) const PATH: &str = "/cluster/v1/log-hash";
@@ -106,7 +106,7 @@ impl Core {
         let (Some(applied), state) = self.view.last_applied() else { return false };
         let entries = request.entries.iter().map(|entry| entry.log_id);
         let mut ids = request.prev_log_id.into_iter().chain(entries);
-        if !state.has(Feature::LogHashes) || !ids.any(|id| contradicts(id, applied)) {
+        if !ids.any(|id| contradicts(id, applied)) {
             return false;
         }
         // A deposed leader may have any entries. Raft refuses it by its vote.
@@ -163,8 +163,7 @@ impl Core {
     }
 
     async fn check_member(self: &Arc<Self>, node: u64) -> Option<()> {
-        let has_hashes = self.observer.is_none() && self.view.state().has(Feature::LogHashes);
-        if !has_hashes || !self.is_a_side() {
+        if self.observer.is_some() || self.view.state().log_hash.is_none() || !self.is_a_side() {
             return None;
         }
         let theirs = self.exchange_hashes(node).await?;

@@ -50,8 +50,10 @@ pub(super) fn is_bulk(command: &Command) -> bool {
 impl Core {
     /// Uploads a log entry to the members that are up to date, and waits while they make progress.
     pub(super) async fn distribute(&self, entry: &Arc<[u8]>) {
-        let is_needed = entry.len() > LARGE_BYTES && self.messenger.sends_pieces();
-        let Some(metrics) = self.metrics().filter(|_| is_needed) else { return };
+        if entry.len() <= LARGE_BYTES {
+            return;
+        }
+        let Some(metrics) = self.metrics() else { return };
         let messenger = &self.messenger;
         let members = metrics.membership_config.nodes().map(|(id, _)| *id).filter(|id| {
             let is_receiving = !messenger.links.is_down(*id) && !messenger.uploads.has_failed(*id);

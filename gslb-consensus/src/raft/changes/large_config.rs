@@ -136,12 +136,9 @@ impl Core {
     }
 
     /// Returns whether a configuration can be sent in chunks. This node must be a member, and all members must support
-    /// both the configuration and chunk staging. Otherwise the configuration is sent as one command.
+    /// the configuration. Otherwise the configuration is sent as one command.
     pub(crate) fn may_stage(&self, put: &Proposal) -> bool {
-        let stage = Command::StageChunk(StageChunk { bytes: ChunkBytes::default() });
-        let generation = self.view.state().generation;
-        let is_supported = generation >= stage.generation() && put.is_known_in(generation);
-        self.observer.is_none() && is_supported
+        self.observer.is_none() && put.is_known_in(self.view.state().generation)
     }
 
     fn read_error_to_propose_error(&self, error: &ReadError) -> ProposeError {

@@ -79,7 +79,7 @@ impl Core {
         let (view, priority) = (Arc::clone(&self.view), Priority::of(&proposal.command));
         let work = move || {
             let state = view.state();
-            let prepared = state.prepare(&proposal);
+            let prepared = state.stored().prepare(&proposal);
             // Store the precomputed configuration only if no configuration was applied in the meantime. Otherwise it
             // would stay in memory unused.
             if view.state().config_index == state.config_index {

@@ -197,6 +197,9 @@ impl Core {
         hint: Option<u64>,
         deadline: Instant,
     ) -> Attempt {
+        if self.awaits_raise() {
+            return Attempt::NotLeader(None);
+        }
         let hint = hint.or_else(|| self.memory_leader());
         let Some(metrics) = self.metrics() else {
             let reason =
@@ -243,6 +246,9 @@ impl Core {
         if let Some(reason) = self.view.halted() {
             return Attempt::Stopped(reason);
         }
+        if self.awaits_raise() {
+            return Attempt::NotLeader(None);
+        }
         let command = &envelope.proposal.command;
         if self.awaits_founder(command) || self.identity.witness && needs_serving_leader(command) {
             return Attempt::NotLeader(None);
@@ -266,7 +272,7 @@ impl Core {
         envelope.proposal = envelope.proposal.into_logged();
         self.prepare_everywhere(&envelope).await;
         envelope.stamp_ms = self.stamp().await;
-        let entry: Arc<[u8]> = envelope.encode_in(self.view.state().generation).into();
+        let entry: Arc<[u8]> = envelope.encode().into();
         if is_bulk(&envelope.proposal.command) {
             self.distribute(&entry).await;
         }

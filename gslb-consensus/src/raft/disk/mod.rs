@@ -1,5 +1,6 @@
 //! A node's storage: the Raft log, snapshots, and the handling of low disk space.
 
+pub(in crate::raft) mod barrier;
 pub(in crate::raft) mod from_memory;
 pub(in crate::raft) mod log;
 pub(in crate::raft) mod log_age;

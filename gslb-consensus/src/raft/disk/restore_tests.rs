@@ -147,21 +147,15 @@ fn generation_1_backup() -> Backup {
 }
 
 #[tokio::test(start_paused = true)]
-async fn restored_generation_1_is_raised_once() {
+async fn restore_raises_an_old_generation_offline() {
     let lab = TestCluster::new();
     restored(&lab, 1, &generation_1_backup(), true).unwrap();
     let one = lab.start(1).await;
-    let raised = |state: &State| state.generation == Generation::LAST_AUTOMATIC;
-    until(&one, "it is raised", |_, state| raised(state)).await;
-    let upgrade_records = |state: &State| {
-        state.audit.entries.iter().filter(|entry| entry.change.starts_with("generation")).count()
-    };
-    one.purge_for_test().await;
-    one.shutdown().await;
-    let one = lab.start(1).await;
-    assert!(raised(&one.state()), "it is kept by the snapshot");
+    assert_eq!(one.state().stored().generation, Generation::FLOOR);
+
     write(&one).await;
-    assert_eq!(upgrade_records(&one.state()), 1, "no later leader raises the generation again");
+    let state = one.state();
+    assert!(!state.audit.entries.iter().any(|entry| entry.change.starts_with("generation")));
     one.shutdown().await;
 }
 

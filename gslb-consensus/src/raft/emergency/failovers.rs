@@ -19,7 +19,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_identity::write_atomic;
 use gslb_state::served::LocalChanges;
 use gslb_state::traffic::{LocalFailover, RecordFailovers};
-use gslb_state::{Command, Feature, Revision, State, Subject, decode_message, encode_message};
+use gslb_state::{Command, Revision, State, Subject, decode_message, encode_message};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -39,11 +39,11 @@ const FILE: &str = "failovers";
 enum Stored {
     #[default]
     Empty,
+    /// Only read.
     V1 {
         own: Vec<LocalFailover>,
         verdicts: Vec<(Subject, bool)>,
     },
-    /// Requires `Feature::LocalChanges`.
     V2 {
         own: Vec<LocalFailover>,
         changes: Vec<u8>,
@@ -117,19 +117,14 @@ impl Memory {
         Arc::new(changes)
     }
 
-    fn stored(&self, state: &State) -> Stored {
+    fn stored(&self) -> Stored {
         if self.is_loaded {
             return self.saved.clone();
         }
-        let (own, local) = (self.own.clone(), &self.local);
-        if state.has(Feature::LocalChanges) && !(local.is_empty() && own.is_empty()) {
-            return Stored::V2 { own, changes: encode_message(local) };
-        }
-        let verdicts = Vec::from_iter(local.verdicts_with_alternatives(state));
-        if own.is_empty() && (verdicts.is_empty() || !state.has(Feature::RememberedFailovers)) {
+        if self.own.is_empty() && self.local.is_empty() {
             return Stored::Empty;
         }
-        Stored::V1 { own, verdicts }
+        Stored::V2 { own: self.own.clone(), changes: encode_message(&self.local) }
     }
 
     /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
@@ -152,12 +147,9 @@ impl Cluster {
 
     /// Serves and stores the node's local changes. `hears_leader` is the value under which they were made.
     pub fn set_local_changes(&self, changes: Arc<LocalChanges>, hears_leader: bool) {
-        let remembers = !hears_leader && self.state().has(Feature::RememberedFailovers);
-        let knows_returns = self.state().has(Feature::LocalChanges);
         self.core.change_failovers(|memory| {
-            if remembers {
+            if !hears_leader {
                 changes.update_failovers(&mut memory.own);
-                memory.own.retain(|it| knows_returns || !it.is_return);
             }
             (memory.local, memory.is_loaded) = (changes, false);
         });
@@ -318,10 +310,7 @@ impl Exchange<'_> {
         let is_settled = self.unstable_at.elapsed() > timers.quorum_timeout()
             && core.failovers().all().is_empty();
         let mut failovers = state.config.policies.values().filter_map(|policy| policy.failover());
-        if is_settled
-            || !state.has(Feature::RememberedFailovers)
-            || !failovers.any(|it| it.is_manual())
-        {
+        if is_settled || !failovers.any(|it| it.is_manual()) {
             return;
         }
         self.poll(&state).await;
@@ -354,7 +343,7 @@ impl Exchange<'_> {
     async fn save(&self) -> io::Result<()> {
         let (core, path) = (self.core, self.core.data_dir.join(FILE));
         let write = move |it: &Stored| write_atomic(&path, &serde_json::to_vec(it)?, 0o600);
-        self.file.update(|| core.failovers().stored(&core.view.state()), write).await
+        self.file.update(|| core.failovers().stored(), write).await
     }
 
     /// Returns whether other nodes have served a single site that this node had left, because they returned and formed

@@ -1,8 +1,8 @@
 //! Detects that a node without a quorum has kept serving a single site which the other nodes had left.
 
 use gslb_model::{PoolId, RegionId};
+use gslb_state::State;
 use gslb_state::traffic::LocalFailover;
-use gslb_state::{Feature, State};
 use std::collections::BTreeMap;
 
 /// A shorter time without a quorum is an election or a start, in which the node has no probe results of its own.
@@ -36,9 +36,7 @@ impl ServedAlone {
             });
             return all.filter(|it| committed.is_unrecorded_split(it)).collect();
         }
-        if now_ms >= *self.since_ms.get_or_insert(now_ms) + ALONE_MS_MIN
-            && committed.has(Feature::StaleSites)
-        {
+        if now_ms >= *self.since_ms.get_or_insert(now_ms) + ALONE_MS_MIN {
             let pools = served
                 .config
                 .names

@@ -1,115 +1,90 @@
-//! Raises the cluster's format generation, which determines the formats that nodes write. Every member must support the
-//! newer generation.
-//!
-//! A new cluster goes to the newest generation. An upgraded cluster goes up to [`Generation::LAST_AUTOMATIC`], once the
-//! observers that have reported within the last hour support it too. Later generations wait for `FinishUpgrade`.
+//! Raises the cluster's format generation, which determines the formats that nodes write.
 //!
 //! ```text
-//!  new leader, every 2 s while behind, a command that needs more
-//!     -> query each member: /cluster/v1/generation
-//!                           /cluster/v1/observers    if there are observers
-//!     -> all support it: commit SetGeneration        one is older or unreachable: no change
+//!  new cluster               --> the leader commits SetGeneration  --> NEWEST
+//!  cluster below FLOOR       --> the leader commits SetGeneration  --> FLOOR    needs a quorum
+//!                                (a follower proposes it if the previous release leads)
+//!  cluster finish-upgrade    --> FinishUpgrade                     --> NEWEST   needs every member
 //! ```
+//!
+//! Below [`Generation::FLOOR`], this node proposes nothing else, because it builds its commands for the present rules.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use openraft::ServerState;
 use reqwest::StatusCode;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::raft::changes::propose::Origin;
+use crate::raft::changes::propose::{Attempt, Origin};
 use crate::raft::core::{Core, Metrics};
 use crate::raft::types::LogData;
 use gslb_state::command::SetGeneration;
-use gslb_state::{Command, Generation, Proposal, RefusalCode, Reply, State};
+use gslb_state::{Command, Envelope, Generation, Proposal, RefusalCode, Reply, State};
 
-/// Interval at which the leader queries the members again while a node blocks the upgrade.
-const POLL_INTERVAL: Duration = Duration::from_secs(2);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The newest format generation that each member supports, or `None` for an unreachable member.
 type SupportedGenerations = BTreeMap<u64, Option<Generation>>;
 
-/// Raises the format generation whenever possible, until the node shuts down. The task is idle while another node is
-/// the leader, and once the cluster has reached the last automatic generation.
+/// Raises a cluster below the floor whenever it has a leader, until the node shuts down.
 pub(crate) async fn run(core: Arc<Core>) {
     let mut status = core.status.subscribe();
-    let mut last_logged = Vec::new();
+    let mut last_logged = None;
     while !*core.closing.borrow() {
         status.mark_unchanged();
-        let leads = core.metrics().is_some_and(|metrics| metrics.state == ServerState::Leader);
-        if leads && core.view.state().generation < Generation::LAST_AUTOMATIC {
-            let behind = core.raise_generation().await;
-            if behind != last_logged && !behind.is_empty() {
-                tracing::info!(behind = behind.join(", "), "new formats are not written yet");
+        if core.awaits_raise()
+            && let Some(leader) = core.leader()
+            && let Err(reason) = core.raise_generation(leader).await
+        {
+            if last_logged.as_ref() != Some(&reason) {
+                tracing::warn!(reason, "cannot raise the format generation yet");
             }
-            last_logged = behind;
-            core.sleep_unless_closed(POLL_INTERVAL).await;
-        } else {
-            tokio::select! {
-                _ = status.changed() => {}
-                () = core.closed() => {}
-            }
+            last_logged = Some(reason);
+            core.sleep_unless_closed(RETRY_DELAY).await;
+            continue;
+        }
+        tokio::select! {
+            _ = status.changed() => {}
+            () = core.closed() => {}
         }
     }
 }
 
 /// Returns the refusal of a command that needs a newer generation than the cluster has.
 pub(in crate::raft) fn needs_upgrade(proposal: &Proposal) -> Reply {
-    let (change, needed) = (proposal.summary(), proposal.generation());
-    let command =
-        if needed > Generation::LAST_AUTOMATIC { "cluster finish-upgrade" } else { "status" };
-    let release = needed.formats().release;
+    let change = proposal.summary();
+    let release = proposal.command.generation().formats().release;
     let message = format!(
-        "{change} needs version {release} on every node. Finish the upgrade (gslbctl {command}), then try again"
+        "{change} needs version {release} on every node. Finish the upgrade (gslbctl cluster finish-upgrade), then \
+         try again"
     );
     Reply::refused(RefusalCode::UpgradeUnfinished, message)
 }
 
 impl Core {
-    /// Refuses a command that needs a newer format generation than the cluster has, after first trying to raise the
-    /// generation.
+    /// Returns whether the log, as far as this node has applied it, has not reached [`Generation::FLOOR`].
+    pub(in crate::raft) fn awaits_raise(&self) -> bool {
+        self.view.state().stored().generation < Generation::FLOOR
+    }
+
+    /// Refuses a command that the cluster or one of its members does not support.
     pub(in crate::raft) async fn refuse_unsupported(&self, proposal: &Proposal) -> Option<Reply> {
         if let Command::FinishUpgrade(finish) = &proposal.command {
             return self.refuse_finish(finish.raise.to).await;
         }
-        // The first configuration would make a new cluster look like an upgraded one.
-        if matches!(proposal.command, Command::PutConfig(_)) && self.view.state().is_new() {
-            self.raise_generation().await;
-        }
-        if proposal.is_known_in(self.view.state().generation) {
-            return None;
-        }
-        let needed = proposal.generation();
-        if needed > Generation::LAST_AUTOMATIC && !self.view.state().is_new() {
-            return Some(needs_upgrade(proposal));
-        }
-        let behind = self.raise_generation().await;
-        let current = self.view.state().generation;
-        (current < needed).then(|| {
-            let behind = if behind.is_empty() {
-                "the upgrade is not committed yet".to_owned()
-            } else {
-                behind.join(", ")
-            };
-            let message = format!(
-                "{} needs format generation {needed}, but the cluster is at {current}: {behind}. Finish \
-                 the upgrade (gslbctl status), then try again",
-                proposal.summary()
-            );
-            Reply::refused(RefusalCode::UpgradeUnfinished, message)
-        })
+        let is_known = proposal.is_known_in(self.view.state().generation);
+        (!is_known).then(|| needs_upgrade(proposal))
     }
 
     /// Refuses to finish an upgrade unless every member supports the generation `to` right now. An older member would
     /// keep its vote, but stop applying changes.
     async fn refuse_finish(&self, to: Generation) -> Option<Reply> {
         let supported = self.query_generations(&self.metrics()?).await;
-        let (_, behind) = common_generation(&supported, &self.view.state(), to);
+        let behind = members_behind(&supported, &self.view.state(), to);
         let message = format!(
             "cannot finish the upgrade: {}. Upgrade, start or remove these members",
             behind.join(", ")
@@ -117,36 +92,31 @@ impl Core {
         (!behind.is_empty()).then(|| Reply::refused(RefusalCode::UpgradeUnfinished, message))
     }
 
-    /// Raises the format generation to the newest one that all members and observers support, if this node is the
-    /// leader. Returns a message for each node that blocks the upgrade.
-    async fn raise_generation(&self) -> Vec<String> {
-        let _guard = self.generation_lock.lock().await;
-        let state = self.view.state();
-        let Some(metrics) = self.metrics() else { return Vec::new() };
-        if state.generation >= Generation::LAST_AUTOMATIC || self.view.halted().is_some() {
-            return Vec::new();
+    /// Commits the raise of a cluster below the floor, unless `leader` is another node that does so by itself.
+    async fn raise_generation(&self, leader: u64) -> Result<(), String> {
+        // A new member may only be behind, and a new leader may have the raise in its log.
+        let served = self.read_newest().await.map_err(|error| error.to_string())?;
+        let state = served.stored();
+        if state.generation >= Generation::FLOOR {
+            return Ok(());
         }
+        let metrics = self.metrics().ok_or("Raft is not running")?;
         let supported = self.query_generations(&metrics).await;
-        let wanted = if state.is_new() { Generation::NEWEST } else { Generation::LAST_AUTOMATIC };
-        let (mut to, mut behind) = common_generation(&supported, &state, wanted);
-        if to > state.generation {
-            let (observer_generation, observers_behind) =
-                self.common_observer_generation(&metrics).await;
-            to = to.min(observer_generation);
-            behind.extend(observers_behind);
-        }
-        if to > state.generation {
-            match timeout(COMMIT_TIMEOUT, self.write_generation(to)).await {
-                Ok(Ok(())) => {
-                    tracing::info!(generation = %to, "every member supports the new formats")
-                }
-                Ok(Err(reason)) => {
-                    tracing::warn!(%to, reason, "cannot raise the format generation")
-                }
-                Err(_) => tracing::warn!(%to, "timed out while raising the format generation"),
+        let to = target_generation(&supported, state)?;
+
+        let envelope = Origin::new("leader").envelope(Command::SetGeneration(SetGeneration { to }));
+        if leader == metrics.id {
+            let written = timeout(COMMIT_TIMEOUT, self.write_raise(envelope)).await;
+            written.map_err(|_| "it was not committed in time")??;
+        } else {
+            match supported.get(&leader).copied().flatten() {
+                Some(Generation::FLOOR) => self.forward_raise(leader, &envelope).await?,
+                Some(_) => return Ok(()),
+                None => return Err("the leader is unreachable".to_owned()),
             }
         }
-        behind
+        tracing::info!(from = %state.generation, %to, "raised the format generation");
+        Ok(())
     }
 
     async fn query_generations(&self, metrics: &Metrics) -> SupportedGenerations {
@@ -165,11 +135,10 @@ impl Core {
         }
     }
 
-    /// Commits the new format generation, and waits until this node has applied it.
-    async fn write_generation(&self, to: Generation) -> Result<(), String> {
+    /// Appends the raise to this leader's log, and waits until it is applied. No check may refuse it, because all other
+    /// commands wait for it.
+    async fn write_raise(&self, mut envelope: Envelope) -> Result<(), String> {
         let raft = self.raft().ok_or("Raft is not running")?;
-        let mut envelope =
-            Origin::new("leader").envelope(Command::SetGeneration(SetGeneration { to }));
         envelope.stamp_ms = self.stamp().await;
         let written = raft.client_write(LogData(envelope.encode().into())).await;
         match written.map_err(|error| error.to_string())?.data.0 {
@@ -177,26 +146,59 @@ impl Core {
             _ => Ok(()),
         }
     }
+
+    async fn forward_raise(&self, leader: u64, envelope: &Envelope) -> Result<(), String> {
+        match self.forward(leader, envelope, Instant::now() + COMMIT_TIMEOUT).await {
+            Attempt::Done(Reply::Done { .. }) => Ok(()),
+            Attempt::NotLeader(_) => Err("the leader has changed".to_owned()),
+            Attempt::Done(Reply::Refused { message: reason, .. })
+            | Attempt::Unknown(reason)
+            | Attempt::Stopped(reason)
+            | Attempt::Unsupported(reason) => Err(reason),
+        }
+    }
 }
 
-/// Returns the newest format generation up to `wanted` that all members support, and a message for each member that is
-/// older or unreachable.
-fn common_generation(
+/// Returns the generation to which a cluster below the floor is raised.
+///
+/// # Errors
+/// Fails while a member runs a release before the previous one. That member would stop applying changes, and no node
+/// could return to its release. An unreachable member blocks nothing, because it may never return.
+fn target_generation(
+    supported: &SupportedGenerations,
+    state: &State,
+) -> Result<Generation, String> {
+    let mut reachable = supported.clone();
+    reachable.retain(|_, generation| generation.is_some());
+    let too_old = members_behind(&reachable, state, Generation::FLOOR);
+    if !too_old.is_empty() {
+        return Err(too_old.join(", "));
+    }
+    if state.is_new() && members_behind(supported, state, Generation::NEWEST).is_empty() {
+        return Ok(Generation::NEWEST);
+    }
+    Ok(Generation::FLOOR)
+}
+
+/// Describes each member that is unreachable, or does not support the generation `wanted`.
+fn members_behind(
     supported: &SupportedGenerations,
     state: &State,
     wanted: Generation,
-) -> (Generation, Vec<String>) {
-    let name = |id: &u64| state.nodes.get(id).map_or_else(|| id.to_string(), |r| r.name.clone());
-    let lowest = supported.values().map(|generation| generation.unwrap_or_default()).min();
-    let describe = |(id, generation): (&u64, &Option<Generation>)| match generation {
-        None => Some(format!("{} is unreachable", name(id))),
-        Some(generation) if *generation < wanted => {
-            Some(format!("{} runs an older version (format generation {generation})", name(id)))
+) -> Vec<String> {
+    let mut behind = Vec::new();
+    for (id, generation) in supported {
+        let name = state.nodes.get(id).map_or_else(|| id.to_string(), |node| node.name.clone());
+        match generation {
+            None => behind.push(format!("{name} is unreachable")),
+            Some(generation) if *generation < wanted => {
+                behind
+                    .push(format!("{name} runs an older version (format generation {generation})"));
+            }
+            Some(_) => {}
         }
-        Some(_) => None,
-    };
-    let to = lowest.unwrap_or_default().min(wanted);
-    (to, supported.iter().filter_map(describe).collect())
+    }
+    behind
 }
 
 #[cfg(test)]
@@ -204,38 +206,37 @@ mod tests {
     use super::*;
     use crate::raft::test_cluster::state_with_nodes;
 
-    #[test]
-    fn generation_is_limited_by_oldest_member() {
-        let [first, newest] = [Generation::FIRST, Generation::NEWEST];
-        let state = state_with_nodes([2]);
-        type Case<'a> = (&'a str, &'a [Option<Generation>], Generation, &'a [&'a str]);
-        let later: Generation = "999".parse().unwrap();
-        let old = "n2 runs an older version (format generation 1)";
-        let cases: [Case; 6] = [
-            ("alone", &[Some(newest)], newest, &[]),
-            ("all", &[Some(newest), Some(newest)], newest, &[]),
-            ("one is later still", &[Some(newest), Some(later)], newest, &[]),
-            ("one is old", &[Some(newest), Some(first)], first, &[old]),
-            ("one is silent", &[Some(newest), None], first, &["n2 is unreachable"]),
-            ("both", &[Some(newest), Some(first), None], first, &[old, "3 is unreachable"]),
-        ];
-        for (case, supported, to, behind) in cases {
-            let supported = (1..).zip(supported.iter().copied()).collect();
-            let behind = behind.iter().map(|text| (*text).to_owned()).collect();
-            assert_eq!(common_generation(&supported, &state, newest), (to, behind), "{case}");
-        }
+    const NEWEST: Option<Generation> = Some(Generation::NEWEST);
+    const PREVIOUS: Option<Generation> = Some(Generation::FLOOR);
+
+    fn target(state: &State, second_member: Option<Generation>) -> Result<Generation, String> {
+        target_generation(&[(1, NEWEST), (2, second_member)].into(), state)
     }
 
     #[test]
-    fn refusal_of_a_new_command_names_finish_upgrade() {
-        let raise = SetGeneration { to: Generation::NEWEST };
-        let new = Proposal::from(Command::FinishUpgrade(gslb_state::command::FinishUpgrade {
-            raise,
-            reason: String::new(),
-        }));
-        assert!(!new.is_known_in(Generation::LAST_AUTOMATIC));
-        let Reply::Refused { code, message, .. } = needs_upgrade(&new) else { panic!() };
-        assert_eq!(code, RefusalCode::UpgradeUnfinished);
-        assert!(message.contains("(gslbctl cluster finish-upgrade)"), "{message}");
+    fn only_a_running_member_of_an_older_release_blocks_the_floor() {
+        let old = State { generation: Generation::FIFTEENTH, ..state_with_nodes([2]) };
+        for member in [NEWEST, PREVIOUS, None] {
+            assert_eq!(target(&old, member), Ok(Generation::FLOOR), "{member:?}");
+        }
+        let blocked = "n2 runs an older version (format generation 19)".to_owned();
+        assert_eq!(target(&old, Some(Generation::NINETEENTH)), Err(blocked));
+    }
+
+    #[test]
+    fn new_cluster_gets_the_newest_generation_if_every_member_supports_it() {
+        let new = State::default();
+        assert_eq!(target(&new, NEWEST), Ok(Generation::NEWEST));
+        assert_eq!(target(&new, PREVIOUS), Ok(Generation::FLOOR));
+        assert_eq!(target(&new, None), Ok(Generation::FLOOR));
+    }
+
+    #[test]
+    fn finishing_needs_every_member() {
+        let supported = [(1, NEWEST), (2, PREVIOUS), (3, None)].into();
+        assert_eq!(
+            members_behind(&supported, &state_with_nodes([2]), Generation::NEWEST),
+            ["n2 runs an older version (format generation 20)", "3 is unreachable"]
+        );
     }
 }

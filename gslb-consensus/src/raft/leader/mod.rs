@@ -6,7 +6,6 @@ pub(in crate::raft) mod cluster_time;
 pub(in crate::raft) mod format_upgrade;
 pub(in crate::raft) mod membership;
 pub(in crate::raft) mod membership_steps;
-pub(in crate::raft) mod observer_formats;
 pub(in crate::raft) mod stalled_log;
 pub(in crate::raft) mod tasks;
 pub(in crate::raft) mod transfer;

@@ -48,8 +48,7 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         core.sleep_unless_closed(core.timers.election() / 2).await;
         core.inbox.expire();
         let timeout = backoff.timeout();
-        // A large entry that is sent whole shows no progress until it has arrived.
-        let metrics = core.metrics().filter(|_| core.messenger.sends_pieces());
+        let metrics = core.metrics();
         let pending = metrics.as_ref().and_then(first_pending);
         // While the heartbeats fail too, nothing suggests that another leader would do better.
         if pending != watched || core.lacks_contact_for(core.timers.election()) {

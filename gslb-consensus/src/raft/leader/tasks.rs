@@ -16,7 +16,7 @@ use gslb_state::anycast::{Condition, ReportAnnouncer};
 use gslb_state::command::{ExpireProbingNode, PassTime, PutNode, SetSite};
 use gslb_state::safety::SetRules;
 use gslb_state::sites::MarkSilent;
-use gslb_state::{Command, Feature, NodeRecord, NoteClockLead, Reply, State};
+use gslb_state::{Command, NodeRecord, NoteClockLead, Reply, State};
 
 /// Interval between runs of the background tasks. A change of the state or the status triggers a run immediately.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -138,26 +138,22 @@ impl Core {
         }
     }
 
-    /// Adds the default safety rules to a new cluster. The leader raises the format generation first, because the
-    /// command requires it.
+    /// Adds the default safety rules to a new cluster.
     async fn add_default_rules(self: &Arc<Self>, state: &State, actor: &str) -> bool {
         let set = SetRules::missing_defaults(state, "default rule of a new cluster");
         set.rules.is_empty() || self.propose_internal(Command::SetRules(set), actor).await
     }
 
-    /// Records this node's site and continent if they differ from the state and all members support the commands.
+    /// Records this node's site and continent if they differ from the state.
     async fn record_site(self: &Arc<Self>) {
         let (state, node) = (self.view.state(), self.identity.node_id);
         let known = state.sites.get(&node).map_or("", String::as_str);
-        let can_record = state.nodes.contains_key(&node) && state.has(Feature::NodeSites);
+        let can_record = state.nodes.contains_key(&node);
         if can_record && known != self.site {
             let set = SetSite { node, site: self.site.clone() };
             self.propose_internal(Command::SetSite(set), &self.actor()).await;
         }
-        if can_record
-            && state.has(Feature::Paths)
-            && state.continents.get(&node) != self.continent.as_ref()
-        {
+        if can_record && state.continents.get(&node) != self.continent.as_ref() {
             let set = SetContinent { node, continent: self.continent };
             self.propose_internal(Command::SetContinent(set), &self.actor()).await;
         }
@@ -197,7 +193,7 @@ impl Core {
 
     /// Returns the command that corrects the recorded lead of cluster time over the voters' clocks, if it is outdated.
     fn new_clock_lead(&self, state: &State) -> Option<Command> {
-        let voters_ms = self.time.clock.confirmed_ms().filter(|_| state.has(Feature::ClockLead))?;
+        let voters_ms = self.time.clock.confirmed_ms()?;
         let lead_ms = self.now_ms().saturating_sub(voters_ms);
         let has_ended = lead_ms < LEAD_TOLERANCE_MS / 2 && state.clock_lead_ms > 0;
         let lead_ms = if has_ended { 0 } else { lead_ms };
@@ -212,7 +208,7 @@ impl Core {
         // A leader that is cut off finds everyone silent, and its commands could be committed after its return.
         let (links, voters) = (&self.messenger.links, || metrics.membership_config.voter_ids());
         let reached = voters().filter(|id| *id == metrics.id || links.reaches(*id)).count();
-        let trusts_links = state.has(Feature::SiteVotes) && reached * 2 > voters().count();
+        let trusts_links = reached * 2 > voters().count();
         for (node, probing_node) in &state.health.probing_nodes {
             if !probing_node.live || *node == metrics.id {
                 continue;

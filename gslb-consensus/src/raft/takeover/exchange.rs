@@ -15,7 +15,6 @@ use super::routes::STANDING;
 use super::standing::Standing;
 use crate::raft::cluster::Cluster;
 use crate::raft::core::Core;
-use gslb_state::Feature;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -62,10 +61,6 @@ impl Core {
     }
 
     fn absent_members(&self) -> BTreeSet<u64> {
-        let state = self.view.state();
-        if !state.nodes.is_empty() && !state.has(Feature::Takeover) {
-            return BTreeSet::new();
-        }
         let present: BTreeSet<u64> = match self.metrics().filter(|_| self.has_fresh_quorum()) {
             Some(metrics) if metrics.state == ServerState::Leader => self.alive(&metrics),
             Some(metrics) => metrics.membership_config.nodes().map(|(id, _)| *id).collect(),

@@ -110,7 +110,6 @@ pub(crate) fn router(core: Arc<Core>, extra: Router) -> Router {
         .route(failovers::CHANGES_PATH, get(failovers::changes))
         .route("/cluster/v1/clock", get(clock))
         .route("/cluster/v1/generation", get(generation))
-        .route("/cluster/v1/observers", get(observers))
         .route("/cluster/v1/space", get(space))
         .route("/cluster/v1/prepare/{index}", post(prepare))
         .route("/cluster/v1/propose", post(propose))
@@ -392,16 +391,10 @@ async fn clock(call: Call) -> String {
     call.core.time.clock.ms().to_string()
 }
 
-/// Returns the newest format generation that this node supports. The leader requests it before raising the cluster's
+/// Returns the newest format generation that this node supports. A member requests it before raising the cluster's
 /// generation.
 async fn generation(_: Call) -> String {
     Generation::NEWEST.to_string()
-}
-
-/// Returns the format generations that observers have reported to this node. The leader requests them before raising
-/// the cluster's generation.
-async fn observers(call: Call) -> Answer {
-    serde_json::to_vec(&call.core.observer_generations()).map_err(Refusal::unavailable)
 }
 
 /// Returns this node's free disk space, for a leader that is choosing a successor.

@@ -24,7 +24,7 @@ use tokio::time::Instant;
 use crate::raft::changes::propose::{Attempt, Origin};
 use crate::raft::core::Core;
 use gslb_state::command::PutNode;
-use gslb_state::{Command, Feature, Reply};
+use gslb_state::{Command, Reply};
 
 const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -73,7 +73,7 @@ impl Core {
             self.announce_address(&found).await;
         }
         // No leader contacts a node whose directory was retired.
-        if self.view.state().has(Feature::Readmission) {
+        if self.view.state().index > 0 {
             self.is_refused_by_peers().await;
         }
         others.is_empty() || !found.is_empty()

@@ -22,7 +22,6 @@ use tokio::time::{Instant, timeout};
 use super::client::{CallError, Callee, Lane, Messenger};
 use crate::background::in_background;
 use crate::pieces::{self, LARGE_BYTES, PieceName};
-use gslb_state::Feature;
 
 pub(super) const PIECE_PATH: &str = "/raft/v1/piece";
 
@@ -42,9 +41,6 @@ const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A piece may wait behind those of other uploads, so it has no effective timeout of its own.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(3_600);
-
-/// Extra timeout for each byte of a body that is sent whole, which allows for 1 MB/s.
-const WHOLE_TIME_PER_BYTE: Duration = Duration::from_micros(1);
 
 /// Extra timeout for each byte of a manifest or a small body, which allows for 10 kB/s.
 const SMALL_TIME_PER_BYTE: Duration = Duration::from_micros(100);
@@ -135,11 +131,6 @@ impl Uploads {
 }
 
 impl Messenger {
-    /// Returns whether all members can receive pieces.
-    pub(in crate::raft) fn sends_pieces(&self) -> bool {
-        self.view.state().has(Feature::BulkTransfers)
-    }
-
     /// Sends a POST request of any size. `ttl` is the time that the receiver may take once it has the whole body.
     pub(crate) async fn post(
         &self,
@@ -155,8 +146,6 @@ impl Messenger {
         };
         if !payload.is_large() {
             return call(path, payload.bytes.into(), SMALL_TIME_PER_BYTE).await;
-        } else if !self.sends_pieces() {
-            return call(path, payload.bytes.into(), WHOLE_TIME_PER_BYTE).await;
         }
         let split = in_background(move || payload.split()).await;
         let (manifest, all) = split.map_err(|error| CallError::Unreachable(error.to_string()))?;

@@ -8,7 +8,7 @@
 use super::{Grant, Role};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
-use crate::{Command, Envelope, Feature, Proof, Proposal, Reply, State};
+use crate::{Command, Envelope, OldFeature, Proof, Proposal, Reply, State};
 use gslb_model::{AppId, RegionId};
 
 impl State {
@@ -77,7 +77,7 @@ impl State {
         let object = object.unwrap_or_else(|| proposal.summary_in(self.generation));
         // Choose the wording by format generation. The refusal is replicated, so all members must produce the same
         // text.
-        let remedy = match self.has(Feature::ReporterRole) {
+        let remedy = match self.has(OldFeature::ReporterRole) {
             true if matches!(command, Command::PutConfig(put) if put.app().is_none())
                 && !grant.apps.is_empty() =>
             {

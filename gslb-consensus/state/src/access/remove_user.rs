@@ -5,7 +5,7 @@ use crate::command::change::{Change, Sender, describe_both};
 use crate::formats::optional;
 use crate::sso::identity_of;
 use crate::{Command, Generation, Reply, State};
-use crate::{Feature, Role, Token};
+use crate::{OldFeature, Role, Token};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ impl Change for RemoveUser {
     }
 
     fn apply(&self, state: &mut State, by: Sender<'_>) -> Result<Option<u64>, Reply> {
-        match self.name.split_once(':').filter(|_| state.has(Feature::SingleSignOn)) {
+        match self.name.split_once(':').filter(|_| state.has(OldFeature::SingleSignOn)) {
             Some((provider, id)) => state.check_identity(provider, id)?,
             None => check_name(&self.name)?,
         }

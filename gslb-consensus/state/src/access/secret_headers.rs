@@ -10,7 +10,7 @@
 
 use crate::command::PutConfig;
 use crate::command::change::Sender;
-use crate::{Feature, Grant, State};
+use crate::{Grant, OldFeature, State};
 use gslb_model::document::has_secrets;
 use gslb_model::{Endpoint, EndpointId, MonitorId, differing};
 use std::collections::BTreeSet;
@@ -52,7 +52,7 @@ impl State {
         // headers again. If such a user undoes a change, only the endpoints that the undo changes receive the headers
         // again.
         let confirms_all = is_for_all && put.past.is_none() && put.app().is_none();
-        if confirms_all || !self.has(Feature::WithheldSecrets) {
+        if confirms_all || !self.has(OldFeature::WithheldSecrets) {
             return BTreeSet::new();
         }
         let still_exists = |id: &&EndpointId| put.config.endpoint(id).is_some();

@@ -5,7 +5,7 @@ use crate::command::change::{Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::sso::identity_of;
-use crate::{Command, Feature, Generation, Reply, State};
+use crate::{Command, Reply, State};
 use gslb_model::limits::SCOPE_MAX;
 use gslb_model::{AppId, DnsName, RegionId};
 use serde::{Deserialize, Serialize};
@@ -82,11 +82,6 @@ impl Role {
             Self::Admin => "admin",
             Self::Reporter => "reporter",
         }
-    }
-
-    /// Returns the first format generation that supports this role.
-    pub(crate) fn generation(self) -> Generation {
-        if self == Self::Reporter { Feature::ReporterRole } else { Feature::Basics }.generation()
     }
 
     fn rank(self) -> u8 {

@@ -2,7 +2,7 @@
 
 use super::{AddressHealth, AddressVerdict, Exclusion, HostHealth, Subject};
 use crate::schedule::Trigger;
-use crate::{Degradation, Feature, State};
+use crate::{Degradation, OldFeature, State};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -32,7 +32,8 @@ impl State {
 
     /// Returns the mildest degradation among the working addresses of an endpoint, or `None` if it has none to judge by.
     pub(crate) fn shared_degradation(&self, id: &EndpointId) -> Option<Option<Degradation>> {
-        let host = self.address_health.get(id).filter(|_| self.has(Feature::DegradedAddresses))?;
+        let host =
+            self.address_health.get(id).filter(|_| self.has(OldFeature::DegradedAddresses))?;
         let up = host.addresses.iter().filter(|(_, it)| it.verdict == AddressVerdict::Up);
         up.map(|(address, _)| self.degradation_of(&Subject::at(id, *address)))
             .min_by_key(|it| it.as_ref().map(Degradation::rank))
@@ -78,7 +79,7 @@ impl State {
         let pools = endpoints
             .iter()
             .filter(|id| {
-                self.has(Feature::DegradedAddresses) && self.address_health.contains_key(*id)
+                self.has(OldFeature::DegradedAddresses) && self.address_health.contains_key(*id)
             })
             .filter_map(|id| config.endpoint(id));
         let pools = BTreeMap::from_iter(pools.map(|(pool, _)| (&pool.id, pool)));

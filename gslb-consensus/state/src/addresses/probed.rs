@@ -1,7 +1,7 @@
 //! Determines the addresses that are probed individually, and keeps the stored health in line with them.
 
 use super::verdicts::{AddressHealth, AddressVerdict};
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ impl State {
     /// An endpoint qualifies if answers contain the addresses behind its alias, and probes go to the same host name.
     pub fn probed_addresses(&self) -> BTreeMap<EndpointId, Vec<IpAddr>> {
         let mut found = BTreeMap::new();
-        if !self.has(Feature::AddressHealth) {
+        if !self.has(OldFeature::AddressHealth) {
             return found;
         }
         let pools = self.config.pools_answered_with_addresses().into_iter();

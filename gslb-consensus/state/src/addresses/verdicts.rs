@@ -3,7 +3,7 @@
 use super::{Exclusion, Exclusions};
 use crate::health::ProbedTarget;
 use crate::schedule::Trigger;
-use crate::{Degradation, Feature, ProbingNodes, State, Vote};
+use crate::{Degradation, OldFeature, ProbingNodes, State, Vote};
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
@@ -200,7 +200,7 @@ impl State {
         let down = |all: Option<&Exclusions>| {
             all.into_iter().flatten().filter(|(_, it)| **it == Exclusion::Down).count()
         };
-        if self.has(Feature::DegradedAddresses)
+        if self.has(OldFeature::DegradedAddresses)
             && down(exclusions.as_ref()) > down(self.excluded_addresses.get(id))
         {
             self.start_settling(id);
@@ -221,7 +221,7 @@ impl State {
     /// Settles the pools of some endpoints, after the health of their addresses has changed.
     pub(super) fn settle_address_health(&mut self, endpoints: &BTreeSet<EndpointId>) {
         // Before format generation 16, only whole regions fail over.
-        if !self.has(Feature::FamilyFailover) {
+        if !self.has(OldFeature::FamilyFailover) {
             return;
         }
         let config = Arc::clone(&self.config);

@@ -20,7 +20,7 @@ pub use merge::Ownership;
 
 use crate::formats::optional;
 use crate::history::PendingRollback;
-use crate::{Feature, Reply, State};
+use crate::{OldFeature, Reply, State};
 use gslb_model::apps::Owners;
 use gslb_model::document::input::closest;
 use gslb_model::zone::Records;
@@ -95,7 +95,7 @@ impl State {
     #[must_use]
     pub fn view_of(&self, owner: Option<&AppId>) -> Self {
         let mut view = self.clone();
-        if self.has(Feature::Apps) {
+        if self.has(OldFeature::Apps) {
             view.config = self.declared_by(owner);
             view.config_index = self.last_change_by(owner);
             view.applied = Arc::new(self.applied.of(owner));

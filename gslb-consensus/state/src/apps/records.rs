@@ -4,7 +4,7 @@
 //! restores the records, and an apply of the main file ignores identical copies of them.
 
 use crate::command::PutConfig;
-use crate::{ApplyDetails, Feature, State};
+use crate::{ApplyDetails, OldFeature, State};
 use gslb_model::apps::{Merged, records};
 use gslb_model::zone::Records;
 use gslb_model::{Config, Faults, RecordRef};
@@ -53,7 +53,7 @@ impl State {
         let (kept, released): (Vec<_>, Vec<_>) =
             self.apps.adopted_records.iter().partition(is_kept);
         let (mut taken, may_move) =
-            (Records::default(), details.app.is_some() && self.has(Feature::AdoptedRecords));
+            (Records::default(), details.app.is_some() && self.has(OldFeature::AdoptedRecords));
         if may_move && details.adopts {
             taken = records::conflicting(&merged.config, put.config.names.keys());
             records::remove(&mut merged.config, &taken);

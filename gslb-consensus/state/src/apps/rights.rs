@@ -1,12 +1,11 @@
 //! Finds the apps that a command affects, and the limits of a caller whose rights come from an app.
 
 use crate::OverrideTarget;
-use crate::command::PutConfig;
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
 use crate::safety::Risk;
 use crate::settings::SettingTarget;
-use crate::{Command, Feature, Grant, Override, Proposal, State};
+use crate::{Command, Grant, OldFeature, Proposal, State};
 use gslb_model::AppId;
 use std::collections::BTreeSet;
 
@@ -31,7 +30,7 @@ impl State {
                 .pools(self)
                 .filter(|all| !all.is_empty())
                 .map(|all| all.into_iter().map(|id| (id, resume.region.clone())).collect()),
-            Command::OverrideAddresses(_) if self.has(Feature::Apps) => {
+            Command::OverrideAddresses(_) if self.has(OldFeature::Apps) => {
                 return self.scope_of_targets(&command.override_targets(self));
             }
             Command::StopDrill(stop) => {
@@ -79,21 +78,6 @@ impl State {
             ChangedObject::Name(name, _) => self.apps.owners.names.get(name),
             _ => None,
         }
-    }
-
-    /// Describes an override from outside an app that would end because `put` removes its target. From format generation 17
-    /// on, `protect_settings` finds it.
-    fn dropped_override(&self, put: &PutConfig) -> Option<String> {
-        let app = put.app().filter(|_| !self.has(Feature::AppSettings))?;
-        self.overrides.iter().filter(|(target, _)| !target.exists(&put.config)).find_map(
-            |(target, top)| {
-                let Override { kind, owner, .. } =
-                    top.all().find(|it| it.app.as_ref() != Some(app))?;
-                Some(format!(
-                    "removing {target} would end the {kind} by {owner}, who has to clear it first"
-                ))
-            },
-        )
     }
 
     /// Returns why a caller who is limited to apps may not make a change within them, or `None` if it may.

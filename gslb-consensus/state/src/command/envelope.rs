@@ -1,7 +1,7 @@
 //! The log entry that wraps a command with its sender, timestamp and sequence number.
 
 use crate::formats::{UnknownFormat, extensible};
-use crate::{Caller, Feature, Generation, Proposal};
+use crate::{Caller, Proposal};
 use serde::{Deserialize, Serialize};
 
 /// The entry format that is followed by the extensible encoding of the envelope.
@@ -24,18 +24,7 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// Encodes the entry in the oldest format that can hold it, for a node whose generation is not known.
     pub fn encode(&self) -> Vec<u8> {
-        self.encode_in(Generation::default())
-    }
-
-    /// Encodes the entry for the log of a cluster at `generation`.
-    pub fn encode_in(&self, generation: Generation) -> Vec<u8> {
-        if !generation.has(Feature::ExtensibleFormats)
-            && let Ok(bytes) = self.encode_released()
-        {
-            return bytes;
-        }
         let mut bytes = vec![EXTENSIBLE];
         extensible::append(self, &mut bytes);
         bytes

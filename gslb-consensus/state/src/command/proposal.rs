@@ -4,7 +4,7 @@ use super::change::{Change, Sender};
 use super::{Command, PutConfig};
 use crate::history::{RevertTarget, Rollback};
 use crate::safety::Risk;
-use crate::{ApplyDetails, Feature, Generation, Reply, Revision, State};
+use crate::{ApplyDetails, Generation, OldFeature, Reply, Revision, State};
 use gslb_model::AppId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -62,19 +62,9 @@ impl From<&Self> for Proposal {
 }
 
 impl Proposal {
-    /// Returns the format generation that the cluster must reach before this command may be proposed.
-    pub fn generation(&self) -> Generation {
-        let conditions = match postcard::to_vec(&self.details) {
-            Ok(_) => Generation::of_kind(self.kind()),
-            Err(_) => Feature::ExtensibleFormats.generation(),
-        };
-        conditions.max(self.command.generation())
-    }
-
     pub fn is_known_in(&self, generation: Generation) -> bool {
-        // Check for the newest format generation first. Most clusters use it, and the check avoids scanning a large
-        // configuration.
-        generation == Generation::NEWEST || generation >= self.generation()
+        // Most clusters have the newest generation, and finding the kind of a large configuration takes time.
+        generation == Generation::NEWEST || generation >= self.command.generation()
     }
 
     /// Returns the app whose objects a configuration change replaces.
@@ -147,23 +137,6 @@ impl Proposal {
         Ok(self)
     }
 
-    /// Replaces the accepted risks with the safety override of older formats, which waives every check. The proposing
-    /// node must have run all checks.
-    #[must_use]
-    pub fn with_released_override(mut self) -> Self {
-        let overrides = self.needs_admin() || self.details.accepted.contains(&Risk::StandbyOnly);
-        self.details.accepted.clear();
-        match &mut self.command {
-            Command::PutConfig(put) => put.overrules = overrides,
-            Command::Revert(revert) => revert.overrules = overrides,
-            other if overrides && other.moves_traffic() => {
-                self.override_safety = Some(other.reason().to_owned())
-            }
-            _ => {}
-        }
-        self
-    }
-
     /// Returns the proposal as it is written to the log. If a safety override only lifts the cost budget for large
     /// changes, removes the override and notes it in the reason for the audit trail. The budget is checked before the
     /// command is logged, and released versions would refuse such a command with an override.
@@ -200,7 +173,7 @@ impl Proposal {
         state: &mut State,
         by: Sender<'_>,
     ) -> Result<(), Reply> {
-        if !state.has(Feature::ApplyDetails) {
+        if !state.has(OldFeature::ApplyDetails) {
             return put.apply(state, by).map(drop);
         }
         state.check_rollback(self)?;
@@ -266,7 +239,7 @@ impl Proposal {
             }
             // Accept a precondition on a safety rule only from format generation 13 on. Older members refuse it, and
             // all members must reach the same result.
-            Command::SetRule(set) if state.has(Feature::RulePreconditions) => {
+            Command::SetRule(set) if state.has(OldFeature::RulePreconditions) => {
                 set.last_change(state)
             }
             _ => {

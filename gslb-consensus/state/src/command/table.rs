@@ -6,12 +6,11 @@ use crate::formats::UnknownFormat;
 use crate::formats::released::codec::WriteError;
 use crate::formats::released::commands::InLog;
 use crate::{
-    Feature, Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
+    Generation, NodeRecord, ObserverRecord, Report, Revert, State, access, anycast,
     audit_retention, config, dnssec, drill, emergency, generation, geoip, health, history, hosts,
     joining, latency, nodes, records, safety, secondaries, secondary_zones, sites, sso, takeover,
     traffic, tsig, webhooks,
 };
-use gslb_model::check::required_generation;
 use serde::de::{Error as _, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
@@ -276,31 +275,7 @@ impl<'de> Deserialize<'de> for Command {
 impl Command {
     /// Returns the format generation that the cluster must reach before this command may be proposed.
     pub fn generation(&self) -> Generation {
-        let of_kind = Generation::of_kind(self.kind());
-        match self {
-            Self::PutConfig(put) => of_kind.max(required_generation(&put.config)),
-            Self::Relearn(relearn) if relearn.clear => Feature::ClearedRelearning.generation(),
-            Self::Resume(resume) if resume.as_standby => Feature::Switchovers.generation(),
-            Self::Resume(traffic::Resume { app: Some(_), .. })
-            | Self::SetWeight(traffic::SetWeight { app: Some(_), .. })
-            | Self::OverrideAddresses(traffic::OverrideAddresses { app: Some(_), .. })
-            | Self::StartDrill(drill::StartDrill { app: Some(_), .. })
-            | Self::PauseProbes(health::PauseProbes { app: Some(_), .. }) => {
-                Feature::AppSettings.generation()
-            }
-            Self::SetSchedule(set) if set.plan.iter().any(|it| it.app.is_some()) => {
-                Feature::AppSettings.generation()
-            }
-            Self::SetSecondary(set) if set.secondary.iter().any(|it| it.follows_health) => {
-                Feature::FollowingSecondaries.generation()
-            }
-            _ if self.write(&mut Vec::new()).is_err() => {
-                of_kind.max(Feature::ExtensibleFormats.generation())
-            }
-            Self::PutToken(put) => of_kind.max(put.grant.role.generation()),
-            Self::PutUser(put) => of_kind.max(put.grant.role.generation()),
-            _ => of_kind,
-        }
+        Generation::of_kind(self.kind()).max(Generation::FLOOR)
     }
 
     pub fn summary(&self) -> String {

@@ -1,7 +1,7 @@
 //! Lists the objects that differ between two configurations, for authorization and the audit trail.
 
 use crate::command::change::or_none;
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::limits::AUDIT_TEXT_MAX;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, RegionId, differing, document};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,7 +82,7 @@ pub(super) fn describe_objects(state: &State, objects: &[ChangedObject]) -> Stri
     let mut text = String::new();
     // Redact secrets only from format generation 13 on. Older members do not redact them, and all members must produce
     // the same audit trail.
-    let redact = state.has(Feature::RedactedAudit);
+    let redact = state.has(OldFeature::RedactedAudit);
     for object in objects {
         if let Some(one) = describe_object(&state.config, object, redact) {
             if !text.is_empty() {

@@ -63,7 +63,7 @@ pub(crate) fn delta(base: &Config, next: &Config) -> Vec<u8> {
     bytes
 }
 
-/// Returns the delta that turns `base` into `next`, using the per-object encoding. Requires format generation 13.
+/// Returns the delta that turns `base` into `next`, using the per-object encoding.
 pub(crate) fn delta_by_object(base: &Config, next: &Config) -> Vec<u8> {
     let mut bytes = Vec::new();
     if let Some(difference) = Difference::new(base, next) {

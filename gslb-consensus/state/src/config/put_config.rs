@@ -8,9 +8,9 @@ use crate::audit::cluster_action;
 use crate::command::change::{Change, Scope, Sender};
 use crate::command::proposal::overriding;
 use crate::history::{AppliedConfig, RevertTarget};
-use crate::{Feature, Generation, OverrideTarget, RefusalCode, Reply, Revision, State};
+use crate::{Generation, OldFeature, OverrideTarget, RefusalCode, Reply, Revision, State};
+use gslb_model::Config;
 use gslb_model::limits::REASON_LEN_MAX;
-use gslb_model::{Config, check};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -55,7 +55,7 @@ impl Change for PutConfig {
     fn summary(&self, generation: Generation) -> String {
         let Config { zones, regions, pools, policies, names, .. } = &*self.config;
         let action = self.action();
-        let uses_singular = generation.has(Feature::PlainWording);
+        let uses_singular = generation.has(OldFeature::PlainWording);
         let count = |(count, one, many): (usize, &str, &str)| match count {
             1 if uses_singular => format!("1 {one}"),
             _ => format!("{count} {many}"),
@@ -155,11 +155,7 @@ impl PutConfig {
             prepared.unwrap_or_else(|| Arc::new(Replacement::new(&state.config, &self.config)));
         let mut faults = replacement.errors.clone();
         state.apps.owners.name_other_owners(self.app(), &mut faults);
-        if !state.has(Feature::MixedFamilies) {
-            faults.extend(
-                check::unsupported_by(Feature::ProtocolChecks.generation(), &self.config).0,
-            );
-        }
+        faults.extend(state.errors_before_generation_13(&self.config).0);
         if faults.is_empty() {
             return Ok(replacement);
         }
@@ -184,10 +180,10 @@ impl State {
     ) {
         let (next, zones) = (Arc::clone(&replacement.next), &replacement.zones_with_other_names);
         let mut serials = next_serials(&self.config, &next, zones, &self.serials);
-        if self.has(Feature::SecondaryZones) {
+        if self.has(OldFeature::SecondaryZones) {
             retain_absent_zones(self, &mut serials);
         }
-        if self.has(Feature::SerialCatchUp) {
+        if self.has(OldFeature::SerialCatchUp) {
             raise_for_moved_records(self, &next, &mut serials);
         }
         Arc::make_mut(&mut self.weights).reconcile(&next);
@@ -204,7 +200,7 @@ impl State {
         if !self.unprobed.is_empty() {
             touched.extend(self.endpoints_with_probing_sites());
         }
-        if self.has(Feature::MovedFailures) {
+        if self.has(OldFeature::MovedFailures) {
             // The brake stays with the pool, and no new vote would reveal the failures that it has held back.
             let pool = |config: &Config, id| config.endpoint(id).map(|(it, _)| it.id.clone());
             let moved = self.held.keys().filter(|id| pool(&old, id) != pool(&self.config, id));
@@ -227,7 +223,7 @@ impl State {
             self.overrides.keys().filter(|target| is_orphaned(target)).cloned().collect();
         // Skip the audit record in format generation 1. Older members do not write it, and all members must produce the
         // same audit trail.
-        let is_audited = self.has(Feature::OverrideNotes);
+        let is_audited = self.has(OldFeature::OverrideNotes);
         for target in orphaned {
             let before = self.describe_override(&target);
             let kind =

@@ -11,7 +11,7 @@
 use super::{PutConfig, PutStaged};
 use crate::config::chunker::Chunker;
 use crate::config::delta;
-use crate::{ChunkBytes, ChunkName, Feature, Reply, State};
+use crate::{ChunkBytes, ChunkName, Reply, State};
 use gslb_model::Config;
 use gslb_model::limits::{CHUNK_BYTES_MAX, STAGED_BYTES_MAX, STAGED_CHUNKS_MAX, STAGED_MS};
 use serde::{Deserialize, Serialize};
@@ -77,11 +77,7 @@ impl State {
     /// Computes the delta from the current main file to that of `put` and splits it into chunks.
     pub fn chunk_config(&self, put: &PutConfig) -> ChunkedConfig {
         let main = self.declared_by(None);
-        let bytes = if !self.has(Feature::RecordDeltas) {
-            delta::delta(&main, &put.config)
-        } else {
-            delta::delta_by_object(&main, &put.config)
-        };
+        let bytes = delta::delta_by_object(&main, &put.config);
         let chunks: Vec<ChunkBytes> = CHUNKS.pieces(&bytes).map(ChunkBytes::from).collect();
         let names = chunks.iter().map(ChunkBytes::name).collect();
         let PutConfig { expect, reason, overrules, .. } = put.clone();

@@ -1,7 +1,7 @@
 //! Computes how long resolvers may cache the answers of a zone.
 
 use crate::config::changes::Changes;
-use crate::{Feature, SharedMap, State};
+use crate::{OldFeature, SharedMap, State};
 use gslb_model::limits::CACHED_MS_MAX;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, Zone};
@@ -52,7 +52,7 @@ impl State {
     /// Records when the old records of each zone expire from caches, after a new configuration has changed or removed
     /// them.
     pub(crate) fn note_replaced(&mut self, before: &Config, changes: &Changes) {
-        if !self.has(Feature::Dnssec) {
+        if !self.has(OldFeature::Dnssec) {
             return;
         }
         let now_ms = self.time_ms;

@@ -133,7 +133,7 @@ fn nsec3_setting_is_cleared_by_unsigning() {
     assert_eq!(send(&mut state, 1_000, hide(true)), Ok(()));
     assert_eq!(send(&mut state, 1_000, unsign()), Ok(()));
     assert!(state.dnssec.get(&zone).is_none_or(|signed| !signed.hides_names));
-    assert_eq!((hide(true).kind(), hide(true).generation()), (150, Generation::THIRTEENTH));
+    assert_eq!(hide(true).kind(), 150);
 }
 
 #[test]
@@ -240,7 +240,7 @@ fn resealing_requires_all_private_keys() {
 fn dnssec_commands_round_trip() {
     for (command, kind) in [sign("shop.example"), unsign(), allow()].into_iter().zip(130..) {
         let bytes = command.append_to(Vec::new());
-        assert_eq!((command.kind(), command.generation()), (kind, Generation::THIRTEENTH));
+        assert_eq!(command.kind(), kind);
         assert_eq!(Command::read(kind, &bytes), Ok(command));
     }
 }

@@ -4,7 +4,7 @@ use super::condition::{Condition, Test};
 use super::record::{Drill, End, Refusal};
 use crate::audit::{cluster_action, push_newest};
 use crate::command::change::{Scope, or_none};
-use crate::{AuditEntry, Command, Feature, Proposal, Reply, State};
+use crate::{AuditEntry, Command, OldFeature, Proposal, Reply, State};
 use gslb_model::RegionId;
 use gslb_model::limits::{DRILL_REPORTS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeSet;
@@ -164,7 +164,7 @@ impl State {
     fn audit_report(&mut self, drill: &Drill, is_first: bool) {
         let ended =
             drill.ended.as_ref().map_or_else(String::new, |e| format!("{}, {}", e.how, e.reason));
-        let change = if is_first || !self.has(Feature::DrillRecoveryAudit) {
+        let change = if is_first || !self.has(OldFeature::DrillRecoveryAudit) {
             format!("drill {} on {} ended: {ended}", drill.id, drill.scope())
         } else {
             format!("report of drill {} on {}: its last step was added", drill.id, drill.scope())

@@ -4,7 +4,7 @@ use super::condition::Condition;
 use super::plan::{FULL_SHARE, plan};
 use super::record::Drill;
 use super::schedule::ScheduleOutcome;
-use crate::Feature;
+use crate::OldFeature;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
 use crate::safety::{Remaining, Risk, Violation};
@@ -74,7 +74,7 @@ impl Change for StartDrill {
             started: state.revision(),
             ahead: plan(state.time_ms, self.for_ms, self.ramp_ms),
             down_before: state.other_regions_out(&effect).collect(),
-            is_measured: state.has(Feature::MeasuredDrills),
+            is_measured: state.has(OldFeature::MeasuredDrills),
             ..effect
         };
         if let Some(reason) = state.drill_abort_reason(&drill) {

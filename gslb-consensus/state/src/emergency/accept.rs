@@ -6,7 +6,7 @@ use super::{EmergencyChange, EmergencyId, EmergencyView, Outcome, RequestTag};
 use crate::Sender;
 use crate::command::{AddressAction, AfterExpiry};
 use crate::safety::{Risk, Violation};
-use crate::{Command, Envelope, Feature, OverrideTarget, Proof, Proposal, Reply, State, Subject};
+use crate::{Command, Envelope, OverrideTarget, Proof, Proposal, Reply, State, Subject};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_MS_MAX, REASON_LEN_MAX};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -185,23 +185,6 @@ impl EmergencyView {
 }
 
 impl State {
-    fn check_emergency_support(&self, command: &Command) -> Result<(), Reply> {
-        if !self.has(Feature::EmergencyChanges) {
-            refuse!(
-                UpgradeUnfinished,
-                "emergency changes need version 0.4 on every node, and this cluster has not finished its upgrade"
-            );
-        }
-        // Newer commands set optional fields, which 0.6 cannot read in the file or the offers of emergency changes.
-        if command.generation() > Feature::Apps.generation() && !self.has(Feature::EmergencyApps) {
-            refuse!(
-                UpgradeUnfinished,
-                "this use of --app needs gslbctl cluster finish-upgrade: use --pool"
-            );
-        }
-        Ok(())
-    }
-
     fn with_failures(mut self, own_verdicts: &BTreeMap<Subject, bool>) -> Self {
         let down = own_verdicts.iter().filter(|(subject, up)| !**up && subject.address.is_none());
         for (subject, _) in down {
@@ -230,7 +213,6 @@ impl State {
         now_ms: u64,
         own_verdicts: &BTreeMap<Subject, bool>,
     ) -> Result<(Self, Vec<Violation>), Reply> {
-        self.check_emergency_support(&proposal.command)?;
         // An emergency change does not store `--expect`, so a drain cannot replace the override of another author.
         proposal.check_precondition(self)?;
         let expect = proposal.expect.filter(|_| proposal.command.clears_overrides());

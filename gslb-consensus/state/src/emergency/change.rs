@@ -8,8 +8,8 @@ use crate::command::{
 use crate::formats::optional;
 use crate::settings::SettingTarget;
 use crate::{
-    AddressRange, Caller, Command, Feature, OverrideKind, OverrideTarget, Proposal, Revision,
-    State, WeightKey,
+    AddressRange, Caller, Command, OverrideKind, OverrideTarget, Proposal, Revision, State,
+    WeightKey,
 };
 use gslb_model::{AppId, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -297,8 +297,7 @@ impl EmergencyChange {
                 && other.author != self.author
                 && other.targets().iter().any(|target| targets.contains(target))
         };
-        let stacks = state.has(Feature::StackedOverrides)
-            && self.override_kind().is_some()
+        let stacks = self.override_kind().is_some()
             && (held.any(is_shared) || targets.iter().any(|it| !state.beside(self, it).is_empty()));
         let author = if stacks { format!("emergency change {}", self.id) } else { String::new() };
         Self { author, ..self.for_observers() }

@@ -4,7 +4,7 @@ use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{DroppedChange, EmergencyChange, Outcome};
 use crate::command::change::{Change, Sender};
-use crate::{AuditEntry, Feature, Generation, Reply, State};
+use crate::{AuditEntry, Generation, OldFeature, Reply, State};
 use gslb_model::moment::utc;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -38,7 +38,8 @@ impl Change for CommitEmergency {
         let at = Moment { now_ms: state.time_ms, revision: state.revision() };
         let verdict = state.merge_emergency(change, at);
         state.settle_settings_of(&before, &proposal.command);
-        if state.has(Feature::Switchovers) && at.now_ms.saturating_sub(change.made_ms) > LATE_MS {
+        if state.has(OldFeature::Switchovers) && at.now_ms.saturating_sub(change.made_ms) > LATE_MS
+        {
             state.reconcile_outer_pools();
             state.postpone_switches(&before);
         }

@@ -5,7 +5,7 @@ use super::change::Seen;
 use super::expiry::SettingExpiry;
 use super::{DropCause, EmergencyChange, EmergencyId, EmergencyTarget, Outcome, RequestTag};
 use crate::audit::push_newest;
-use crate::{AuditEntry, Envelope, Feature, Revision, State};
+use crate::{AuditEntry, Envelope, OldFeature, Revision, State};
 use gslb_model::limits::{EMERGENCY_CHANGES_MAX, EMERGENCY_HELD_MAX, OVERRIDES_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -172,7 +172,7 @@ impl Emergencies {
 impl State {
     /// Records the targets of an accepted ordinary command, which was applied to the state `before`.
     pub(crate) fn note_operator_change(&mut self, before: &Self, envelope: &Envelope) {
-        if !self.has(Feature::EmergencyChanges) {
+        if !self.has(OldFeature::EmergencyChanges) {
             return;
         }
         let targets = EmergencyTarget::of_command(&envelope.proposal.command, before);

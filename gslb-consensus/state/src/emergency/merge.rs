@@ -10,7 +10,7 @@ use crate::safety::{Remaining, has_single_region};
 use crate::schedule::Trigger;
 use crate::settings::{Origin, SettingTarget};
 use crate::traffic::{Edit, WeightExpiry};
-use crate::{Feature, Override, Proof, Reply, Revision, RuntimeWeight, State};
+use crate::{OldFeature, Override, Proof, Reply, Revision, RuntimeWeight, State};
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{Pool, PoolId};
 use std::collections::BTreeMap;
@@ -230,7 +230,7 @@ impl State {
         let (author, changed) = (change.author.clone(), at.revision);
         let mut previous = None;
         let for_app =
-            change.app().map(|(app, ..)| app.clone()).filter(|_| self.has(Feature::AppSettings));
+            change.app().map(|(app, ..)| app.clone()).filter(|_| self.has(OldFeature::AppSettings));
         match (&change.action, target) {
             (Action::Weight { weight, is_dial, declared, .. }, EmergencyTarget::Weight(key)) => {
                 let by = Sender { name: &change.author, caller: Some(&change.caller) };
@@ -324,10 +324,8 @@ impl State {
         }
         let is_worse = |ignores_health: bool| {
             let remaining = |state: &Self| {
-                // The state of an observer may lack the format generation.
-                let generation = state.generation.max(Feature::EmergencyChanges.generation());
-                let mut state = Self { generation, ..state.clone() };
-                if state.has(Feature::LocalRescue) {
+                let mut state = state.clone();
+                if state.has(OldFeature::LocalRescue) {
                     state.drop_expired(change.made_ms);
                 }
                 if ignores_health {
@@ -338,7 +336,7 @@ impl State {
             remaining(after) < remaining(self)
         };
         // The accepting node has checked that its caller accepts a standby.
-        let has_standby = self.has(Feature::Acceptance)
+        let has_standby = self.has(OldFeature::Acceptance)
             && after.remaining(pool, None) == Remaining::WithoutWeight;
         match self.has_unseen_change_in(pool, change) {
             true => is_worse(true) || is_worse(false),

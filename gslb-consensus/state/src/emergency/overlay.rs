@@ -6,7 +6,7 @@ use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::schedule::Trigger;
 use crate::served::{LocalChanges, ServedState, Survivor};
 use crate::traffic::LocalFailover;
-use crate::{Feature, Proposal, Sender, State};
+use crate::{Proposal, Sender, State};
 use gslb_model::PoolId;
 use std::sync::Arc;
 
@@ -132,7 +132,7 @@ impl EmergencyView {
 
         // Without the return, both sites would await failback once the change ends.
         for key in before.awaiting_failback.keys() {
-            if before.has(Feature::LocalChanges) && !after.awaiting_failback.contains_key(key) {
+            if !after.awaiting_failback.contains_key(key) {
                 let key = key.clone();
                 self.caused.push(LocalFailover { key, at_ms: time_ms, is_return: true });
             }

@@ -83,7 +83,6 @@ impl Assembly {
         match frame {
             Frame::Hello(hello) => Ok(FeedEvent::Hello(hello)),
             Frame::Places(places) => Ok(FeedEvent::Places(places)),
-            Frame::Probes(_) | Frame::AddressProbes(_) => Ok(FeedEvent::Nothing),
             Frame::Local(changes) => Ok(FeedEvent::Local(changes)),
             Frame::Begin { from } => self.begin(from).map(|()| FeedEvent::Nothing),
             Frame::Objects { gone, put } => {

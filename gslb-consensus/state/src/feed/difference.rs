@@ -86,12 +86,7 @@ impl Difference {
 pub(super) type Emit<'a> = dyn FnMut(Option<Object>, Option<Object>) + 'a;
 
 fn diff_config(old: &State, new: &State, emit: &mut Emit<'_>) {
-    if !Arc::ptr_eq(&old.config, &new.config)
-        || !Arc::ptr_eq(&old.legacy, &new.legacy)
-        || old.generation != new.generation
-        || old.dynamic_records.has_inner_underscores()
-            != new.dynamic_records.has_inner_underscores()
-    {
+    if !Arc::ptr_eq(&old.legacy, &new.legacy) || old.generation != new.generation {
         emit(Object::old_settings(old), Object::old_settings(new));
     }
     if Arc::ptr_eq(&old.config, &new.config)

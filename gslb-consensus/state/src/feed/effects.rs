@@ -5,7 +5,7 @@ use crate::dnssec::SignedZone;
 use crate::emergency::{EmergencyTarget, TargetHistory};
 use crate::formats::optional;
 use crate::secondary_zones::SecondaryZone;
-use crate::{Drill, Feature, Override, OverrideKind, Revision, RuntimeWeight, State};
+use crate::{Drill, Generation, Override, OverrideKind, Revision, RuntimeWeight, State};
 use gslb_model::AppId;
 use gslb_model::{DnsName, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -126,6 +126,7 @@ impl Object {
     }
 
     pub(super) fn generation(state: &State) -> Option<Self> {
-        state.has(Feature::GenerationInFeed).then_some(Self::Generation(state.generation))
+        // The default is the generation of a state whose feed has named none.
+        (state.generation != Generation::default()).then_some(Self::Generation(state.generation))
     }
 }

@@ -7,13 +7,11 @@
 use super::difference::FRAME_BYTES;
 use super::object::{Key, Object};
 use super::sum::Sum;
+use crate::Revision;
 use crate::formats::released::codec::write;
 use crate::formats::{Encoding, oldest};
 use crate::served::LocalChanges;
-use crate::{Revision, Subject};
-use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Maximum frame size in bytes, which is well above the size of the largest zone.
@@ -46,13 +44,16 @@ pub enum Frame {
     Beat(FeedHeartbeat),
     /// The GeoIP database that the sender uses. Sent whenever it changes.
     Places(GeoIpEdition),
-    /// Sent only by 0.8, and ignored, because `Local` has the same information.
-    Probes(BTreeMap<EndpointId, bool>),
-    /// Sent only by 0.8, and ignored like `Probes`.
-    AddressProbes(BTreeMap<Subject, bool>),
+    /// These two variants reserve their numbers, because the position of a variant is its number.
+    Reserved6(NoValue),
+    Reserved7(NoValue),
     /// The sender's local changes, on which it bases its answers while it has no quorum. Sent whenever they change.
     Local(Arc<LocalChanges>),
 }
+
+/// The content of a frame that can be neither written nor read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum NoValue {}
 
 /// The cluster and software version of the sender.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -9,7 +9,7 @@ use std::str::FromStr;
 
 /// The feed versions that this software supports: that of the previous release, and its own.
 pub const VERSIONS: Versions =
-    Versions { min: Generation::TWENTIETH.formats().feed, max: Generation::NEWEST.formats().feed };
+    Versions { min: Generation::FLOOR.formats().feed, max: Generation::NEWEST.formats().feed };
 
 /// An inclusive range of feed versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,7 +1,7 @@
 //! The binary formats of snapshots, log entries and feed objects.
 //!
 //! ```text
-//! live types --+-- released: frozen layouts, by position -- written until the upgrade is finished, read forever
+//! live types --+-- released: frozen layouts, by position -- old snapshots and entries, checksums, undo records
 //!              `-- extensible: with optional fields -------- snapshot (tagged sections), log entries, feed frames
 //! ```
 //!

@@ -7,9 +7,9 @@
 //! The table in `replicated` assigns the tags. Older formats are in [`released`].
 
 use super::{extensible, released};
-use crate::{Feature, Generation, State, UnknownFormat};
+use crate::{Generation, OldFeature, State, UnknownFormat};
 
-const TAGGED: u8 = Feature::ExtensibleFormats.generation().formats().state;
+const TAGGED: u8 = OldFeature::ExtensibleFormats.generation().formats().state;
 const END: u16 = 0;
 
 impl State {
@@ -22,7 +22,7 @@ impl State {
     pub fn encode_after(&self, mut bytes: Vec<u8>) -> Vec<u8> {
         let start = bytes.len();
         // If a bug sets an optional field too early, keeping the data matters more than a downgrade.
-        if self.has(Feature::ExtensibleFormats)
+        if self.has(OldFeature::ExtensibleFormats)
             || released::snapshot::write(self, &mut bytes).is_err()
         {
             bytes.truncate(start);

@@ -96,7 +96,7 @@ fn snapshot_and_log_entry_of_generation_16_are_golden() {
 
     let (actor, proposal) = ("a".to_owned(), weigh("fra", 7).into());
     let envelope = Envelope { client: 1, seq: 2, actor, caller: None, stamp_ms: 3, proposal };
-    let bytes = envelope.encode_in(Generation::SIXTEENTH);
+    let bytes = envelope.encode();
     assert!(
         bytes.starts_with(b"\x03\x01\x02\x01a\x00\x03\x02\x03fra\x00\x01\x07\x00\x00"),
         "{bytes:?}"

@@ -1,7 +1,7 @@
 //! Switches all nodes to the GeoIP database that they have loaded.
 
 use crate::command::change::{Change, Sender};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ pub struct UsePlaces {
 
 impl Change for UsePlaces {
     fn summary(&self, generation: Generation) -> String {
-        let is_new = generation.has(Feature::GeoIpWording);
+        let is_new = generation.has(OldFeature::GeoIpWording);
         if is_new { "activate the new GeoIP data" } else { "answer by the new place data" }
             .to_owned()
     }

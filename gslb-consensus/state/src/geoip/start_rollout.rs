@@ -3,7 +3,7 @@
 use super::{GeoIpRollouts, Rollout, names};
 use crate::command::change::{Change, Sender, describe_both};
 use crate::feed::GeoIpFileInfo;
-use crate::{Command, Feature, Generation, Reply, State};
+use crate::{Command, Generation, OldFeature, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -16,7 +16,8 @@ pub struct RollOutPlaces {
 
 impl Change for RollOutPlaces {
     fn summary(&self, generation: Generation) -> String {
-        let data = if generation.has(Feature::GeoIpWording) { "GeoIP data" } else { "place data" };
+        let data =
+            if generation.has(OldFeature::GeoIpWording) { "GeoIP data" } else { "place data" };
         format!("roll out {data}: {}", names(&self.files))
     }
 
@@ -56,10 +57,10 @@ impl RollOutPlaces {
         if before.places.active.files == self.files {
             let pending = names(&before.places.next.as_ref()?.files);
             let summary = format!("cancel the rollout of {pending} and keep {files}");
-            return before.has(Feature::GeoIpWording).then_some(summary);
+            return before.has(OldFeature::GeoIpWording).then_some(summary);
         }
 
-        let is_named = self.is_rollback(before) && before.has(Feature::GeoIpRollbacks);
+        let is_named = self.is_rollback(before) && before.has(OldFeature::GeoIpRollbacks);
         is_named.then(|| format!("roll back GeoIP data to {files}"))
     }
 

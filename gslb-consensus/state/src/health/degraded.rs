@@ -8,7 +8,7 @@
 use super::RoughTime;
 use super::Vote;
 use crate::schedule::Scheduled;
-use crate::{EndpointState, Feature, Health, State, StateSource, Subject};
+use crate::{EndpointState, Health, OldFeature, State, StateSource, Subject};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -83,17 +83,9 @@ impl Degradation {
         if up { !is_cause_of_down_vote } else { is_cause_of_down_vote }
     }
 
-    /// Returns the feature that a vote needs to carry this cause.
-    pub fn feature(self) -> Feature {
-        match self {
-            Self::NoVerdict => Feature::Abstentions,
-            Self::NeverReached | Self::GuardedFailure => Feature::StaleSites,
-            Self::Standby => Feature::Elections,
-            Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable => {
-                Feature::AutoDegrade
-            }
-            _ => Feature::DegradedState,
-        }
+    /// Returns whether a single probe cannot disprove the cause: slowness, rare errors or a broken path.
+    pub(crate) fn needs_several_probes(self) -> bool {
+        matches!(self, Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable)
     }
 
     /// Returns whether load can be the cause, so that moving the clients could spread the problem.
@@ -265,7 +257,7 @@ impl State {
         }
         // Like the health, a degradation stays until there are results that can end it.
         let has_no_news = votes.clone().next().is_none() || self.is_probe_paused(id);
-        if has_no_news && self.has(Feature::CompleteSchedule) {
+        if has_no_news && self.has(OldFeature::CompleteSchedule) {
             return current;
         }
 
@@ -275,7 +267,7 @@ impl State {
         let is_frozen = self.brakes.since(&pool.id).is_some();
         let was_healthy = !was_down && current.is_none();
         let mut cause = self.degradation_by(id, monitor, votes, was_healthy);
-        let hides_cooldown = is_frozen && self.has(Feature::CompleteSchedule);
+        let hides_cooldown = is_frozen && self.has(OldFeature::CompleteSchedule);
         if (cause != Some(Degradation::Cooldown) || hides_cooldown)
             && let Some(cause_of_addresses) = self.shared_degradation(id)
         {
@@ -290,14 +282,14 @@ impl State {
     }
 
     /// Returns whether an endpoint of a frozen pool counts as healthy despite this cause. The brake hides a failure
-    /// together with its cooldown. Without [`Feature::DegradedUnderBrake`], it hides every degradation.
+    /// together with its cooldown. Without [`OldFeature::DegradedUnderBrake`], it hides every degradation.
     fn brake_hides_degradation(
         &self,
         id: &EndpointId,
         monitor: &Monitor,
         cause: Degradation,
     ) -> bool {
-        !self.has(Feature::DegradedUnderBrake)
+        !self.has(OldFeature::DegradedUnderBrake)
             || cause == Degradation::Cooldown
             || self.voted_health(id, monitor) == Some(false)
     }
@@ -326,7 +318,7 @@ impl State {
         // Choose one of the reported causes. Without `AutoDegrade`, the order of the variants decides.
         let causes = up_votes.filter_map(|vote| vote.degraded);
         let mut cause = causes.clone().max()?;
-        if self.has(Feature::AutoDegrade) {
+        if self.has(OldFeature::AutoDegrade) {
             // The errors of an outvoted node do not make a slow endpoint a failing one.
             let prefers_mild =
                 self.decide_by(id, monitor, votes.clone(), is_healthy_or_mild) == Some(true);
@@ -342,7 +334,7 @@ impl State {
 
     /// Recomputes the degradation of the endpoints of a pool that are up, and the failed paths of all its endpoints.
     pub(crate) fn update_degradations(&mut self, _: Scheduled, pool: &Pool) {
-        if !self.has(Feature::DegradedState) {
+        if !self.has(OldFeature::DegradedState) {
             return;
         }
         let config = Arc::clone(&self.config);

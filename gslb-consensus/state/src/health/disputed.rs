@@ -1,7 +1,7 @@
 //! Detects health that may change soon, so that answers can use a shorter TTL in the meantime.
 
 use crate::drill::plan::FULL_SHARE;
-use crate::{Feature, State, StateSource};
+use crate::{OldFeature, State, StateSource};
 use gslb_model::{EndpointId, Pool, PoolId, RegionId};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -138,7 +138,7 @@ impl State {
     /// Records whether any probing node's vote on an endpoint differs from its committed health.
     pub(crate) fn update_dispute(&mut self, endpoint: &EndpointId) {
         // Record nothing in format generation 1, because older members do not track disputes and would diverge.
-        if !self.has(Feature::Disputes) {
+        if !self.has(OldFeature::Disputes) {
             return;
         }
         let up = self.health.is_up(endpoint);
@@ -156,7 +156,7 @@ impl State {
 
     /// Shortens the TTL after a failure, because the endpoint often returns soon, or its neighbour fails next.
     pub(crate) fn start_settling(&mut self, endpoint: &EndpointId) {
-        if self.has(Feature::DegradedState) {
+        if self.has(OldFeature::DegradedState) {
             let ends_ms = self.time_ms.saturating_add(SETTLING_MS).div_ceil(SETTLING_STEP_MS);
             let ends_ms = ends_ms.saturating_mul(SETTLING_STEP_MS);
             Arc::make_mut(&mut self.settling).insert(endpoint.clone(), ends_ms);

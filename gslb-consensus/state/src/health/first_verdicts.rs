@@ -14,7 +14,7 @@
 //! lead, and no endpoint waits.
 
 use super::{Health, ProbingNode, ProbingNodes, Vote, Votes};
-use crate::Feature;
+use crate::OldFeature;
 use crate::schedule::{Scheduled, Trigger};
 use crate::{EndpointState, Proposal, State};
 use gslb_model::{Config, Endpoint, EndpointId, Monitor, Pool, RegionId, Target, differing};
@@ -59,7 +59,7 @@ impl FirstProbes {
             Self::Done(verdicts) => verdicts.as_slice(),
         };
         state.prune_waiting(before);
-        if state.has(Feature::FirstLeaders) {
+        if state.has(OldFeature::FirstLeaders) {
             state.inherit_elections(before);
         }
         let decided = state.commit_first_verdicts(verdicts);
@@ -153,7 +153,7 @@ impl State {
         for verdict in verdicts {
             let id = &verdict.endpoint;
             let Some(monitor) = config.monitor_by_endpoint(id) else { continue };
-            if self.has(Feature::FirstLeaders)
+            if self.has(OldFeature::FirstLeaders)
                 && self.takes_part_in_election(id)
                 && !verdict.is_unroutable
             {
@@ -254,11 +254,10 @@ impl State {
             degraded: None,
         };
 
-        // One probe does not disprove slowness, rare errors or a broken path.
         if let Some(earlier) = self.vote_on(&id.into(), node)
             && let Some(cause) = earlier.degraded
             && cause.fits(up)
-            && cause.feature() == Feature::AutoDegrade
+            && cause.needs_several_probes()
         {
             vote.reason.clone_from(&earlier.reason);
             vote.degraded = Some(cause);
@@ -317,7 +316,7 @@ impl State {
     /// Returns whether an endpoint may wait for a verdict. With `partial_weight`, a waiting endpoint would move
     /// clients to other regions. With `expect = "one"`, an endpoint gets no clients before it passes anyway.
     fn can_wait(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        let is_elected = pool.expects_one() && self.has(Feature::FirstLeaders);
+        let is_elected = pool.expects_one() && self.has(OldFeature::FirstLeaders);
         self.is_probed(pool, endpoint) && !pool.partial_weight && !is_elected
     }
 

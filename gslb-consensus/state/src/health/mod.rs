@@ -33,7 +33,6 @@ mod report_health;
 mod report_probes;
 mod rough_time;
 mod undone_moves;
-mod undone_moves_18;
 
 #[cfg(test)]
 mod degraded_tests;

@@ -5,7 +5,7 @@ use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::settings::SettingTarget;
 use crate::{Command, Generation, Reply, State};
-use crate::{Feature, Revision};
+use crate::{OldFeature, Revision};
 use gslb_model::limits::{OVERRIDE_MS_MAX, REASON_LEN_MAX};
 use gslb_model::{AppId, Endpoint};
 use gslb_model::{EndpointId, RegionId};
@@ -71,7 +71,7 @@ impl Change for PauseProbes {
         state.check_app_in(self.app.as_ref(), region)?;
 
         let changed =
-            if state.has(Feature::AppSettings) { state.revision() } else { Revision::default() };
+            if state.has(OldFeature::AppSettings) { state.revision() } else { Revision::default() };
         let pause = ProbePause {
             owner: by.name.to_owned(),
             reason: self.reason.clone(),

@@ -11,7 +11,7 @@
 //! Every node computes the same assignment from the replicated state. When a node goes silent, only its endpoints are
 //! reassigned. A node that starts or resumes reporting takes over a fair share.
 
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::{EndpointId, Monitor};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,7 +50,7 @@ impl ProbingNodes {
         }
 
         // The ranking matters only if a monitor limits the number of its nodes.
-        let is_limited = state.has(Feature::ActiveSites)
+        let is_limited = state.has(OldFeature::ActiveSites)
             && state.config.monitors.values().any(|monitor| monitor.vantages.is_some());
         let together =
             if is_limited { state.manual_sites().into_keys().collect() } else { BTreeSet::new() };

@@ -4,7 +4,7 @@ use super::{CheckOutcome, Degradation, Vote};
 use crate::audit::push_newest;
 use crate::formats::optional;
 use crate::sites::Unprobed;
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::limits::HEALTH_TRANSITIONS_MAX;
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
@@ -127,7 +127,7 @@ impl State {
     fn transition_reason(&self, endpoint: &EndpointId, vote: &Vote) -> String {
         let is_standby =
             vote.up && self.outcome_if_up(endpoint, vote.degraded) == CheckOutcome::Standby;
-        if is_standby && self.has(Feature::StandbyTransitions) {
+        if is_standby && self.has(OldFeature::StandbyTransitions) {
             format!("standby, {}", vote.reason)
         } else {
             vote.reason.clone()
@@ -137,7 +137,7 @@ impl State {
     /// Records the failures and recoveries among `touched` that leave the committed health unchanged because of the
     /// mass-failure brake. Records nothing before format generation 15, because older members would diverge.
     pub(super) fn record_held_transitions(&mut self, touched: &BTreeSet<EndpointId>) {
-        if !self.has(Feature::HeldTransitions) || touched.is_empty() {
+        if !self.has(OldFeature::HeldTransitions) || touched.is_empty() {
             return;
         }
         let held = self.health_transitions.held();

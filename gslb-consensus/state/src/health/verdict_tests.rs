@@ -2,7 +2,7 @@
 
 use crate::bench::{Bench, read, record};
 use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
-use crate::{Command, Envelope, Generation, RefusalCode, State};
+use crate::{Command, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
 use gslb_test_traffic::TrafficFile;
 use std::sync::Arc;
@@ -360,14 +360,13 @@ fn config_uses_layout_1_when_possible() {
     let kind = |config: &Arc<gslb_model::Config>| {
         let put = PutConfig { expect: Some(3), ..PutConfig::new(Arc::clone(config)) };
         let command = Command::PutConfig(put);
-        let (generation, actor) = (command.generation(), String::new());
-        let proposal = command.into();
-        let envelope = Envelope { client: 7, seq: 1, actor, caller: None, stamp_ms: 1, proposal };
-        let bytes = envelope.encode();
-        assert_eq!(Envelope::decode(&bytes), Ok(envelope));
-        (u16::from_le_bytes([bytes[1], bytes[2]]), generation.number())
+        assert_eq!(
+            Command::read(command.kind(), &command.append_to(Vec::new())).as_ref(),
+            Ok(&command)
+        );
+        command.kind()
     };
-    assert_eq!(kind(&read("", "")), (1, 1));
+    assert_eq!(kind(&read("", "")), 1);
     for (monitor, pool) in [
         ("cooldown = \"0ms\"", ""),
         ("send = \"x\"", ""),
@@ -379,7 +378,7 @@ fn config_uses_layout_1_when_possible() {
         ("", "brake = \"off\""),
     ] {
         let config = read(monitor, pool);
-        assert_eq!(kind(&config), (70, 2), "{monitor}{pool}");
+        assert_eq!(kind(&config), 70, "{monitor}{pool}");
         // A state whose configuration uses a newer monitor or pool setting is written in snapshot format 4, even in
         // format generation 1.
         let state = State { config, ..State::default() };

@@ -6,7 +6,7 @@ use super::elections::Election;
 use crate::formats::optional;
 use crate::schedule::Trigger;
 use crate::sites::Paths;
-use crate::{Feature, SharedMap, State};
+use crate::{OldFeature, SharedMap, State};
 use gslb_model::{Check, Config, EndpointId, Monitor, Pool, PoolId, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, btree_map};
@@ -331,7 +331,7 @@ impl State {
         }
 
         // Skip the mass-failure brake in format generation 1, because older members lack it and would diverge.
-        if self.has(Feature::Brake) {
+        if self.has(OldFeature::Brake) {
             due = self.apply_brake(pool, due, is_pruned);
         }
         self.commit_with_doubts(pool, due);
@@ -438,7 +438,7 @@ impl State {
         }
         Arc::make_mut(&mut self.health).agreed.insert(endpoint.clone(), health);
 
-        if self.has(Feature::HealthTransitions) {
+        if self.has(OldFeature::HealthTransitions) {
             self.record_transition(endpoint, up, monitor);
             let has_failed = was_up == Some(true);
             if has_failed && !self.takes_part_in_election(endpoint) {

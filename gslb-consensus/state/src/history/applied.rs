@@ -5,7 +5,7 @@ use super::revert::RevertTarget;
 use crate::command::PutConfig;
 use crate::config::changes::Objects;
 use crate::formats::optional;
-use crate::{ChunkBytes, Feature, Revision, State};
+use crate::{ChunkBytes, OldFeature, Revision, State};
 use gslb_model::apps::Owners;
 use gslb_model::limits::{
     APP_APPLIED_BYTES_MAX, APP_APPLIED_MAX, APPLIED_BYTES_MAX, APPLIED_MAX,
@@ -180,12 +180,6 @@ fn object_count(objects: &Objects) -> u32 {
 }
 
 impl State {
-    /// Returns whether the configuration history is recorded. This requires format generation 13, because older members
-    /// do not record it.
-    pub fn keeps_applied(&self) -> bool {
-        self.has(Feature::Undo)
-    }
-
     /// Adds a history entry for the configuration that was just applied. `before` is the state with the previous
     /// configuration.
     pub(crate) fn record_applied(
@@ -196,7 +190,7 @@ impl State {
         reverse: &ReverseDelta,
         actor: &str,
     ) {
-        if !self.keeps_applied() {
+        if !self.has(OldFeature::Undo) {
             return;
         }
 

@@ -9,7 +9,7 @@ use crate::settings::{SettingTarget, SettingValue};
 use crate::traffic::weights::describe_weight;
 use crate::traffic::{APP_OVERRIDES_MAX, WeightExpiries, WeightExpiry};
 use crate::{
-    ActiveSite, AuditEntry, Drill, Feature, Override, OverrideTarget, Reply, Revision,
+    ActiveSite, AuditEntry, Drill, OldFeature, Override, OverrideTarget, Reply, Revision,
     RuntimeWeight, Shift, Split, Splits, State, WeightKey, shifted_groups,
 };
 use gslb_model::limits::OVERRIDES_MAX;
@@ -153,7 +153,7 @@ impl DroppedSettings {
             }
         }
 
-        if after.has(Feature::KeptSettings) {
+        if after.has(OldFeature::KeptSettings) {
             dropped.others = OtherSettings::new(before, after);
         }
         dropped
@@ -190,7 +190,7 @@ impl DroppedSettings {
 impl State {
     /// Returns the unconfirmed change that `put` reverts, if any. Returns `None` before format generation 17.
     pub(crate) fn rolled_back_by(&self, put: &PutConfig) -> Option<Revision> {
-        if !self.has(Feature::KeptSettings) {
+        if !self.has(OldFeature::KeptSettings) {
             return None;
         }
         let pending = self.pending_rollback_of(put.app())?.revision;
@@ -296,7 +296,7 @@ impl State {
             // A temporary weight gets the time that it had left. A cluster that was restored from a backup of format
             // generation 14 cannot store an expiry yet.
             let expiry = ended.weight_expiries.get(&key);
-            if expiry.is_some() && !self.has(Feature::TemporaryWeights) {
+            if expiry.is_some() && !self.has(OldFeature::TemporaryWeights) {
                 continue;
             }
             let expiry = expiry.map(|expiry| WeightExpiry {

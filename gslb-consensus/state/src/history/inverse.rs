@@ -4,7 +4,7 @@ use super::revert::{Revert, RevertTarget};
 use crate::command::RestoreOverrides;
 use crate::formats::{Encoding, extensible, oldest};
 use crate::tsig::KEY_ACTOR;
-use crate::{ChunkBytes, Command, Feature, Proposal, Reply, Revision, State, UnknownFormat};
+use crate::{ChunkBytes, Command, OldFeature, Proposal, Reply, Revision, State, UnknownFormat};
 use gslb_model::AppId;
 use gslb_model::limits::{
     INVERSES_MAX, REASON_LEN_MAX, UPDATE_INVERSE_BYTES_MAX, UPDATE_INVERSES_MAX,
@@ -78,7 +78,7 @@ impl State {
     /// proposal was applied. A DNS update beyond [`UPDATE_INVERSE_BYTES_MAX`] gets no inverse.
     pub(crate) fn record_inverse(&mut self, before: &Self, proposal: &Proposal, actor: &str) {
         // Record nothing before format generation 13, because older members do not record inverses and would diverge.
-        if !self.has(Feature::Undo) {
+        if !self.has(OldFeature::Undo) {
             return;
         }
 

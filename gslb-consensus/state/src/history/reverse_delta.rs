@@ -7,7 +7,7 @@ use crate::config::delta;
 use crate::formats::released::codec::{append, write};
 use crate::formats::{Encoding, oldest};
 use crate::traffic::WeightExpiries;
-use crate::{ChunkBytes, Feature, State};
+use crate::{ChunkBytes, OldFeature, State};
 use gslb_model::Config;
 
 /// The data needed to undo one applied configuration. Its encoding is part of the replicated state and may change only
@@ -42,7 +42,7 @@ impl ReverseDelta {
     /// Returns the encoded [`UndoRecord`] that reverts `after` to `before`. From format generation 15 on, the summary of
     /// the change and the expiries of the dropped weights follow the record. Older versions ignore these trailing bytes.
     pub(super) fn pack(&self, before: &State, after: &State) -> ChunkBytes {
-        self.pack_with(DroppedSettings::new(before, after), after.has(Feature::ChangeSummaries))
+        self.pack_with(DroppedSettings::new(before, after), after.has(OldFeature::ChangeSummaries))
     }
 
     /// Encodes the record in the oldest encoding that can hold it. In the released encoding, the summary and the

@@ -282,7 +282,6 @@ fn no_history_before_generation_13() {
         assert_eq!(bench.state.applied.iter().count(), 0);
         assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
     }
-    assert_eq!(undo(Revision::default()).generation(), Generation::THIRTEENTH);
 }
 
 #[test]

@@ -9,7 +9,7 @@
 //! Nothing here is stored. The state of an alias therefore also follows emergency changes, the probes of a node without
 //! a quorum, and the assumptions of a preview.
 
-use crate::Feature;
+use crate::OldFeature;
 use crate::schedule::Trigger;
 use crate::{EndpointState, State, StateSource};
 use gslb_model::SteeredName;
@@ -220,7 +220,7 @@ impl State {
             other.id != pool.id
                 && in_service.iter().any(|it| self.steered_target(it).is_none() && is_eligible(it))
         };
-        self.has(Feature::WholeNames)
+        self.has(OldFeature::WholeNames)
             && self.with_alternatives([pool.id.clone()].into()).into_iter().any(can_take_over)
     }
 

@@ -7,7 +7,7 @@
 //! The results are part of the state, so a DNS update recompiles pools and restarts probes only if it changes one.
 
 use crate::records::ServedZone;
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::host_name::{CHAIN_MAX, HostName};
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName, RecordRef, Target};
@@ -27,7 +27,7 @@ impl State {
 
     /// Resolves a host name as if the cluster had the configuration `config`.
     pub fn host_name_in(&self, config: &Config, host: &DnsName) -> HostName {
-        if !self.steers_with(Feature::OwnAliases) {
+        if !self.has(OldFeature::OwnAliases) {
             return match config.host_name(host) {
                 HostName::Steered(_) => HostName::Own(Vec::new()),
                 other => other,
@@ -63,7 +63,7 @@ impl State {
 
     /// Resolves the host names of all endpoints again, after a change of the configuration or the generation.
     pub(crate) fn resolve_own_hosts(&mut self) {
-        if !self.has(Feature::OwnAliases) {
+        if !self.has(OldFeature::OwnAliases) {
             return;
         }
         let (config, mut hosts) = (&self.config, BTreeSet::new());

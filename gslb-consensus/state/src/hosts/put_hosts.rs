@@ -1,7 +1,7 @@
 //! Records the current addresses of host names.
 
 use crate::command::change::{Change, Sender};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,7 +24,7 @@ impl Change for PutHosts {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         // A configuration that was committed after the leader chose the names to remove may use them again.
         let removes = self.hosts.values().any(Option::is_none);
-        let in_use = match removes && state.has(Feature::HostExpiry) {
+        let in_use = match removes && state.has(OldFeature::HostExpiry) {
             true => state.hosts_in_use(),
             false => BTreeSet::new(),
         };

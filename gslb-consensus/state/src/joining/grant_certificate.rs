@@ -2,7 +2,7 @@
 
 use super::Granted;
 use crate::command::change::{Change, Sender, describe_both, or_none};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::limits::CERTIFICATE_MS;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl State {
     pub(super) fn grant(&mut self, node: u64, key: [u8; 32]) {
         let from_ms = self.time_ms;
         let ends_ms =
-            match self.joining.issuer.as_ref().filter(|_| self.has(Feature::LongCertificates)) {
+            match self.joining.issuer.as_ref().filter(|_| self.has(OldFeature::LongCertificates)) {
                 Some(issuer) => issuer.ends_s.saturating_mul(1_000),
                 None => from_ms.saturating_add(CERTIFICATE_MS),
             };

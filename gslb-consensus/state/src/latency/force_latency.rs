@@ -37,7 +37,6 @@ mod tests {
     fn force_latency_ends_any_rollback() {
         let mut bench = Bench::empty(Generation::NEWEST);
         let force = Command::ForceLatency(ForceLatency { reason: "CHG-1".to_owned() });
-        assert_eq!(force.generation(), Generation::FIFTEENTH);
         bench.done(force.clone());
         let held = LatencyHold { by: "ann".to_owned(), reason: "INC-7".to_owned() };
         Arc::make_mut(&mut bench.state.latency).held = Some(held);

@@ -2,7 +2,7 @@
 
 use super::{Latency, LatencyHold};
 use crate::command::change::{Change, Sender, describe_both, or_none};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl Change for HoldLatency {
                 )
             }
             // Forget the bad table, so that a second rollback cannot restore it.
-            (true, None) if state.has(Feature::LatencyRollbackTime) => Latency {
+            (true, None) if state.has(OldFeature::LatencyRollbackTime) => Latency {
                 measured: Arc::clone(&before),
                 next: None,
                 before,

@@ -5,9 +5,12 @@
 //!                             regions with `limits.connections`                  --> old meaning
 //! configuration applied   --> an edited pool, or a region with edited limits     --> new meaning
 //! undo, rollback          --> the meaning that the restored object had
+//! generation raised to 21 --> all objects                                        --> new meaning
 //! ```
 //!
-//! An upgrade therefore moves no traffic. Below generation 15, every object has the old meaning.
+//! The next release can delete this directory, except for the stored types. Outside it, the old meanings are only behind
+//! [`State::keeps_old_partial_weight`], [`State::counts_each_address`], [`State::counts_backend_connections`] and
+//! [`State::old_settings`].
 
 mod host_names;
 mod switches;
@@ -15,8 +18,8 @@ mod switches;
 pub use host_names::pools_that_count_addresses;
 
 use crate::history::RevertTarget;
-use crate::{Feature, Generation, State};
-use gslb_model::{Config, Filter, LoadLimits, PoolId, RegionId};
+use crate::{Feature, Generation, OldFeature, State};
+use gslb_model::{Config, LoadLimits, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,8 +30,7 @@ use switches::Switches;
 pub struct Legacy {
     pools: BTreeMap<PoolId, Switches>,
     regions: BTreeMap<RegionId, Switches>,
-    /// Whether an observer has received this value from a cluster at generation 15 or later. The feed carries the
-    /// generation itself only from generation 16 on.
+    /// Whether an observer has received this value. A feed below generation 16 may lack it.
     #[serde(skip)]
     pub(crate) is_from_feed: bool,
 }
@@ -100,20 +102,6 @@ fn limits_of(config: &Config, region: &RegionId) -> Option<LoadLimits> {
 }
 
 impl State {
-    /// Returns the generation whose rules the answers follow. Unlike `generation`, this is also valid on the observers
-    /// of a cluster at generation 15, for the configurations that `steering_depends_on_generation` lists.
-    pub fn steering_generation(&self) -> Generation {
-        match self.legacy.is_from_feed {
-            true => self.generation.max(Feature::NewMeanings.generation()),
-            false => self.generation,
-        }
-    }
-
-    /// Returns whether the answers use a feature, on a member and on an observer.
-    pub fn steers_with(&self, feature: Feature) -> bool {
-        self.steering_generation().has(feature)
-    }
-
     /// Returns whether `partial_weight` of a pool only scales the rounded weight between equally ranked regions,
     /// instead of multiplying the traffic dial.
     pub fn keeps_old_partial_weight(&self, pool: &PoolId) -> bool {
@@ -126,18 +114,15 @@ impl State {
     }
 
     fn is_old_pool(&self, pool: &PoolId) -> bool {
-        !self.steers_with(Feature::NewMeanings)
-            || self.legacy.pools.get(pool).is_some_and(Switches::is_old)
+        self.legacy.pools.get(pool).is_some_and(Switches::is_old)
     }
 
     /// Returns whether `limits.connections` of a region counts backend connections instead of client connections.
     pub fn counts_backend_connections(&self, region: &RegionId) -> bool {
-        !self.steers_with(Feature::NewMeanings)
-            || self.legacy.regions.get(region).is_some_and(Switches::is_old)
+        self.legacy.regions.get(region).is_some_and(Switches::is_old)
     }
 
-    /// Returns the objects that get the new meaning with their next edit. Returns no objects below generation 15, where
-    /// an edit does not switch the meaning.
+    /// Returns the objects that get the new meaning with their next edit.
     pub fn old_settings(&self) -> OldSettings {
         self.legacy.old_settings()
     }
@@ -154,9 +139,14 @@ impl State {
         after.old_settings()
     }
 
-    /// Records the objects that keep the old meaning. Called when the cluster reaches generation 15.
-    pub(crate) fn keep_old_meanings(&mut self) {
-        self.legacy = Arc::new(Legacy::new(OldSettings::affected_in(&self.config)));
+    /// Records the objects that keep the old meaning. Called before the generation is raised to `to`.
+    pub(crate) fn raise_meanings(&mut self, to: Generation) {
+        let is_recorded = self.has(OldFeature::NewMeanings) || self.legacy.is_from_feed;
+        if to.has(Feature::NewMeaningsOnly) {
+            self.legacy = Arc::default();
+        } else if to.has(OldFeature::NewMeanings) && !is_recorded {
+            self.legacy = Arc::new(Legacy::new(OldSettings::affected_in(&self.config)));
+        }
     }
 
     /// Updates the meaning of the objects that differ from the configuration `before`. `past` is the undo or rollback
@@ -182,26 +172,11 @@ impl State {
         }
     }
 
-    /// Returns the feed's marker of generation 15, or `None` if the answers are the same without the marker. Released
-    /// observers cannot follow a feed that has the marker.
+    /// Returns the objects with the old meaning for the feed. Returns `None` for the state of an observer whose feed had
+    /// none, because its checksum must stay the same.
     pub(crate) fn old_settings_for_feed(&self) -> Option<OldSettings> {
-        self.feeds_generation_15().then(|| self.old_settings())
-    }
-
-    /// Returns whether the feed has the marker of generation 15.
-    pub(crate) fn feeds_generation_15(&self) -> bool {
-        self.legacy.is_from_feed
-            || self.has(Feature::GenerationInFeed)
-            || (self.has(Feature::NewMeanings) && self.steering_depends_on_generation())
-    }
-
-    /// Returns whether any answer may depend on a feature of generation 15.
-    fn steering_depends_on_generation(&self) -> bool {
-        let config = &self.config;
-        let merged_ranks = |filter: &Filter| filter.merges_ranks_of(config.regions.len());
-        self.dynamic_records.has_inner_underscores()
-            || config.policies.values().any(|policy| policy.filters.iter().any(merged_ranks))
-            || OldSettings::affected_in(config).pools.iter().any(|pool| !self.is_old_pool(pool))
+        let has_object = self.legacy.is_from_feed || self.generation != Generation::default();
+        has_object.then(|| self.old_settings())
     }
 }
 

@@ -25,7 +25,7 @@ fn is_old(state: &State) -> (bool, bool) {
 }
 
 fn raise(bench: &mut Bench) {
-    bench.done(Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH }));
+    bench.done(Command::SetGeneration(SetGeneration { to: Generation::FLOOR }));
 }
 
 fn upgraded() -> Bench {
@@ -63,7 +63,7 @@ fn edit_below_generation_15_keeps_the_old_meanings() {
     let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     bench.put(&edited());
     let edit = bench.state.revision();
-    assert_eq!(is_old(&bench.state), (true, true));
+    assert_eq!(is_old(&Arc::new(bench.state.clone()).raised_copy()), (true, true));
     raise(&mut bench);
     assert_eq!(is_old(&bench.state), (true, true));
     assert_eq!(revert(&mut bench, RevertTarget::Undo(edit)), (true, true));
@@ -121,15 +121,31 @@ fn backup_keeps_the_meanings() {
 }
 
 #[test]
-fn feed_marks_generation_15_only_for_a_new_meaning() {
+fn feed_has_the_meanings() {
     let mut bench = upgraded();
-    assert!(!bench.state.feeds_generation_15());
-    assert_eq!(is_old(Serving::from_state(&bench.state).state()), (true, true));
     bench.put(&traffic_file().replace("192.0.2.1", "192.0.2.2"));
     let observer = Serving::from_state(&bench.state);
     assert_eq!(is_old(observer.state()), (false, true));
     assert_eq!(Serving::from_state(observer.state()), observer);
-    for state in [&bench.state, observer.state()] {
-        assert!(state.feeds_generation_15());
-    }
+}
+
+#[test]
+fn finished_upgrade_ends_the_old_meanings_for_good() {
+    let mut bench = upgraded();
+    bench.put(&edited());
+    let edit = bench.state.revision();
+    bench.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
+    assert_eq!(revert(&mut bench, RevertTarget::Undo(edit)), (false, false));
+
+    let mut unedited = upgraded();
+    unedited.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
+    assert_eq!(is_old(&unedited.state), (false, false));
+    assert_eq!(is_old(Serving::from_state(&unedited.state).state()), (false, false));
+}
+
+#[test]
+fn observer_without_the_meanings_in_its_feed_keeps_the_old_ones() {
+    let config = Arc::clone(&upgraded().state.config);
+    let served = Arc::new(State { config, ..State::default() }).raised_serving_copy();
+    assert_eq!(is_old(&served), (true, true));
 }

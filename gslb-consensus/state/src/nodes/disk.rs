@@ -104,7 +104,6 @@ impl Space {
     }
 }
 
-/// `gslbctl doctor` of version 0.8 recognizes a warning of `status` by this text, so both must join the parts alike.
 impl fmt::Display for Space {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.problem() {

@@ -1,7 +1,7 @@
 //! The nodes that have left the cluster. `status` warns while NS records still name one of them.
 
 use crate::audit::push_newest;
-use crate::{Feature, NodeRecord, State};
+use crate::{NodeRecord, OldFeature, State};
 use gslb_model::limits::{FORMER_NODE_MS, FORMER_NODES_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
@@ -39,7 +39,7 @@ impl State {
     /// Records a member or observer that is about to leave. Records nothing before format generation 15, because older
     /// snapshot formats cannot store the entry.
     pub(crate) fn record_former_node(&mut self, id: u64, removed_ms: u64) {
-        if !self.has(Feature::FormerNodes) {
+        if !self.has(OldFeature::FormerNodes) {
             return;
         }
         let observer = || {

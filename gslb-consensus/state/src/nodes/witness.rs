@@ -112,7 +112,6 @@ mod tests {
     #[test]
     fn witness_is_a_member_that_does_not_serve() {
         let mut bench = cluster();
-        assert_eq!(add_witness("w").generation(), Generation::FIFTEENTH);
         let entry = bench.last_audit_entry();
         assert_eq!(entry.change, "node add w --witness");
         assert!(entry.after.starts_with("witness 3 w"), "{}", entry.after);

@@ -1,6 +1,5 @@
 //! Storage of dynamic records by zone and name.
 
-use super::rules::has_inner_underscore;
 use crate::SharedMap;
 use gslb_model::DnsName;
 use gslb_model::zone::Records;
@@ -18,8 +17,6 @@ pub struct DynamicRecords {
     by_name: SharedMap<Key, Arc<Records>>,
     records: usize,
     bytes: usize,
-    /// The number of names for which [`has_inner_underscore`] is true.
-    inner_underscores: usize,
 }
 
 impl DynamicRecords {
@@ -30,11 +27,6 @@ impl DynamicRecords {
     /// Returns the total packed size of the records, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
-    }
-
-    /// Returns whether the served records may depend on the version of [`super::RecordRules`].
-    pub fn has_inner_underscores(&self) -> bool {
-        self.inner_underscores > 0
     }
 
     /// Returns a zone's dynamic records at and below `name`, in canonical order.
@@ -59,15 +51,12 @@ impl DynamicRecords {
     pub(crate) fn insert(&mut self, key: Key, records: Arc<Records>) {
         self.records += records.len();
         self.bytes += records.packed().len();
-        let is_inner = has_inner_underscore(&key.1);
         let before = self.by_name.insert(key, records);
-        self.inner_underscores += usize::from(is_inner && before.is_none());
         self.forget(before);
     }
 
     pub(crate) fn remove(&mut self, key: &Key) {
         let before = self.by_name.remove(key);
-        self.inner_underscores -= usize::from(before.is_some() && has_inner_underscore(&key.1));
         self.forget(before);
     }
 

@@ -24,7 +24,7 @@ mod reference_tests;
 
 pub use condition::Condition;
 pub use dynamic_records::DynamicRecords;
-pub use rules::RecordRules;
+pub(crate) use rules::RecordRules;
 pub use served::DynamicRecordRef;
 pub use served_zone::{ServedZone, ZoneAdditions};
 pub use update_rcode::UpdateRcode;

@@ -2,16 +2,16 @@
 
 use super::clash::steered_wildcard;
 use super::update_records::{Edit, UpdateRecords};
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::DnsName;
 use gslb_model::zone::{is_same_rdata, lowercase_names};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The version of the rules for dynamic records. All nodes of a cluster must use the same version.
+/// The version of the rules for dynamic records. Only old log entries use another one than `OwnNames`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RecordRules {
+pub(crate) enum RecordRules {
     /// RDATA is compared byte by byte. A name that matches a steered wildcard must begin with an underscore.
     Strict,
     /// Names in RDATA are compared without regard to case. A name that matches a steered wildcard may have its
@@ -61,18 +61,11 @@ fn is_underscore_label(label: &[u8]) -> bool {
     label.starts_with(b"_")
 }
 
-/// Returns whether a name has an underscore label, but does not begin with one. Only for such a name do the versions
-/// of [`RecordRules`] serve different records.
-pub(super) fn has_inner_underscore(name: &DnsName) -> bool {
-    name.labels().position(is_underscore_label).is_some_and(|at| at > 0)
-}
-
 impl State {
-    /// Returns the rules that apply to this state, on a member and on an observer.
-    pub fn record_rules(&self) -> RecordRules {
-        if self.steers_with(Feature::NamesBesideWildcards) {
+    pub(crate) fn record_rules(&self) -> RecordRules {
+        if self.has(OldFeature::NamesBesideWildcards) {
             RecordRules::OwnNames
-        } else if self.steers_with(Feature::RelaxedRecordRules) {
+        } else if self.has(OldFeature::RelaxedRecordRules) {
             RecordRules::Relaxed
         } else {
             RecordRules::Strict
@@ -89,11 +82,6 @@ impl State {
             wildcard
                 .is_some_and(|it| RecordRules::Relaxed.underscore_error(name, &it.name).is_some())
         })
-    }
-
-    /// Returns whether names in RDATA may be proposed in their own letter case. Older nodes expect lower case.
-    pub fn keeps_letter_case(&self) -> bool {
-        self.has(Feature::RelaxedRecordRules)
     }
 
     /// Raises the serial of each zone that serves other dynamic records than it did under the rules of `before`.
@@ -122,7 +110,6 @@ mod tests {
     use super::*;
     use crate::Generation;
     use crate::bench::Bench;
-    use crate::feed::Serving;
     use crate::generation::SetGeneration;
     use crate::records::update_records::tests::{add, traffic_file, update};
     use crate::records::{Condition, Edit, UpdateRecords};
@@ -174,20 +161,6 @@ mod tests {
     }
 
     #[test]
-    fn generation_14_stores_lower_case() {
-        for (generation, stored) in
-            [(Generation::FOURTEENTH, "1 mx.example."), (Generation::FIFTEENTH, "1 MX.Example.")]
-        {
-            let mut bench = Bench::new(generation, 1, &traffic_file());
-            let edits = vec![add("m.a.example.", "MX", "1 MX.Example.")];
-            let Command::UpdateRecords(request) = update(edits) else { panic!() };
-            let request = request.adapted_to(&bench.state);
-            bench.done(Command::UpdateRecords(request));
-            assert_eq!(mail_servers(&bench.state), [stored]);
-        }
-    }
-
-    #[test]
     fn underscore_label_counts_anywhere_below_the_wildcard() {
         let wildcard = "*._tcp.a.example.".parse().unwrap();
         for (labels, allowed) in
@@ -222,7 +195,6 @@ mod tests {
         bench.refused_because(other, RefusalCode::Conflict, "begin with an underscore");
         let observe = |state: &State| {
             let (zone, _) = served(state);
-            assert_eq!(served(Serving::from_state(state).state()).0, zone, "on an observer");
             (zone.contains(KEY), *state.serials.values().next().unwrap())
         };
         let (is_served, serial) = observe(&bench.state);

@@ -14,7 +14,13 @@ pub struct ServedZone<'s> {
     pub config: &'s Config,
     pub zone: &'s Zone,
     pub dynamic: &'s DynamicRecords,
-    pub rules: RecordRules,
+    pub(crate) rules: RecordRules,
+}
+
+impl<'s> ServedZone<'s> {
+    pub fn new(config: &'s Config, zone: &'s Zone, dynamic: &'s DynamicRecords) -> Self {
+        Self { config, zone, dynamic, rules: RecordRules::OwnNames }
+    }
 }
 
 /// The records and names that a zone serves in addition to the traffic file.

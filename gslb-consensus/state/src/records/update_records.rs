@@ -11,7 +11,7 @@ use gslb_model::limits::{
     RECORD_SET_BYTES_MAX, RECORD_TTL_MAX,
 };
 use gslb_model::record::rtype;
-use gslb_model::zone::{Records, digest_error, lowercase_names, type_mnemonic, write};
+use gslb_model::zone::{Records, digest_error, type_mnemonic, write};
 use gslb_model::{DnsName, RecordRef, Zone};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,28 +128,6 @@ impl Change for UpdateRecords {
 }
 
 impl UpdateRecords {
-    /// Returns the update as it must be proposed in `state`: with the names in its RDATA in lower case, unless the
-    /// cluster keeps their letter case.
-    #[must_use]
-    pub fn adapted_to(mut self, state: &State) -> Self {
-        if state.keeps_letter_case() {
-            return self;
-        }
-        for condition in &mut self.conditions {
-            if let Condition { rtype: Some(rtype), data: Some(all), .. } = condition {
-                *all = all.iter().map(|data| lowercase_names(*rtype, data).into_owned()).collect();
-            }
-        }
-        for edit in &mut self.edits {
-            if let Edit::Add { rtype, data, .. }
-            | Edit::Remove { rtype: Some(rtype), data: Some(data), .. } = edit
-            {
-                *data = lowercase_names(*rtype, data).into_owned();
-            }
-        }
-        self
-    }
-
     pub(crate) fn scope(&self, _: &State) -> Scope {
         Scope::Objects(vec![ChangedObject::Zone(self.zone.clone())])
     }

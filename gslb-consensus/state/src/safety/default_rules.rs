@@ -87,7 +87,7 @@ mod tests {
         bench.done(rule("probe-first", Some("max-weight-step 5")));
         let command = defaults(&bench);
         assert_eq!(command.summary(), "rule add protect-answers, probe-first-2");
-        assert_eq!((command.kind(), command.generation()), (204, Generation::FIFTEENTH));
+        assert_eq!(command.kind(), 204);
         bench.done(command);
         assert_eq!(
             names(&bench.state),

@@ -4,7 +4,7 @@ use super::remaining::{Remaining, has_single_region};
 use super::rule::Rule;
 use super::{Risk, Violation};
 use crate::command::change::Scope;
-use crate::{Command, Feature, Proposal, SafetyRule, State, WeightKey};
+use crate::{Command, OldFeature, Proposal, SafetyRule, State, WeightKey};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -200,10 +200,10 @@ impl State {
         // In older format generations, check only the commands that older members check, so that all members reach the
         // same result.
         let is_checked = match self.generation {
-            generation if !generation.has(Feature::LastRegionCheck) => false,
+            generation if !generation.has(OldFeature::LastRegionCheck) => false,
             // Do not check a command that clears an override. It only lets probe results apply again, and probe results
             // are never refused.
-            generation if generation.has(Feature::StrictLastRegionCheck) => match command {
+            generation if generation.has(OldFeature::StrictLastRegionCheck) => match command {
                 // A shift never sends clients to a pool that is down.
                 Command::ClearOverride(_) | Command::ShiftPool(_) => false,
                 Command::OverrideAddresses(change) => !change.only_clears(),
@@ -299,7 +299,7 @@ impl State {
         // Skip the shortcut before format generation 13. The shortcut counts every forced-up endpoint as up, but older
         // generations count it only if it also passes its probes.
         let first = pool.endpoints.first().filter(|_| {
-            self.has(Feature::StrictLastRegionCheck) && self.offline_regions.is_empty()
+            self.has(OldFeature::StrictLastRegionCheck) && self.offline_regions.is_empty()
         });
         let region = first.map(|endpoint| self.region_in(pool, &endpoint.region));
         region.is_some_and(|region| region.is_up() && region.weight > 0)

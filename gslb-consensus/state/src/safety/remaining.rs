@@ -11,8 +11,8 @@ use crate::drill::StartDrill;
 use crate::drill::pools_of;
 use crate::traffic::OutReason;
 use crate::{
-    Command, EndpointState, Feature, OverrideKind, OverrideTarget, Proposal, RegionInPool, Reply,
-    State,
+    Command, EndpointState, OldFeature, OverrideKind, OverrideTarget, Proposal, RegionInPool,
+    Reply, State,
 };
 use gslb_model::{AllDown, Endpoint, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -41,7 +41,7 @@ impl State {
         };
         // From format generation 13 on, a forced-up endpoint counts as up even if it fails its probes. In older
         // generations, such an endpoint counts as up only if `gone` is set, as in the checks for drills.
-        let counts_forced = self.has(Feature::StrictLastRegionCheck) || gone.is_some();
+        let counts_forced = self.has(OldFeature::StrictLastRegionCheck) || gone.is_some();
         let is_up = |endpoint: &Endpoint| {
             state(endpoint) == EndpointState::Up
                 && (counts_forced || self.health.is_up(&endpoint.id))
@@ -50,7 +50,7 @@ impl State {
         // A region that awaits failback counts, because it still serves as a last resort. Before format generation 14,
         // checks for drills do not count it.
         let waits = |status: &RegionInPool| {
-            status.awaits_failback && gone.is_some() && !self.has(Feature::FailbackAwareDrills)
+            status.awaits_failback && gone.is_some() && !self.has(OldFeature::FailbackAwareDrills)
         };
         let mut best: BTreeMap<&RegionId, EndpointState> = BTreeMap::new();
         for endpoint in &pool.endpoints {
@@ -87,7 +87,7 @@ impl State {
     /// Before format generation 14, single-region pools are never left out.
     pub(crate) fn drilled_pools(&self, drill: &Drill) -> Vec<&Arc<Pool>> {
         let (region, mut pools) = (&drill.region, Vec::from_iter(drill.pools(&self.config)));
-        if self.has(Feature::DrillsSpareLocalPools) && self.can_leave(&pools, region) {
+        if self.has(OldFeature::DrillsSpareLocalPools) && self.can_leave(&pools, region) {
             pools.retain(|pool| !self.is_confined_to(pool, region));
         }
         pools
@@ -101,11 +101,7 @@ impl State {
 
     /// Returns whether drills skip a pool because all its endpoints are in the drilled `region`.
     pub(crate) fn is_spared_by_drills(&self, pool: &PoolId, region: &RegionId) -> bool {
-        // Drills skip single-region pools from format generation 14 on. Also skip them in generation 1, because an
-        // observer's state always has that generation, and an observer receives such drills only from members that skip
-        // these pools. A real cluster of generation 1 is unaffected, because it has no drills.
-        let is_known = self.has(Feature::DrillsSpareLocalPools) || !self.has(Feature::Drills);
-        is_known
+        self.has(OldFeature::DrillsSpareLocalPools)
             && self.config.pools.get(pool).is_some_and(|pool| self.is_confined_to(pool, region))
     }
 

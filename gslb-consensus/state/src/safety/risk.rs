@@ -1,6 +1,6 @@
 //! The findings of safety checks that a caller can accept one by one.
 
-use crate::{Feature, Generation, Proposal, RefusalCode, Reply, Role};
+use crate::{Generation, OldFeature, Proposal, RefusalCode, Reply, Role};
 use serde::{Deserialize, Serialize};
 
 macro_rules! risks {
@@ -64,7 +64,7 @@ pub struct Violation {
 impl Violation {
     pub fn refusal(&self, generation: Generation) -> Reply {
         let Self { risk, problem, released_advice } = self;
-        let message = match generation.has(Feature::Acceptance) {
+        let message = match generation.has(OldFeature::Acceptance) {
             true => format!(
                 "{problem}. If this is intended, an {} can add --accept {}",
                 risk.role(),

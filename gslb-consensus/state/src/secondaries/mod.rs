@@ -17,7 +17,7 @@ pub use raise_serials::{AnswerKey, FailoverAnswers, RaiseSerials, TransferDigest
 pub use set_secondary::SetSecondary;
 
 use crate::formats::optional;
-use crate::{Drills, Feature, State, Traffic};
+use crate::{Drills, State, Traffic};
 use geo::{Country, Prefix};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
@@ -73,12 +73,7 @@ impl State {
     pub fn if_all_healthy(&self) -> Self {
         let (Self { weights, shifts, splits, overrides, .. }, none) = (self, Self::default());
         let active_sites = &Arc::new(self.chosen_sites());
-        // Members of all versions must transfer the same records under one serial.
-        let health = if self.has(Feature::LeadersInCopies) {
-            Arc::new(self.health_without_failures())
-        } else {
-            Arc::default()
-        };
+        let health = Arc::new(self.health_without_failures());
         self.clone().with_traffic(Traffic {
             weights,
             shifts,

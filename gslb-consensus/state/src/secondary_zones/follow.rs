@@ -2,7 +2,7 @@
 
 use super::zone_map::Catalogs;
 use super::{Member, SecondaryZone, SecondaryZones, catalog};
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::limits::ZONES_MAX;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName};
@@ -123,7 +123,7 @@ impl State {
         let is_reset =
             members.is_some_and(|(old, new)| old.node.labels().next() != new.node.labels().next());
         let refuses_older_serial =
-            self.has(Feature::GuardedTransfers) && !is_reset && !known.accepts_older_serial();
+            self.has(OldFeature::GuardedTransfers) && !is_reset && !known.accepts_older_serial();
         SecondaryZone {
             member_of,
             needs_full_transfer: true,

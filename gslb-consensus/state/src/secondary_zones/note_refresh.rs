@@ -3,7 +3,7 @@
 use super::Dnames;
 use super::zone_map::Catalogs;
 use crate::command::change::{Change, Sender};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ impl Change for NoteRefresh {
             (known.held, known.refuses_older_serial) = (None, false);
             known.dnames = Dnames::default();
             known.expired =
-                known.zone.take().filter(|_| state.generation.has(Feature::GuardedTransfers));
+                known.zone.take().filter(|_| state.generation.has(OldFeature::GuardedTransfers));
             (known.needs_full_transfer, known.index) = (true, state.index);
             zones.catalogs = Catalogs::Unsettled;
         }

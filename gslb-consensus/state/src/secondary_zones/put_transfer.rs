@@ -3,7 +3,7 @@
 use super::{Dnames, SecondaryZone, catalog};
 use crate::command::change::{Change, Sender};
 use crate::config::serials::next_serial;
-use crate::{ChunkBytes, ChunkName, Feature, Generation, Reply, State};
+use crate::{ChunkBytes, ChunkName, Generation, OldFeature, Reply, State};
 use gslb_model::limits::{CHUNK_BYTES_MAX, RECORDS_MAX, TRANSFER_BYTES_MAX};
 use gslb_model::record::rtype;
 use gslb_model::zone::Records;
@@ -144,7 +144,7 @@ impl State {
         // A changed delegation in a configured zone can change which zones a catalog may add.
         let changes_delegation = entry.member_of.is_none()
             && removed.iter().chain(added.iter()).any(|record| record.rtype == rtype::NS);
-        let dnames = match self.has(Feature::Dnames) {
+        let dnames = match self.has(OldFeature::Dnames) {
             true => Dnames::new(&zone, &self.config),
             false => Dnames::default(),
         };

@@ -50,9 +50,7 @@ impl State {
         next.resolve_own_hosts();
         if config.pools != self.config.pools || config.monitors != self.config.monitors {
             Arc::make_mut(&mut next.health).reconcile(&self.config, &config);
-            if self.has(crate::Feature::FirstLeaders) {
-                next.inherit_elections(self);
-            }
+            next.inherit_elections(self);
             next.reconcile_elections(&self.config);
         }
         next

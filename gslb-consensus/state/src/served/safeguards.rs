@@ -15,8 +15,8 @@ use crate::addresses::AddressVerdict;
 use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
 use crate::{
-    Degradation, Degraded, EndpointState, Feature, Health, Hosts, OverrideKind, OverrideTarget,
-    State, StateSource,
+    Degradation, Degraded, EndpointState, Health, Hosts, OverrideKind, OverrideTarget, State,
+    StateSource,
 };
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,9 +106,6 @@ impl Facts {
         base: &'s State,
         served: &State,
     ) -> BTreeSet<&'s PoolId> {
-        if !base.has(Feature::RememberedFailovers) {
-            return BTreeSet::new();
-        }
         let is_minority = self.is_likely_minority(base);
         let server_errors = self.has_failed_with(Failure::ServerError);
 
@@ -317,19 +314,16 @@ impl State {
         for id in guarded.iter().filter(|id| base.health.is_up(id)) {
             let Some(since_ms) = self.down_or_held_since_ms(id) else { continue };
 
-            // An older format generation lacks `GuardedFailure`, or both causes.
-            let cause = if !silent.contains(id) && self.has(Degradation::GuardedFailure.feature()) {
-                Degradation::GuardedFailure
-            } else {
+            let cause = if silent.contains(id) {
                 Degradation::Unreachable
+            } else {
+                Degradation::GuardedFailure
             };
 
             let mut health =
                 base.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
-            if self.has(cause.feature()) {
-                health.degraded = Some(Degraded { cause, since_ms });
-                health.unconfirmed_until_ms = self.unconfirmed_until_ms(id);
-            }
+            health.degraded = Some(Degraded { cause, since_ms });
+            health.unconfirmed_until_ms = self.unconfirmed_until_ms(id);
             Arc::make_mut(&mut self.health).agreed.insert(id.clone(), health);
         }
         self.mark_guarded_slow_starts(guarded);

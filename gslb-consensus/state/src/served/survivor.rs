@@ -11,7 +11,7 @@ use super::safeguards;
 use crate::addresses::AddressVerdict;
 use crate::health::{CheckOutcome, DateFailures};
 use crate::is_nonempty_and_all;
-use crate::{Degradation, Feature, Health, Hosts, State, Subject, UndoMoves};
+use crate::{Degradation, Health, Hosts, State, Subject, UndoMoves};
 use gslb_model::{DnsName, EndpointId, PoolId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -273,9 +273,6 @@ impl LocalChanges {
     /// delay than the brake's window also occurs with a quorum.
     fn older_failures(&self, base: &State) -> BTreeMap<EndpointId, u64> {
         let mut older = BTreeMap::new();
-        if !base.has(Feature::DatedFailures) {
-            return older;
-        }
         for (id, own) in &self.health {
             let Some(since_ms) = own.as_ref().and_then(failed_since_ms) else { continue };
             let Some((pool, _)) = base.config.endpoint(id) else { continue };

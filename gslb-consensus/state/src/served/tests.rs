@@ -135,8 +135,8 @@ fn failure_survives_a_restart_in_both_formats() {
     let mut node = Node::automatic();
     node.after(0, "f");
     let (base, changes) = (&node.bench.state, &node.survivor.changes);
-    let verdicts = changes.verdicts_with_alternatives(base);
-    assert_eq!(Vec::from_iter(verdicts.values().copied()), [false, true]);
+    let verdicts = changes.verdicts(base);
+    assert_eq!(Vec::from_iter(verdicts.values().copied()), [false]);
     for stored in [
         LocalChanges::from_verdicts(base, verdicts),
         decode_message(&encode_message(changes)).unwrap(),

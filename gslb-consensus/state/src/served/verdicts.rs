@@ -1,4 +1,4 @@
-//! Converts between local changes and plain verdicts (`true` for up), which version 1 of `failovers` stores.
+//! Converts between local changes and plain verdicts (`true` for up), which version 1 of `failovers` holds.
 
 use super::LocalChanges;
 use crate::addresses::Exclusion;
@@ -28,33 +28,6 @@ impl LocalChanges {
                 if *cause == Exclusion::Down && !base.is_committed_down(&subject) {
                     verdicts.insert(subject, false);
                 }
-            }
-        }
-        verdicts
-    }
-
-    /// Returns the [`verdicts`](Self::verdicts), and `true` for the endpoints and addresses that take over. Releases
-    /// before 0.7 ignore a stored failure without these alternatives.
-    pub fn verdicts_with_alternatives(&self, base: &State) -> BTreeMap<Subject, bool> {
-        if self.is_empty() {
-            return BTreeMap::new();
-        }
-        let mut verdicts = self.verdicts(base);
-        let served = self.applied_to(base);
-        let changed_pools = verdicts
-            .keys()
-            .filter_map(|subject| base.config.endpoint(&subject.endpoint))
-            .map(|(pool, _)| pool.id.clone())
-            .collect();
-
-        for pool in served.with_alternatives(changed_pools) {
-            for endpoint in served.in_service(pool) {
-                let addresses =
-                    served.alias_of(endpoint).and_then(|host| served.addresses_of(host));
-                for address in addresses.unwrap_or_default() {
-                    verdicts.entry(Subject::at(&endpoint.id, address)).or_insert(true);
-                }
-                verdicts.entry(Subject::from(&endpoint.id)).or_insert(true);
             }
         }
         verdicts

@@ -3,7 +3,7 @@
 use super::{Setting, SettingTarget};
 use crate::formats::optional;
 use crate::traffic::shifts::STEP_MILLIONTHS;
-use crate::{Command, Feature, Grant, Proposal, Reply, Role, Sender, State};
+use crate::{Command, Grant, OldFeature, Proposal, Reply, Role, Sender, State};
 use gslb_model::AppId;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::{Deserialize, Serialize};
@@ -60,13 +60,13 @@ impl State {
 
     /// Returns whether the setting that a caller now makes on `target` is protected from the callers of an app.
     pub(crate) fn protects(&self, by: Sender<'_>, target: &SettingTarget) -> bool {
-        self.has(Feature::AppSettings)
+        self.has(OldFeature::AppSettings)
             && self.app_grant(by).is_none_or(|grant| !self.acts_for_app(&grant, target))
     }
 
     pub(crate) fn origin(&self, by: Sender<'_>, target: &SettingTarget, reason: &str) -> Origin {
         let mut reason =
-            if self.has(Feature::AppSettings) { reason.to_owned() } else { String::new() };
+            if self.has(OldFeature::AppSettings) { reason.to_owned() } else { String::new() };
         crate::audit::truncate_text(&mut reason, REASON_LEN_MAX);
         let for_app =
             if let SettingTarget::App(app, _) = target { Some(app.clone()) } else { None };
@@ -83,7 +83,7 @@ impl State {
     ) -> Result<(), Reply> {
         let grant = before
             .app_grant(by)
-            .filter(|_| self.has(Feature::AppSettings) && !proposal.is_rollback());
+            .filter(|_| self.has(OldFeature::AppSettings) && !proposal.is_rollback());
         let Some(grant) = grant else { return Ok(()) };
         let is_foreign =
             |it: &Setting<'_>| !before.may_end(&grant, &it.target, it.origin.is_protected);

@@ -13,9 +13,8 @@ use crate::health::PauseProbes;
 use crate::history::RevertTarget;
 use crate::{
     Command, EndpointState, Envelope, Generation, OverrideKind, Proof, Proposal, RefusalCode,
-    Reply, Revision, State, decode_message, encode_message,
+    Revision, State, decode_message, encode_message,
 };
-use std::assert_matches;
 use std::sync::Arc;
 
 const NAME: &str = "www.shop.example";
@@ -193,8 +192,12 @@ fn a_team_ends_only_its_own_settings_and_those_of_version_0_5() {
         foreign.done(&end);
         as_team(&mut own, &set);
         as_team(&mut own, &end);
-        old.state.generation = set.generation().max(Generation::SIXTEENTH);
-        if old.state.generation < Generation::SEVENTEENTH {
+        // Version 0.5 had no settings that name an app.
+        old.state.generation = Generation::SIXTEENTH;
+        if !matches!(
+            set,
+            Command::SetWeight(SetWeight { app: Some(_), .. }) | Command::PauseProbes(_)
+        ) {
             old.done(set);
             old.state.generation = Generation::NEWEST;
             as_team(&mut old, end);
@@ -255,7 +258,7 @@ fn a_rollback_keeps_a_newer_shift() {
 }
 
 #[test]
-fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_finished() {
+fn emergency_change_with_any_optional_field_round_trips() {
     let (reason, app) = ("x".to_owned(), Some(id("shop")));
     let limit = Some(TimeLimit { for_ms: 1_000, then: AfterExpiry::Previous });
     let Command::SetWeight(set) = weight("", Some(0)) else { unreachable!() };
@@ -265,21 +268,16 @@ fn emergency_change_with_any_optional_field_round_trips_once_the_upgrade_is_fini
     let drain =
         Command::OverrideAddresses(OverrideAddresses { range, pool: None, action, reason, app });
     for command in [set, drain] {
-        let accept = |generation| {
-            let state = Arc::new(State { generation, ..blue_green().state });
-            let (actor, stamp_ms, proposal) =
-                ("ann".to_owned(), state.time_ms, command.clone().into());
-            EmergencyView::new(&state, [], stamp_ms).accept(Submission {
-                envelope: &Envelope { client: 1, seq: 1, actor, caller: None, stamp_ms, proposal },
-                node: 1,
-                node_name: "n1",
-                own_verdicts: &Default::default(),
-                recent_requests: &[],
-            })
+        let state = Arc::new(blue_green().state);
+        let (actor, stamp_ms, proposal) = ("ann".to_owned(), state.time_ms, command.into());
+        let submission = Submission {
+            envelope: &Envelope { client: 1, seq: 1, actor, caller: None, stamp_ms, proposal },
+            node: 1,
+            node_name: "n1",
+            own_verdicts: &Default::default(),
+            recent_requests: &[],
         };
-        let refused = accept(Generation::SEVENTEENTH);
-        assert_matches!(refused, Err(Reply::Refused { code: RefusalCode::UpgradeUnfinished, .. }));
-        let change = accept(Generation::NEWEST).unwrap();
+        let change = EmergencyView::new(&state, [], stamp_ms).accept(submission).unwrap();
         assert!(postcard::to_vec(&change).is_err(), "the change sets no optional field");
         assert_eq!(decode_message(&encode_message(&change)), Ok(change));
     }

@@ -43,7 +43,7 @@ fn larger_site_outvotes_the_other_only_if_nodes_are_counted() {
     for (generation, quorum, stays_up) in [
         (Generation::NEWEST, "quorum = \"majority\"", true),
         (Generation::NEWEST, "quorum = 2", false),
-        (Generation::LAST_AUTOMATIC, "quorum = \"majority\"", false),
+        (Generation::FIFTEENTH, "quorum = \"majority\"", false),
     ] {
         let mut bench = two_and_one(generation, &with_monitor(quorum));
         (1..=2).for_each(|node| bench.vote(node, false, &["i"]));
@@ -53,7 +53,7 @@ fn larger_site_outvotes_the_other_only_if_nodes_are_counted() {
 
 #[test]
 fn finishing_the_upgrade_recounts_the_votes() {
-    let mut bench = Bench::new(Generation::LAST_AUTOMATIC, 5, TRAFFIC);
+    let mut bench = Bench::new(Generation::FIFTEENTH, 5, TRAFFIC);
     // Nodes 4 and 5 have no site, so each is a site of its own.
     bench.state.sites = Arc::new((1..=3).map(|id| (id, "fra".to_owned())).collect());
     (1..=5).for_each(|node| bench.vote(node, node > 3, &["i"]));

@@ -2,7 +2,7 @@
 
 use crate::command::change::{Change, Sender};
 use crate::safety::Remaining;
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::monitor::{Quorum, QuorumRule};
 use gslb_model::{Config, EndpointId, MonitorId, Pool};
 use serde::{Deserialize, Serialize};
@@ -75,7 +75,7 @@ impl State {
         let count = |up| votes.clone().filter(|vote| vote.1 == up).count();
         let (ups, downs, named) =
             (count(true), count(false), self.named_sites(votes.clone().map(|vote| vote.0)));
-        if quorum.rule != QuorumRule::Majority || !self.has(Feature::SiteVotes) {
+        if quorum.rule != QuorumRule::Majority || !self.has(OldFeature::SiteVotes) {
             return quorum.decides(ups, downs, named);
         }
         // An evenly split site has no opinion.
@@ -87,7 +87,7 @@ impl State {
     /// Returns the endpoints that count as up although the sites are tied, because nothing else in the pool is up. While
     /// the link between two sites is down, only one of them can see an endpoint recover.
     pub(crate) fn last_resort_ties(&self, pool: &Pool) -> Vec<(EndpointId, bool)> {
-        if !self.has(Feature::SiteVotes) || self.remaining(pool, None) > Remaining::Down {
+        if !self.has(OldFeature::SiteVotes) || self.remaining(pool, None) > Remaining::Down {
             return Vec::new();
         }
         let is_tied = |id: &&EndpointId| {

@@ -3,7 +3,7 @@
 use super::rules::{ProviderRule, check_stable_claim};
 use crate::access::check_name;
 use crate::command::change::{Change, Sender, describe_both, or_none};
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use data_encoding::BASE64URL_NOPAD;
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{PROVIDERS_MAX, SEALED_LEN_MAX};
@@ -160,7 +160,7 @@ impl State {
         {
             let conflict = format!("provider {other} already has the issuer {}", new.issuer);
             match known.fixed_keys().zip(new.fixed_keys()) {
-                _ if !self.has(Feature::SharedIssuers) => refuse!(Conflict, "{conflict}"),
+                _ if !self.has(OldFeature::SharedIssuers) => refuse!(Conflict, "{conflict}"),
                 None => refuse!(
                     Conflict,
                     "{conflict}: only providers for workloads with --keys can share one"

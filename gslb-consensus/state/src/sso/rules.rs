@@ -4,7 +4,7 @@ use super::{Provider, identity_of};
 use crate::access::check_name;
 use crate::command::change::{Change, Sender, describe_both, or_none};
 use crate::formats::released::codec::append;
-use crate::{Command, Feature, Generation, Grant, Reply, State};
+use crate::{Command, Generation, Grant, OldFeature, Reply, State};
 use gslb_model::digest::sha256;
 use gslb_model::limits::PROVIDER_RULES_MAX;
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,7 @@ impl ProviderRule {
                 .iter()
                 .chain(&["memberof", "entitlements"])
                 .any(|end| plain.ends_with(end));
-            (is_membership && generation.has(Feature::SharedIssuers))
+            (is_membership && generation.has(OldFeature::SharedIssuers))
                 || OWNER_CLAIMS.contains(&claim.as_str())
                 || suffixes.iter().any(|end| claim.ends_with(end))
         };

@@ -10,7 +10,7 @@
 mod chains;
 mod salts;
 
-use crate::{Command, Feature, State};
+use crate::{Command, OldFeature, State};
 use gslb_model::{Config, DnsName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -44,11 +44,6 @@ impl State {
     /// Keeps the assignments of sticky clients through a restore. Call this before raising the history number.
     pub(crate) fn keep_sticky_clients(&mut self) {
         let history = has_sticky_policy(&self.config).then(|| self.draw_history());
-        // Older snapshot formats cannot store the number. The restored node is the only member, so no other member has
-        // to support the generation.
-        if history.is_some() && !self.has(Feature::StickySeeds) {
-            self.raise_generation(Feature::StickySeeds.generation());
-        }
         Arc::make_mut(&mut self.sticky).history = history;
     }
 
@@ -65,7 +60,7 @@ impl State {
 
     /// Assigns salts so that the sticky names of each chain choose their regions independently.
     pub(crate) fn update_sticky_salts(&mut self, before: &Config) {
-        if !self.has(Feature::StickySeeds) {
+        if !self.has(OldFeature::StickySeeds) {
             return;
         }
         let salts = match has_sticky_policy(&self.config) {

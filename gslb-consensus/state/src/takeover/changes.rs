@@ -8,7 +8,7 @@ use super::Side;
 use super::record::Fork;
 use crate::audit::push_newest;
 use crate::emergency::EmergencyId;
-use crate::{Caller, Command, Envelope, Feature, Revision, State};
+use crate::{Caller, Command, Envelope, OldFeature, Revision, State};
 use gslb_model::limits::{DISCARDED_LISTS_MAX, RECENT_CHANGES_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
@@ -97,7 +97,7 @@ fn is_automatic(envelope: &Envelope) -> bool {
 impl State {
     /// Records the command that was just audited, unless it is automatic.
     pub(crate) fn note_change(&mut self, envelope: &Envelope) {
-        if self.has(Feature::Takeover) && !is_automatic(envelope) {
+        if self.has(OldFeature::Takeover) && !is_automatic(envelope) {
             self.note_audited_change(None);
         }
     }
@@ -138,7 +138,7 @@ impl State {
         let fork = forks.into_iter().flatten().min_by_key(|fork| fork.committed_index);
         let fork = fork.unwrap_or(&unknown);
         // Older generations do not record their changes, so every log entry after the fork may be one.
-        if !self.has(Feature::Takeover) {
+        if !self.has(OldFeature::Takeover) {
             return (Vec::new(), self.index.saturating_sub(fork.committed_index));
         }
         let tails = other.takeovers.iter().flat_map(|takeover| &takeover.fork.tail);

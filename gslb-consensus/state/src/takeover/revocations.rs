@@ -6,7 +6,7 @@
 use crate::audit::push_newest;
 use crate::formats::released::codec::append;
 use crate::tsig::TsigKey;
-use crate::{Feature, State, User};
+use crate::{OldFeature, State, User};
 use gslb_model::DnsName;
 use gslb_model::digest::sha256;
 use gslb_model::limits::REVOCATIONS_MAX;
@@ -71,7 +71,7 @@ impl Revocations {
 impl State {
     /// Records the objects that the last command has ended. `before` is the state before that command.
     pub(crate) fn note_revocations(&mut self, before: &Self) {
-        if !self.has(Feature::Takeover) {
+        if !self.has(OldFeature::Takeover) {
             return;
         }
         let ended: Vec<Fingerprint> =

@@ -1,7 +1,7 @@
 //! Builds the state with which the survivors of a takeover continue.
 
 use super::{Author, Takeover, TakeoverId};
-use crate::{AuditEntry, Feature, Proof, Reply, Role, State};
+use crate::{AuditEntry, OldFeature, Proof, Reply, Role, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -64,6 +64,11 @@ impl State {
         Ok(self)
     }
 
+    /// Returns whether the cluster records its changes, without which a takeover could lose some unnoticed.
+    pub fn supports_takeover(&self) -> bool {
+        self.stored().has(OldFeature::Takeover)
+    }
+
     /// Returns the time at which the author's token expires, or `None` without a token that expires.
     fn token_expiry(&self, by: &Author) -> Option<u64> {
         let token = self.access.tokens.get(&by.actor).filter(|_| by.caller.proof == Proof::Token);
@@ -72,7 +77,7 @@ impl State {
 
     fn check_takeover(&self, request: &TakeoverRequest) -> Result<(), Reply> {
         let TakeoverRequest { by, survivors, .. } = request;
-        if !self.has(Feature::Takeover) {
+        if !self.supports_takeover() {
             refuse!(
                 UpgradeUnfinished,
                 "a takeover needs format generation 15, but the cluster is at generation {}: restore a backup \

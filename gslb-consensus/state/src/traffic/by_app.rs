@@ -1,7 +1,7 @@
 //! Sets or clears the override of one region in every pool of an app.
 
 use super::set_override::check_reason_and_duration;
-use crate::Feature;
+use crate::OldFeature;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::{Generation, Override, OverrideKind, OverrideTarget, Reply, State};
 use gslb_model::limits::{OVERRIDES_MAX, REASON_LEN_MAX};
@@ -73,7 +73,7 @@ impl OverrideApp {
         check_reason_and_duration(&self.reason, self.for_ms)?;
 
         let mut new = Override::new(kind, &self.reason, self.for_ms, state, by);
-        if state.has(Feature::AppSettings) {
+        if state.has(OldFeature::AppSettings) {
             new.for_app = Some(self.app.clone());
         }
         for target in self.targets(state) {

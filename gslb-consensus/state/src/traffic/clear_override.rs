@@ -2,7 +2,7 @@
 
 use super::OverrideTarget;
 use crate::command::change::{Change, Scope, Sender, describe_both};
-use crate::{Command, Feature, Generation, Reply, State};
+use crate::{Command, Generation, OldFeature, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -62,7 +62,7 @@ impl State {
             }
             // Omit the hint about endpoints in format generation 1, because older members lack it and all members must
             // return the same reply.
-            OverrideTarget::Endpoint(id) if self.has(Feature::OverrideNotes) => {
+            OverrideTarget::Endpoint(id) if self.has(OldFeature::OverrideNotes) => {
                 let (_, endpoint) = self.config.endpoint(id)?;
                 let is_here = endpoint.is_in(region);
                 is_here.then(|| format!("; one stands on endpoint {id}: gslbctl clear {id}"))

@@ -143,7 +143,6 @@ mod tests {
         let command = shed(&[("fra", 405)]);
         assert_eq!(command.summary(), "load shedding: fra sheds 59.5 %");
         assert_eq!(shed(&[]).summary(), "load shedding has ended");
-        assert_eq!(command.generation(), crate::Generation::SECOND);
         golden(command, 100, b"\x01\x03fra\x95\x03\x01x");
     }
 }

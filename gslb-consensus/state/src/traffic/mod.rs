@@ -22,6 +22,7 @@
 //! answers, status reports and safety rules.
 
 pub(crate) mod endpoint_state;
+pub(crate) mod failback;
 pub(crate) mod load_shedding;
 pub(crate) mod overrides;
 pub(crate) mod shifts;
@@ -32,7 +33,6 @@ mod by_address;
 mod by_app;
 mod clear_override;
 mod error_shares;
-mod failback;
 mod reductions;
 mod region_in_pool;
 mod set_load_shedding;

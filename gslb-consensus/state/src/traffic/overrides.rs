@@ -4,7 +4,7 @@ use super::{ClearOverride, OverrideAddresses, SetOverride};
 use crate::command::change::{NONE, Scope, Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
-use crate::{Command, Feature, Reply, Revision, State};
+use crate::{Command, OldFeature, Reply, Revision, State};
 use gslb_model::limits::OVERRIDE_MS_MAX;
 use gslb_model::{AppId, Config, EndpointId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -283,7 +283,7 @@ impl State {
             let mut new_group =
                 OverrideGroup { first_target: target, entry, endpoints: Vec::new() };
             if let OverrideTarget::Endpoint(id) = target
-                && self.has(Feature::AddressOverrides)
+                && self.has(OldFeature::AddressOverrides)
             {
                 // The revision identifies the command. A new key gets the position of the group that is added below.
                 let key = (entry.changed, entry.describe());

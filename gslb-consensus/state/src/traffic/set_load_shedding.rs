@@ -3,7 +3,8 @@
 use super::load_shedding::FULL_SHARE;
 use crate::command::change::{Change, Sender, describe_both};
 use crate::formats::optional;
-use crate::{Feature, Generation, Reply, State};
+use crate::old_logs::load_shedding_texts;
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -34,26 +35,10 @@ fn describe_shedding(kept: &BTreeMap<RegionId, u16>) -> String {
 /// Describes the load shedding of a state for the audit trail.
 fn describe_state(state: &State) -> String {
     let kept = &state.load_shedding;
-    if !state.has(Feature::PlainWording) {
-        return describe_state_before_plain_wording(kept);
+    if !state.has(OldFeature::PlainWording) {
+        return load_shedding_texts::describe_state(kept);
     }
     if kept.is_empty() { "no region sheds load".to_owned() } else { describe_shedding(kept) }
-}
-
-fn describe_state_before_plain_wording(kept: &BTreeMap<RegionId, u16>) -> String {
-    if kept.is_empty() {
-        "every region keeps all its answers".to_owned()
-    } else {
-        format!("kept, per mille: {kept:?}")
-    }
-}
-
-fn summary_before_plain_wording(kept: &BTreeMap<RegionId, u16>) -> String {
-    let mut parts = Vec::new();
-    for (region, kept) in kept {
-        parts.push(format!("{region} keeps {}.{} %", kept / 10, kept % 10));
-    }
-    format!("for their capacity {}", parts.join(", "))
 }
 
 impl SetLoadShedding {
@@ -72,8 +57,8 @@ impl Change for SetLoadShedding {
                 "every region keeps all its answers again"
             );
         }
-        if !generation.has(Feature::PlainWording) {
-            return summary_before_plain_wording(&self.kept);
+        if !generation.has(OldFeature::PlainWording) {
+            return load_shedding_texts::summary(&self.kept);
         }
         format!("load shedding: {}", describe_shedding(&self.kept))
     }

@@ -5,7 +5,7 @@ use super::{PreviousWeight, RuntimeWeight, WeightExpiry, WeightKey};
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
 use crate::settings::SettingTarget;
-use crate::{Command, Feature, Generation, Reply, Revision, State};
+use crate::{Command, Generation, OldFeature, Reply, Revision, State};
 use gslb_model::AppId;
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{OVERRIDE_MS_MAX, WEIGHT_MAX};
@@ -229,7 +229,7 @@ impl SetWeight {
     /// Returns the runtime weight of each pool that the command changes, for [`Self::earlier`]. The result is empty if
     /// no app owns the target, or if the format generation has no settings of apps.
     fn weights_within_app(&self, state: &State) -> Vec<(PoolId, Option<RuntimeWeight>)> {
-        if !state.has(Feature::AppSettings) {
+        if !state.has(OldFeature::AppSettings) {
             return Vec::new();
         }
         let target = self.target();
@@ -299,7 +299,7 @@ impl SetWeight {
         state.check_app_in(self.app.as_ref(), &self.region)?;
 
         let Some(limit) = &self.limit else { return Ok(()) };
-        if !state.has(Feature::TemporaryWeights) {
+        if !state.has(OldFeature::TemporaryWeights) {
             refuse!(
                 UpgradeUnfinished,
                 "set-weight --for needs version 0.4 on every node: finish the upgrade first"

@@ -1,7 +1,7 @@
 //! Tests of shifts, and of the safety checks for names with several pools.
 
 use super::{ShiftPool, ShiftTo};
-use crate::bench::{Bench, drain, drill, put, region, rule};
+use crate::bench::{Bench, drain, drill, region, rule};
 use crate::drill::StartDrill;
 use crate::history::RevertTarget;
 use crate::{Command, EndpointState, Generation, RefusalCode, Revert, Revision, State};
@@ -123,8 +123,6 @@ fn invalid_shifts_are_refused() {
         "has no shift",
     );
     bench.done(shift_for("green", 1000, OVERRIDE_MS_MAX));
-    assert_eq!(put(FILE).generation(), Generation::SIXTEENTH);
-    assert_eq!(shift("green", 1).generation(), Generation::SIXTEENTH);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! The newest shift of a group gets its share first. The pools without a shift divide the rest by their declared weights.
 //! A temporary shift hides an earlier shift of the same pool until it expires.
 
-use crate::Feature;
+use crate::OldFeature;
 use crate::expiry::Expired;
 use crate::formats::optional;
 use crate::settings::Origin;
@@ -193,10 +193,10 @@ struct NameChange<'a> {
     before: &'a State,
     old: &'a SteeredName,
     new: &'a SteeredName,
-    /// Whether the author is limited to apps, and the format generation has [`Feature::DeclaredShifts`].
+    /// Whether the author is limited to apps, and the format generation has [`OldFeature::DeclaredShifts`].
     is_team: bool,
     is_rollback: bool,
-    /// Whether the format generation has [`Feature::KeptSettings`].
+    /// Whether the format generation has [`OldFeature::KeptSettings`].
     keeps_shares: bool,
 }
 
@@ -264,8 +264,8 @@ impl State {
     /// A team may declare the shares that a protected shift gives. The shift then stays, so that the team's next apply
     /// cannot move the clients back.
     pub(crate) fn reconcile_shifts(&mut self, before: &Self, is_rollback: bool, by: Sender<'_>) {
-        let is_team = self.has(Feature::DeclaredShifts) && before.app_grant(by).is_some();
-        let keeps_shares = self.has(Feature::KeptSettings);
+        let is_team = self.has(OldFeature::DeclaredShifts) && before.app_grant(by).is_some();
+        let keeps_shares = self.has(OldFeature::KeptSettings);
         let config = Arc::clone(&self.config);
 
         for name in before.shifts.keys() {

@@ -114,7 +114,6 @@ fn invalid_splits_are_refused_with_advice() {
     }
     bench.refused_because(command(SplitTo::Declared), RefusalCode::NotFound, "has no split");
     bench.done(split_for("new=0 old=1000 spare=0", Some(OVERRIDE_MS_MAX)));
-    assert_eq!(split(DECLARED).generation(), Generation::TWENTIETH);
 }
 
 #[test]

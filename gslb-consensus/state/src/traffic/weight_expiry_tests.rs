@@ -207,15 +207,13 @@ fn expiry_survives_a_snapshot_and_a_backup() {
 
 #[test]
 fn observers_receive_a_temporary_weight() {
-    let mut bench = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
-    bench.state.raise_generation(Generation::FIFTEENTH);
+    let mut bench = Bench::new(Generation::NEWEST, 1, &traffic_file());
     bench.done(weigh_for(20, 60_000));
     assert_eq!(fra(Serving::from_state(&bench.state).state()), 20);
 }
 
 #[test]
 fn temporary_weight_needs_generation_15() {
-    assert_eq!(weigh_for(7, 5).generation(), Generation::FIFTEENTH);
     let mut upgrading = Bench::new(Generation::FOURTEENTH, 1, &traffic_file());
     upgrading.refused_because(weigh_for(7, 5), RefusalCode::UpgradeUnfinished, "version 0.4");
     golden(weigh_for(7, 5), 241, b"\x03fra\x00\x01\x07\x00\x01\x05\x00");

@@ -358,6 +358,5 @@ mod tests {
         assert_eq!(shares(&bench), [499, 333, 666]);
         bench.done(weigh("fra", 0));
         assert_eq!(shares(&bench), [0, 333, 666]);
-        assert_eq!(put(&text).generation(), Generation::FOURTEENTH);
     }
 }

@@ -1,6 +1,5 @@
 //! The certificates and tokens that a person must renew.
 
-use crate::released_text::HAS_EXPIRED;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -72,7 +71,7 @@ impl Expiry {
     pub fn problem(&self) -> String {
         let subject = self.subject();
         match self.left_s {
-            ..=0 => format!("{subject} {HAS_EXPIRED}"),
+            ..=0 => format!("{subject} has expired"),
             left_s => format!("{subject} expires in {} days", left_s / DAY_S),
         }
     }

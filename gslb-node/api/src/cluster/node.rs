@@ -136,7 +136,7 @@ pub struct NodeReport {
     /// On the leader: the reasons why latency tables and scheduled key rollovers were refused.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_changes: Vec<String>,
-    /// A stable ID for each entry of `refused_changes`, in the same order. A node of version 0.8 omits it.
+    /// A stable ID for each entry of `refused_changes`, in the same order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_subjects: Vec<String>,
     /// The settings of `node.toml` that the production checklist covers.

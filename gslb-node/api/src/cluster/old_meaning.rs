@@ -43,22 +43,23 @@ impl OldMeaning {
         if let Some(pools) = Self::list("pool", &self.partial_weight, listed_max) {
             let note = format!(
                 "partial_weight keeps its old meaning in {pools}: it acts only between regions that the policy \
-                 ranks equally. After any edit of a pool, it acts under every policy. To switch without another \
-                 edit, apply the pool once without partial_weight, then with it."
+                 ranks equally. After any edit of a pool, or once the upgrade is finished, it acts under every policy."
             );
             notes.push(note);
         }
         if let Some(regions) = Self::list("region", &self.connection_limits, listed_max) {
             let note = format!(
                 "limits.connections keeps its old meaning in {regions}: it counts the connections to HAProxy's \
-                 backend. To count client connections, idle ones included, apply a new value for the limit."
+                 backend. After any edit of the limit, or once the upgrade is finished, it counts client \
+                 connections, idle ones included."
             );
             notes.push(note);
         }
         if let Some(pools) = Self::list("pool", &self.host_names, listed_max) {
             let note = format!(
                 "host names keep their old meaning in {pools}: each address counts as an endpoint for min_healthy \
-                 and weights. After any edit of a pool, a host name counts once, as it does in this status."
+                 and weights. After any edit of a pool, or once the upgrade is finished, a host name counts once, \
+                 as it does in this status."
             );
             notes.push(note);
         }

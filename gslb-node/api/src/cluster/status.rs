@@ -37,7 +37,7 @@ pub struct StatusReply {
     /// next step, and on a node of version 0.9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leading_finding: Option<String>,
-    /// The state of `status --check`, and whether the queried node has a quorum. A node of version 0.8 omits it.
+    /// The state of `status --check`, and whether the queried node has a quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<StatusVerdict>,
     /// The app to which the status is limited. Absent for the whole cluster.
@@ -122,8 +122,7 @@ pub struct StatusReply {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct StatusFinding {
-    /// An ID that stays the same for as long as the problem lasts, although its text changes. A node of version 0.8
-    /// leaves it empty, like `kind` and `problem`.
+    /// An ID that stays the same for as long as the problem lasts, although its text changes.
     #[serde(default)]
     pub id: String,
     /// The code and the kind of problem, such as `node/unreachable`. Findings of one kind differ only in their subject.
@@ -155,13 +154,6 @@ pub struct StatusFinding {
     /// The ID of the incident of which the finding is a consequence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub incident: Option<String>,
-}
-
-impl StatusFinding {
-    /// Returns whether the finding has its parts. A node of version 0.8 sends only the text, which is shown as it is.
-    pub fn has_parts(&self) -> bool {
-        !self.id.is_empty()
-    }
 }
 
 string_enum! {
@@ -268,8 +260,7 @@ pub struct RegionStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site_state: Option<HealthState>,
     /// The condition of the region, which also considers its load and the actions of operators. From worst to best:
-    /// `failing`, `unknown`, `down`, `partial`, `overloaded`, `nearly_full`, `manual`, `degraded`, `up` or `unused`. A
-    /// node of version 0.8 omits it.
+    /// `failing`, `unknown`, `down`, `partial`, `overloaded`, `nearly_full`, `manual`, `degraded`, `up` or `unused`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub level: Option<RegionLevel>,
     /// The region's effective weight in pools that have no pool-specific weight.

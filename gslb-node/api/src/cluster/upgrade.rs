@@ -47,7 +47,7 @@ pub struct FinishUpgradeReply {
     pub findings: Vec<SafetyFinding>,
     /// The findings that do not refuse the change.
     pub notes: Vec<String>,
-    /// The endpoints that are likely to become degraded, judging by their recent probes.
+    /// Always empty. The `gslbctl` of version 0.9 requires the field.
     pub degraded: Vec<String>,
 }
 

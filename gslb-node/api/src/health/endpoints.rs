@@ -1,8 +1,6 @@
 //! The health of endpoints, with the verdict of each probing node.
 
-use crate::{
-    FrozenPool, HealthState, OverrideWord, ProbeLine, ProbePhase, ReadLabel, RevisionText,
-};
+use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ReadLabel, RevisionText};
 use gslb_state::{Degradation, Revision, StateSource};
 use serde::{Deserialize, Serialize};
 
@@ -342,39 +340,8 @@ impl OverrideLine {
     }
 }
 
-/// The progress of an endpoint that is still down although its probes succeed again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recovery {
-    /// More successful probes are needed.
-    Rising,
-    /// Enough probes have succeeded, but the endpoint stays down until its cooldown ends.
-    Held,
-}
-
-impl Recovery {
-    /// Returns an endpoint's recovery progress, given the probe phase of each node that considers the endpoint down.
-    ///
-    /// Returns `None` unless every phase is known and shows a recovery.
-    pub fn from_phases<'p>(phases: impl Iterator<Item = Option<&'p ProbePhase>>) -> Option<Self> {
-        let mut recovery = Self::Held;
-        for phase in phases {
-            match phase? {
-                ProbePhase::Held => {}
-                ProbePhase::Rising => recovery = Self::Rising,
-                _ => return None,
-            }
-        }
-        Some(recovery)
-    }
-
-    /// Returns the text to append to the reason why the endpoint is down.
-    pub fn suffix(self) -> &'static str {
-        match self {
-            Self::Rising => "; recovering, up after a few more good probes",
-            Self::Held => "; recovered, held down for the cooldown",
-        }
-    }
-}
+/// The end of the reason why an endpoint is down, while all nodes that find it down see it recover.
+pub const RECOVERING: &str = "; recovering, up after a few more good probes";
 
 string_enum! {
     /// The kind of object that an override applies to.
@@ -433,14 +400,5 @@ mod tests {
     fn election_roles_keep_their_strings() {
         let roles = Vec::from_iter(ElectionRole::KNOWN.iter().map(ElectionRole::as_str));
         assert_eq!(roles, ["leader", "last_leader", "contender", "standby"]);
-    }
-
-    #[test]
-    fn recovery_needs_every_probe_to_succeed() {
-        let recovery = |phases: &[ProbePhase]| Recovery::from_phases(phases.iter().map(Some));
-        assert_eq!(recovery(&[ProbePhase::Held]), Some(Recovery::Held));
-        assert_eq!(recovery(&[ProbePhase::Rising, ProbePhase::Held]), Some(Recovery::Rising));
-        assert_eq!(recovery(&[ProbePhase::Held, ProbePhase::Down]), None);
-        assert_eq!(Recovery::from_phases([None].into_iter()), None);
     }
 }

@@ -276,6 +276,5 @@ string_enum! {
         Falling = "falling",
         Down = "down",
         Rising = "rising",
-        Held = "held",
     }
 }

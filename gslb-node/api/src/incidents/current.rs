@@ -17,11 +17,11 @@ pub struct IncidentLine {
     /// The cause in a few words, for people.
     pub title: String,
     /// The typical error, for people, such as `no answer within 3s`. It can follow the title after a colon. Absent if
-    /// the title says all that is known, and from a node of version 0.8.
+    /// the title says all that is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
     /// The effect on clients, for people, such as `clients of www.shop.example are still served`. It starts in lower
-    /// case and has no full stop. Absent if `name_count` is 0, and from a node of version 0.8.
+    /// case and has no full stop. Absent if `name_count` is 0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<String>,
     /// The typical error and the effect on clients, for people.

@@ -218,6 +218,10 @@ pub struct ExplainedEndpoint {
     pub weight: u16,
     /// The endpoint's health state and its cause.
     pub state: String,
+    /// Whether the endpoint is in service although it fails its health checks. Absent if false, and from a node of
+    /// version 0.9.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub failing: bool,
     /// The cause, if the endpoint is up but degraded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub degraded: Option<DegradedCause>,

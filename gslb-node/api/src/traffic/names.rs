@@ -192,7 +192,7 @@ pub struct AnswerStatus {
     /// A description of the problem; null if the state is `ok` and `clients` has no problem.
     pub problem: Option<String>,
     /// How the clients are doing, including their requests. A pool has the result of its worst name. Absent for a pool
-    /// without names, and from a node of version 0.8.
+    /// without names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientOutcome>,
     /// The regions that clients are sent to.

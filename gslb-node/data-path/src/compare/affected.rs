@@ -69,10 +69,6 @@ impl Search<'_, '_> {
 
     fn dynamic_records(&mut self) {
         let [old, new] = self.views.map(|view| &view.state.dynamic_records);
-        let [before, after] = self.views.map(|view| view.state.record_rules());
-        if before != after {
-            self.owners.extend(new.iter().map(|((_, name), _)| name.clone()));
-        }
         let none = Records::default();
         for entry in old.differing(new) {
             let (apex, _) = entry.key;

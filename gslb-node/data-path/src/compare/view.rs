@@ -80,7 +80,7 @@ impl<'s> View<'s> {
         let zone = state.zone(apex).filter(|zone| !zone.records.is_empty())?;
         let is_secondary = state.secondary_zones.contains_key(apex);
         let dynamic = if is_secondary { &self.no_dynamic } else { &*state.dynamic_records };
-        Some(ServedZone { config: &state.config, zone, dynamic, rules: state.record_rules() })
+        Some(ServedZone::new(&state.config, zone, dynamic))
     }
 
     /// Returns whether a name is steered, or has records from the traffic file or from a primary.

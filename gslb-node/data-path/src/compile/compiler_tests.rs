@@ -291,10 +291,6 @@ fn each_family_uses_regions_that_serve_it() {
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
     fixture.vote("f2", false);
     assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "iad 100".into(), 0.0));
-    // With all IPv6 endpoints down, AAAA queries are still answered, because the record types of a name must not depend
-    // on health.
-    fixture.vote("i6", false);
-    assert_eq!(fixture.by_type(near_fra), ("fra 100".into(), "fra 100".into(), 100.0));
 }
 
 /// A test signer that counts its signatures and cancels pre-signing after `cancel_after` signatures.

@@ -36,7 +36,7 @@ pub fn with_zones_of(latest: &State, active: &State) -> Combined {
 pub fn with_structure_of(latest: &State, active: &State) -> Combined {
     let mut state = latest.clone().with_structure(active.structure());
     // A structure is compiled for the steering rules of one generation.
-    (state.config_index, state.generation) = (active.config_index, active.steering_generation());
+    (state.config_index, state.generation) = (active.config_index, active.generation);
     keep_excluded_addresses(&mut state, active, latest);
     keep_failed_hosts(&mut state, active, latest);
     if Arc::ptr_eq(&latest.config, &active.config) {

@@ -6,7 +6,7 @@ use crate::compile::{Group, Steered, names_with_groups};
 use crate::outlook::nested_groups;
 use geo::Prefix;
 use gslb_model::{Filter, Policy, PolicyId};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::collections::{BTreeSet, HashMap};
@@ -64,12 +64,9 @@ pub(super) struct RuleNetworks {
 impl RuleNetworks {
     pub(super) fn new(state: &State) -> Self {
         let mut networks = Self::default();
-        // Load shedding uses the tally, so older generations keep counting by location alone.
         let has_rules = |policy: &Policy| policy.filters.iter().any(Filter::is_subnet);
         let policies = &state.config.policies;
-        if !state.steers_with(Feature::FullRanking)
-            || !policies.values().any(|policy| has_rules(policy))
-        {
+        if !policies.values().any(|policy| has_rules(policy)) {
             return networks;
         }
 

@@ -39,8 +39,8 @@ pub struct Tally {
     direct: Vec<f64>,
 }
 
-/// The wire layout of a tally: its serialized fields, an unused list that 0.8 expects, `questions`, the `network` of
-/// each line, and `sources`. The `planned_place` of each line follows, except from 0.8.
+/// The wire layout of a tally: its serialized fields, an unused list that 0.9 expects, `questions`, the `network` of
+/// each line, and `sources`. The `planned_place` of each line follows.
 type Encoded = (Tally, Vec<(u64, f64)>, Vec<QuestionRate>, Vec<Option<Prefix>>, Vec<SourceRate>);
 
 /// The queries for one name from one location.
@@ -165,7 +165,7 @@ impl Tally {
             line.network = network;
         }
 
-        let planned: Vec<Option<Place>> = postcard::from_bytes(rest).unwrap_or_default();
+        let planned: Vec<Option<Place>> = postcard::from_bytes(rest).ok()?;
         for (line, place) in tally.lines.iter_mut().zip(planned) {
             line.planned_place = place;
         }

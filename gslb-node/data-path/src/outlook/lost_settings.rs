@@ -7,7 +7,7 @@ use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
 use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
 use gslb_state::traffic::SiteRole;
-use gslb_state::{Dial, EndpointState, Feature, ServedState, State};
+use gslb_state::{Dial, EndpointState, ServedState, State};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// The runtime settings that end with a new configuration.
@@ -67,9 +67,6 @@ impl LostSettings {
 
     /// Adds the names whose active site changes. Unlike the answers, the site also shows a switch during a drain.
     fn add_changed_active_sites(&mut self, old: &State, new: &State) {
-        if !old.has(Feature::ActiveSites) {
-            return;
-        }
         for name in new.config.names.values() {
             if let Some(before) = active_endpoints(old, &name.name)
                 && let Some(after) = active_endpoints(new, &name.name)

@@ -35,7 +35,7 @@ pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};
 pub use move_watch::MoveWatch;
 pub use moved::{Moved, moved};
-pub use new_rules::{names_losing_aaaa, names_moving};
+pub use new_rules::names_moving;
 pub use opened_fences::{OpenedFence, opened_fences};
 pub use receivers::{receivers, receivers_while_slow};
 pub use split_reach::{SplitException, SplitReach, split_reach};

@@ -8,7 +8,7 @@
 
 use super::receivers::receivers_while_slow;
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
-use gslb_state::{Feature, State, StateSource, UndoMoves, UndoneMove};
+use gslb_state::{State, StateSource, UndoMoves, UndoneMove};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -51,10 +51,6 @@ impl MoveWatch {
     /// forgotten once its region has not been slow for `SPELL_GAP_MS`. Each call also records which endpoints are
     /// slow.
     pub fn decide(&mut self, state: &Arc<State>, now_ms: u64) -> Option<UndoMoves> {
-        if !state.has(Feature::ReceivedMoves) {
-            return None;
-        }
-
         // Look for the causes of new problems before the slowness in this state is recorded.
         self.prolong_slowness(now_ms);
         let mut moves = UndoMoves::default();

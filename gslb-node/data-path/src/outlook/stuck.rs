@@ -373,12 +373,10 @@ mod tests {
             .insert(1, Drill::minimal(1, fra.clone(), None, 500));
         let out = "local Region, lone Region, nodata Nodata";
         let still_up = "local Region, lone Region, nodata Region, sorry Region";
-        let old = State { generation: Generation::FIFTEENTH, ..before.clone() };
         for (state, expected) in [
             (with_override(&before, "fra", OverrideKind::Drain), out),
             (with_override(&before, "fra", OverrideKind::ForceDown), out),
             (with_override(&before, "v4-fra6", OverrideKind::Drain), ""),
-            (with_override(&old, "v4-fra6", OverrideKind::Drain), "v4 RegionV6"),
             (with_override(&before, "fra", OverrideKind::ForceUp), ""),
             (with_override(&before, "iad", OverrideKind::Drain), ""),
             (weighted, &format!("{still_up}, v4 RegionV6")),

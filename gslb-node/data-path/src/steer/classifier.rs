@@ -5,7 +5,7 @@ use geo::{ClassTable, Place, PlaceTable, Prefix};
 use gslb_model::latency::Measured;
 use gslb_model::limits::FILTERS_MAX;
 use gslb_model::{Client, Config, Filter, PerRegion, Policy, Pool, Region};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use smallvec::SmallVec;
 use std::collections::HashMap;
 use std::iter::repeat_n;
@@ -61,7 +61,7 @@ pub struct Classifier {
     regions: Vec<Arc<Region>>,
     /// The measured RTTs, if a filter uses them.
     measured: Option<Arc<Measured>>,
-    /// Whether a client's ranks can be finer than the ranks of its class. Before format generation 15 they never are.
+    /// Whether a client's ranks can be finer than the ranks of its class.
     refines_classes: bool,
 }
 
@@ -74,7 +74,7 @@ impl Classifier {
         Self {
             policy: policy.cloned(),
             regions,
-            refines_classes: merges && state.steers_with(Feature::FullRanking),
+            refines_classes: merges,
             measured: latency.map(|_| Arc::clone(&state.latency.measured)),
         }
     }

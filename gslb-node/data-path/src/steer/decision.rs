@@ -28,7 +28,7 @@ pub struct Serving {
     pub down_status: Vec<RegionStatus>,
     /// The regions that are degraded as a whole, or in this family.
     pub avoided: Avoided,
-    /// For IPv6, the rule by which AAAA queries follow A queries. `None` before format generation 16.
+    /// For IPv6, the rule by which AAAA queries follow A queries.
     pub lead: Option<Box<Ipv4Lead>>,
 }
 

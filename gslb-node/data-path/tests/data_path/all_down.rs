@@ -170,10 +170,9 @@ fn healthy_pool_answers_without_ede() {
     world.fail(8, &["i1", "i2"]);
     assert_eq!(world.ask("servfail.g.example", rtype::A).0.code(), ServFail);
     world.recover("f1");
-    // Only the IPv4 endpoint is up. The failed IPv6 endpoint is served too, because the record types of a name must not
-    // depend on health.
+    // Only the IPv4 endpoint is up. AAAA queries get NODATA instead of the failed address.
     for policy in NAMES {
-        world.assert_gives(&format!("{policy}.g.example"), &FRA, None);
+        world.assert_gives(&format!("{policy}.g.example"), &FRA[..1], None);
     }
 }
 

@@ -2,12 +2,10 @@
 
 use crate::ask::ask;
 use crate::live_zone::LiveZone;
-use crate::world::as_served;
-use gslb_data_path::outlook::names_losing_aaaa;
 use gslb_data_path::wire::code::rtype::{A, AAAA};
 use gslb_model::check;
+use gslb_state::Command;
 use gslb_state::command::SetWeight;
-use gslb_state::{Command, Generation, State};
 
 const CLIENT: &str = "198.51.100.0/24";
 const ORDER: &str = r#"{ kind = "failover", order = ["fra", "ams", "iad"] }"#;
@@ -120,27 +118,6 @@ fn denial_omits_only_aaaa_and_expires_with_the_name() {
             authorities.iter().all(|line| line.split(' ').nth(1) == Some("20")),
             "{authorities:?}"
         );
-    }
-}
-
-#[test]
-fn unfinished_upgrade_keeps_the_old_answers_and_lists_the_names_that_lose_aaaa() {
-    let manual = ORDER.replace(" }", r#", resume = "manual" }"#);
-    for (endpoints, filters, failed, old) in [
-        ("fra4 fra6 ams4", ORDER, "fra6", "2001:db8::1"),
-        ("fra4 ams4 ams6", &manual, "", "2001:db8::2"),
-    ] {
-        let mut zone = zone(endpoints, filters, "");
-        zone.fail(failed);
-        let finished = zone.state.clone();
-        zone.state = State { generation: Generation::FIFTEENTH, ..finished.clone() };
-        zone.compile();
-        zone.expect(AAAA, CLIENT, &[(old, 100)]);
-        assert_eq!(names_losing_aaaa(&as_served(&zone.state), &as_served(&finished)).len(), 1);
-        assert!(names_losing_aaaa(&as_served(&finished), &as_served(&finished)).is_empty());
-        zone.state = finished;
-        zone.compile();
-        zone.expect(AAAA, CLIENT, &[("NODATA", 100)]);
     }
 }
 

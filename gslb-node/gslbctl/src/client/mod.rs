@@ -253,8 +253,7 @@ impl Client {
     }
 }
 
-/// Generates a random ID for one change. Concurrent changes must not share an ID: before format generation 14, a
-/// cluster treats a request as a retry unless its sequence number is higher than the last one for that ID.
+/// Generates a random ID for one change.
 fn change_id() -> Result<u128> {
     let mut id = [0; 16];
     random(&mut id).map_err(|error| CtlError::File(error.to_string()))?;

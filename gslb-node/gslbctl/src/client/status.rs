@@ -1,4 +1,4 @@
-//! Fetches the cluster status. Every command uses these methods, so every reply has a verdict.
+//! Fetches the cluster status.
 
 use super::own_clock::check_signatures;
 use super::{Client, REQUEST_TIMEOUT, STATUS_TIMEOUT, is_not_modified, json};
@@ -84,10 +84,6 @@ impl Client {
 
         let tag = response.headers().get(ETAG).cloned();
         let mut status: StatusReply = json(response).await?;
-        // This serves the upgrade from 0.8, whose nodes send neither a verdict nor the levels of regions.
-        if status.verdict.is_none() {
-            status.judge();
-        }
         check_signatures(&mut status);
         Ok(TaggedStatus { status: Arc::new(status), tag, measurement, received })
     }

@@ -53,9 +53,7 @@ fn counts(applied: &ConfigApplied) -> [usize; 3] {
 
 /// Returns the clause that completes "would be refused", or `None` if the change would be accepted.
 fn refusal(preview: &ConfigApplied) -> Option<String> {
-    // A node of release 0.8 reports missing rights only in the plan.
-    let is_plan_forbidden = preview.plan.as_ref().is_some_and(|plan| plan.forbidden.is_some());
-    if preview.forbidden.is_some() || is_plan_forbidden {
+    if preview.forbidden.is_some() {
         return Some("because you lack the rights".to_owned());
     }
     // A change freeze is a finding, although it does not fail the preview.

@@ -106,8 +106,8 @@ impl Roll {
             (true, false, _) => {
                 self.send(session, self.request(RolloverStep::Abandon)).await?;
                 // After a rollover is abandoned, the cluster waits for the parent's DS records to be checked. They were
-                // just checked, so send the step that ends this wait. Ignore errors, because a cluster in an
-                // older format generation does not wait, and refuses the step.
+                // just checked, so send the step that ends this wait. Ignore errors, because the rollover is
+                // abandoned either way.
                 let change = ChangeRequest::Rollover(proceed);
                 let _ = session.client()?.change(&change).await;
                 Ok(())

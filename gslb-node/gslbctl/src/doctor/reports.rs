@@ -10,7 +10,6 @@ use gslb_api::{
 };
 use gslb_identity::Validity;
 use gslb_model::{Config, Filter};
-use gslb_state::Feature;
 
 const DAY_S: i64 = 86_400;
 /// A certificate causes a warning if it expires within this many seconds. `gslbctl status` uses the same limit.
@@ -52,7 +51,7 @@ pub(super) fn check_reports(served: &Served, findings: &mut Findings) {
     let serving: Vec<&NodeReport> = serving.filter_map(|node| node.report.as_ref()).collect();
     check_geoip(&served.config, status, &serving, findings.check("place data"));
     check_certificates(status, &reports, findings.check("certificate"));
-    check_expiries(status, &reports, findings.check("certificate"));
+    check_expiries(status, findings.check("certificate"));
     let is_setup = |code: &WarningCode| {
         matches!(code, WarningCode::SiteLoss | WarningCode::References | WarningCode::ClusterTime)
     };
@@ -236,7 +235,7 @@ fn is_listed(status: &StatusReply, kind: &ExpiryKind, ends_s: i64) -> bool {
 }
 
 /// Lists the near expiries that are no warnings of `status`, and the steps after which no node expires before the CA.
-fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Check<'_>) {
+fn check_expiries(status: &StatusReply, mut check: Check<'_>) {
     for note in status.findings.iter().filter(|it| it.code == WarningCode::Expiry) {
         check.warn(&note.text, "");
     }
@@ -247,14 +246,6 @@ fn check_expiries(status: &StatusReply, reports: &[&NodeReport], mut check: Chec
         } else if position == 0 {
             check.ok(format!("next to renew: {found}"));
         }
-    }
-    if reports.iter().any(|it| it.certificate.renews)
-        && !status.generation.has(Feature::LongCertificates)
-    {
-        check.warn(
-            "joined nodes have 90-day certificates, which can expire while a node is off",
-            "once all nodes are upgraded: gslbctl cluster finish-upgrade",
-        );
     }
 }
 

@@ -13,7 +13,6 @@ use geo::load::MAX_FILE_BYTES;
 use gslb_api::operations::{GetGeoIp, Operation, UploadGeoIp};
 use gslb_api::{Applied, ChangeRequest, PlaceDataReply, PlaceDataRequest, PlaceFileLine};
 use gslb_model::document::units::parse_ms;
-use gslb_state::Feature;
 use gslb_state::Revision;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -69,10 +68,7 @@ impl Rollout {
 
         // An outdated script can send the previous files, and thereby drop one that was added since.
         let are_previous_files = now.before.as_ref() == Some(&files) && now.active.files != files;
-        // The nodes of 0.8 do not know the field.
-        let is_new = are_previous_files
-            && !files.is_empty()
-            && client.status().await?.generation.has(Feature::GeoIpRollbacks);
+        let is_new = are_previous_files && !files.is_empty();
         let Self { reason, override_safety, wait, .. } = self;
         let request = PlaceDataRequest { files, reason, override_safety, is_new };
         wait.roll_out(session, &client, request, None).await

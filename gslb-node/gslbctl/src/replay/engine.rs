@@ -9,7 +9,7 @@ use gslb_data_path::compile::{Compiler, Published};
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_data_path::wire::{header, name::encoded_length};
 use gslb_model::{Config, DnsName};
-use gslb_state::{ServedState, State};
+use gslb_state::{Generation, ServedState, State};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -43,7 +43,8 @@ impl Engine {
         places: &Arc<PlaceTable>,
     ) -> Result<Self> {
         let (served, missing) = copies.served(config);
-        let state = State { config: Arc::clone(&served), history, ..State::default() };
+        let empty = State { generation: Generation::NEWEST, history, ..State::default() };
+        let state = empty.with_hosts_of(&served);
         let published = Compiler::new(0).compile(&ServedState::without_additions(state), places);
         let published = published.map_err(|error| CtlError::Usage(error.to_string()))?;
         Ok(Self {

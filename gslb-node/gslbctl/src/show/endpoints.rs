@@ -4,7 +4,7 @@ use crate::print::{Cell, Output, Table, Tone, ago, count, plural};
 use crate::traffic::describe_override;
 use gslb_api::{
     EndpointCause, EndpointHealth, HealthReply, HealthState, OverrideLine, OverrideScope,
-    ProbeLine, ProbePhase, Recovery, VoteLine,
+    ProbeLine, ProbePhase, RECOVERING, VoteLine,
 };
 use gslb_model::percent::format_per_mille;
 use std::collections::{BTreeMap, HashMap};
@@ -206,11 +206,10 @@ impl<'r> HealthView<'r> {
             ("", Some(vote)) => vote.reason.as_str(),
             (reason, _) => reason,
         };
-        let recovery = if reason.is_empty() || downs().next().is_none() {
-            ""
-        } else {
-            Recovery::from_phases(downs().map(phase)).map_or("", Recovery::suffix)
-        };
+        let is_recovering = !reason.is_empty()
+            && downs().next().is_some()
+            && downs().all(|vote| phase(vote) == Some(&ProbePhase::Rising));
+        let recovery = if is_recovering { RECOVERING } else { "" };
         format!("{reason}{recovery}")
     }
 
@@ -234,10 +233,7 @@ impl<'r> HealthView<'r> {
         let [probe] = self.probes_of(&endpoint.id, vote.node) else { return false };
         // A standby is voted up although it fails the probe.
         let has_passed = vote.up && !endpoint.is_standby_for(vote.node);
-        matches!(
-            (has_passed, &probe.phase),
-            (true, ProbePhase::Down | ProbePhase::Held) | (false, ProbePhase::Up)
-        )
+        matches!((has_passed, &probe.phase), (true, ProbePhase::Down) | (false, ProbePhase::Up))
     }
 
     pub(super) fn probe_table(&self) -> Table {
@@ -505,10 +501,10 @@ web-1     up       1m ago                                   1.2ms    fra     web
     }
 
     #[test]
-    fn held_endpoints_and_frozen_pools_are_flagged() {
+    fn recovering_endpoints_and_frozen_pools_are_flagged() {
         let mut reply = reply(vec![endpoint("web-1", HealthState::Down, "by probes", "HTTP 500")]);
-        reply.probes.iter_mut().for_each(|probe| probe.phase = "held".into());
-        assert!(printed(&reply, None).contains("HTTP 500; recovered, held down"));
+        reply.probes.iter_mut().for_each(|probe| probe.phase = ProbePhase::Rising);
+        assert!(printed(&reply, None).contains("HTTP 500; recovering"));
         reply.frozen.push(FrozenPool {
             pool: "web".into(),
             since_ms: 1_000,

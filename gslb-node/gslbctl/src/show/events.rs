@@ -156,7 +156,7 @@ impl Events {
 
 /// Fetches the new leaders of pools from the stored history. `since` is the start of the period, by default 30 days ago.
 ///
-/// Observers and older nodes refuse the request, but do have the other events.
+/// Observers refuse the request, but do have the other events.
 async fn new_leaders(client: &Client, since: Option<&str>) -> Result<BTreeSet<Event>> {
     let params =
         PeriodParams { since: since.map(str::to_owned), leaders: true, ..PeriodParams::default() };
@@ -173,9 +173,7 @@ async fn new_leaders(client: &Client, since: Option<&str>) -> Result<BTreeSet<Ev
 /// Returns the note for a list without the new leaders, which would otherwise look as if no leader had changed.
 fn omitted_leaders(error: &CtlError) -> String {
     let cause = match error {
-        CtlError::Refused { status: 400, .. } => {
-            "observers and older nodes do not list them".to_owned()
-        }
+        CtlError::Refused { status: 400, .. } => "observers do not list them".to_owned(),
         other => other.to_string(),
     };
     format!("new leaders of pools are omitted: {cause}")
@@ -240,21 +238,13 @@ fn active_warnings(status: &StatusReply) -> BTreeMap<String, Event> {
 }
 
 /// Returns a unique key for each finding, which stays the same while the finding's text changes.
-///
-/// A node of version 0.8 sends no IDs. Its findings are numbered among those whose other fields are equal.
 pub(crate) fn finding_keys(findings: &[StatusFinding]) -> Vec<String> {
-    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     let mut keys = Vec::new();
     for finding in findings {
-        let identity = if finding.has_parts() {
-            finding.id.clone()
-        } else {
-            let StatusFinding { code, nodes, command, incident, .. } = finding;
-            format!("{code}/{nodes:?}/{command:?}/{incident:?}")
-        };
-        let count = counts.entry(identity.clone()).or_default();
+        let count = counts.entry(&finding.id).or_default();
         *count += 1;
-        keys.push(format!("{identity}/{count}"));
+        keys.push(format!("{}/{count}", finding.id));
     }
     keys
 }
@@ -323,11 +313,5 @@ mod tests {
     fn warning_is_identified_by_its_id() {
         assert_eq!(keys(&[finding("n1", "for 59 s")]), keys(&[finding("n1", "for a minute")]));
         assert_ne!(keys(&[finding("n1", "n1 is slow")]), keys(&[finding("n2", "n2 is slow")]));
-    }
-
-    #[test]
-    fn warnings_of_an_old_node_are_neither_repeated_nor_lost() {
-        assert_eq!(keys(&[finding("", "for 59 s")]), keys(&[finding("", "for a minute")]));
-        assert_eq!(keys(&[finding("", "one problem"), finding("", "another")]).len(), 2);
     }
 }

@@ -8,7 +8,6 @@ use geo::Place;
 use gslb_api::operations::ExplainAnswer;
 use gslb_api::{
     AllDownAction, DecidedBy, ExplainParams, ExplainReply, Explanation, StepFilter, StepReasons,
-    released_text,
 };
 use gslb_api::{ExplainedEndpoint, ExplainedRegion};
 use gslb_data_path::wire::code::rcode;
@@ -298,7 +297,7 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
     for region in by_share(regions) {
         let share = format_share(region, is_combined);
         let mut given = region.endpoints.iter().filter(|endpoint| endpoint.given).peekable();
-        let fails = given.peek().is_some() && given.all(released_text::is_failing);
+        let fails = given.peek().is_some() && given.all(|endpoint| endpoint.failing);
         let state = match region.up {
             true if fails => Cell::new(Tone::Bad, "failing"),
             true => Cell::new(Tone::Good, "up"),
@@ -404,6 +403,7 @@ mod tests {
     #[test]
     fn endpoints_rotate_beyond_max_answers() {
         let endpoint = |id: u8| ExplainedEndpoint {
+            failing: false,
             degraded: None,
             id: format!("f{id}"),
             target: format!("192.0.2.{id}"),

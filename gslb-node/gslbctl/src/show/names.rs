@@ -182,7 +182,7 @@ pub(crate) fn state_tone(status: &AnswerStatus) -> Tone {
     }
 }
 
-/// Formats the outcome of the clients, as in `moved 40 % (override, planned)`. A node of 0.8 reports none.
+/// Formats the outcome of the clients, as in `moved 40 % (override, planned)`.
 pub(crate) fn format_clients(status: &AnswerStatus) -> String {
     let Some(clients) = &status.clients else { return "-".to_owned() };
     let ClientOutcome { state, cause, planned, .. } = clients;

@@ -82,10 +82,9 @@ fn table(subject: &'static str, lines: &[Availability]) -> Table {
             .as_ref()
             .map(ToString::to_string)
             .or(line.app.as_ref().map(ToString::to_string));
-        // A node of an earlier release reports only the answers.
-        let served = line.served_percent.or(line.healthy_percent);
-        let served = served.map_or_else(|| "unknown".to_owned(), |it| format!("{it:.3} %"));
-        let (tone, harmed) = match line.harmed_ms.max(line.unhealthy_ms) {
+        let served =
+            line.served_percent.map_or_else(|| "unknown".to_owned(), |it| format!("{it:.3} %"));
+        let (tone, harmed) = match line.harmed_ms {
             0 => (Tone::Plain, "-".to_owned()),
             ms => (Tone::Warn, span(ms)),
         };

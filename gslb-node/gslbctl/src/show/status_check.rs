@@ -3,7 +3,7 @@
 
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result};
-use gslb_api::{CheckState, StatusReply, released_text};
+use gslb_api::{CheckState, StatusReply};
 use serde::Serialize;
 
 /// The state that the plugin reports. The discriminants are the exit codes.
@@ -46,8 +46,7 @@ impl CheckResult {
         if !reply.down.is_empty() {
             // Add the number of down endpoints to the summary. `gslbctl status` does not warn about a down endpoint as
             // long as other endpoints in its region take over.
-            let rest = released_text::without_all_well(&summary);
-            summary = format!("{} down. {rest}", plural(reply.down.len(), "endpoint"));
+            summary = format!("{} down. {summary}", plural(reply.down.len(), "endpoint"));
         }
         let reachable = reply.nodes.iter().filter(|node| node.heard).count();
         let (nodes, down, warnings) = (reply.nodes.len(), reply.down.len(), reply.warnings.len());
@@ -183,7 +182,9 @@ mod tests {
         let down = json!([{ "id": "a", "pool": "web", "region": "fra", "target": "192.0.2.1", "state": "down",
             "reason": "refused" }]);
         let (output, page) = Output::on_page(Some((20, 5)));
-        let result = verdict(&json!({ "down": down, "warnings": ["a | b\nc"] })).print(output);
+        let result =
+            verdict(&json!({ "summary": "2 regions up.", "down": down, "warnings": ["a | b\nc"] }))
+                .print(output);
         assert_eq!(result.unwrap_err().exit_code(), 1);
         let lines = "GSLB WARNING - 1 endpoint down. 2 regions up. | nodes_up=0;;;0;0 endpoints_down=1 \
                      warnings=1\na / b c\n";

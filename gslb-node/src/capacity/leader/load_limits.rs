@@ -12,7 +12,7 @@ use crate::capacity::balancers::{ProbeResult, RegionLoads, by_region, highest_lo
 use gslb_api::BalancerLoad;
 use gslb_data_path::demand::KeptShares;
 use gslb_model::{LoadLimits, RegionId};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -74,9 +74,7 @@ impl LoadLimiter {
         let loads = by_region(state, probes);
         let mut utilizations = self.measure_utilizations(state, &loads, now);
 
-        if state.has(Feature::ErrorShedding) {
-            self.errors.adjust(state, probes, &loads, now);
-        }
+        self.errors.adjust(state, probes, &loads, now);
         self.by_errors = self.errors.shares();
 
         // Regions whose limits were removed no longer shed load.
@@ -159,13 +157,10 @@ impl LoadLimiter {
     }
 }
 
-/// Returns the limits of a region that move traffic in small steps, or `None` if it has none. They include the error
-/// limit only in formats without error shedding.
+/// Returns the limits of a region that move traffic in small steps, or `None` if it has none.
 fn stepped_limits(state: &State, region: &RegionId) -> Option<LoadLimits> {
     let mut limits = state.config.regions.get(region)?.limits?;
-    if state.has(Feature::ErrorShedding) {
-        limits.errors_per_mille = None;
-    }
+    limits.errors_per_mille = None;
     (limits != LoadLimits::default()).then_some(limits)
 }
 

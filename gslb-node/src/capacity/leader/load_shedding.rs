@@ -10,7 +10,7 @@ use crate::capacity::Capacity;
 use crate::capacity::loads::Demand;
 use gslb_data_path::demand::{Cells, KeptShares, KeptTraffic, capacities, spread};
 use gslb_model::percent::format_per_mille;
-use gslb_state::{Command, Feature, SetLoadShedding, State};
+use gslb_state::{Command, SetLoadShedding, State};
 use std::iter::zip;
 use std::sync::Arc;
 use std::time::Duration;
@@ -217,14 +217,7 @@ fn fitting_shares(
     is_demand_complete: bool,
     caps: &KeptShares,
 ) -> KeptShares {
-    // In older formats, the load that the caps shed does not count in other regions. An upgrade alone must move no
-    // traffic.
-    let by_capacity = if state.has(Feature::ErrorShedding) {
-        spread(cells, state, caps)
-    } else {
-        spread(cells, state, &KeptShares::new())
-    };
-    let kept = cap_shares(by_capacity, caps);
+    let kept = cap_shares(spread(cells, state, caps), caps);
     if is_demand_complete {
         return kept;
     }

@@ -4,7 +4,7 @@
 use gslb_data_path::demand::KeptShares;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::RegionId;
-use gslb_state::{Feature, State};
+use gslb_state::State;
 
 /// The largest difference between two shares of a region that does not count as a change, per mille.
 pub(super) const SHARE_TOLERANCE: u16 = 20;
@@ -37,9 +37,7 @@ pub(super) fn normalized(state: &State, [ordinary, wanted_manual]: Shares) -> Sh
     let mut manual = KeptShares::new();
     for (region, &ordinary_share) in &ordinary {
         let wanted = share_of(&wanted_manual, region);
-        let has_second_share = wanted > ordinary_share
-            && state.has(Feature::ErrorShedding)
-            && has_manual_pool(state, region);
+        let has_second_share = wanted > ordinary_share && has_manual_pool(state, region);
         let share = if has_second_share { wanted } else { ordinary_share };
         if share < WHOLE {
             manual.insert(region.clone(), share);

@@ -21,7 +21,7 @@ use gslb_model::check::opened_pools;
 use gslb_state::command::PutConfig;
 use gslb_state::history::RevertTarget;
 use gslb_state::safety::{LossDetails, Risk, Rule};
-use gslb_state::{Feature, ServedState, State};
+use gslb_state::{ServedState, State};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -75,7 +75,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     check_opened_pools(case).await?;
     if reports_all {
         case.report.answers = Some(answers);
-    } else if is_config && case.before.has(Feature::ApplyDetails) {
+    } else if is_config {
         // A cluster without the safety rules commits the losses, so that `status` can raise an alarm.
         let (before, is_confirmed) = (Arc::clone(&case.before), case.params.confirm_losses);
         let is_open = move |is_removal| !if is_removal { may_remove } else { may_lose };

@@ -5,7 +5,7 @@ use crate::context::finding::Finding;
 use crate::context::{ApiError, Result};
 use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode, SafetyFinding};
 use gslb_state::safety::{Risk, Rule};
-use gslb_state::{Feature, Role, SafetyRule};
+use gslb_state::{Role, SafetyRule};
 use std::collections::BTreeSet;
 
 /// Maximum number of listed findings with one code. A drain can have the same finding for thousands of pools.
@@ -49,11 +49,6 @@ impl Case {
 
     fn is_limited_to_apps(&self) -> bool {
         self.operator.principal.grant.is_limited_to_apps()
-    }
-
-    fn needs_admin(&self, risk: Risk) -> bool {
-        risk.role() == Role::Admin
-            || (risk == Risk::StandbyOnly && !self.before.has(Feature::Acceptance))
     }
 
     fn removed_names(&self) -> usize {
@@ -116,7 +111,7 @@ impl Case {
             code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),
             message: error.message().to_owned(),
             accept: risk.map(|risk| self.acceptance([risk].into())),
-            needs_admin: risk.is_some_and(|risk| self.needs_admin(risk)),
+            needs_admin: risk.is_some_and(|risk| risk.role() == Role::Admin),
         };
         let mut listed: Vec<SafetyFinding> = Vec::new();
         for same in self.findings.chunk_by(|one, next| one.risk == next.risk) {
@@ -176,7 +171,7 @@ impl Case {
             let advice = "Keep the IDs and regions of these endpoints: only an operator without limits can accept this";
             return Some(advice.to_owned());
         }
-        let needs_admin = risks.iter().any(|risk| self.needs_admin(*risk));
+        let needs_admin = risks.iter().any(|risk| risk.role() == Role::Admin);
         let codes = self.acceptance(risks);
         // gslbctl always sends the header, even if it is empty.
         let flags = match self.operator.accepted {

@@ -38,7 +38,7 @@ use gslb_data_path::outlook::with_own_lineups;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
 use gslb_state::safety::Violation;
-use gslb_state::{Command, Feature, Proposal, RefusalCode, Revision, Role, ServedState, State};
+use gslb_state::{Command, Proposal, RefusalCode, Revision, Role, ServedState, State};
 use gslb_state::{Reply, Sender};
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
@@ -215,18 +215,9 @@ impl Case {
             self.report.notes.truncate(earlier_notes);
             self.admit(changes).await?;
         }
-        let mut proposal = self.proposal.clone();
-        if self.before.has(Feature::Acceptance) || proposal.details.accepted.is_empty() {
-            // Leave the verdict to `State::apply` if it has one. Its state is the newest, and drills record refusals.
-            self.refuse_if(|finding| !finding.is_replicated)?;
-        } else {
-            self.refuse_if(|_| true)?;
-            proposal = proposal.with_released_override();
-            if proposal.needs_admin() && !self.operator.principal.grant.is_admin() {
-                let message = "only an admin can accept this until the upgrade is finished: gslbctl cluster finish-upgrade";
-                return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
-            }
-        }
+        // Leave the verdict to `State::apply` if it has one. Its state is the newest, and drills record refusals.
+        self.refuse_if(|finding| !finding.is_replicated)?;
+        let proposal = self.proposal.clone();
         let committed = changes.context.commit(proposal, self.operator.origin.clone()).await;
         let committed =
             committed.map_err(|error| node_names::refusal(&self.before, &self.command, error));

@@ -12,11 +12,10 @@ use crate::probe::workload::overload_note;
 use crate::probe_first::{Mode, Proposed};
 use gslb_api::ProbeSummary;
 use gslb_model::Faults;
-use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::health::FirstProbes;
 use gslb_state::hosts::NewHosts;
 use gslb_state::safety::{Risk, Rule};
-use gslb_state::{Command, Feature, ServedState, State};
+use gslb_state::{ServedState, State};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,11 +42,9 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         lookups = without_slot(&mut case.preview_turn, resolve).await?;
     }
     let mut after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
-    if before.has(Feature::ApplyDetails) {
-        let forces_cnames = case.accepts(Risk::UnresolvedHosts) && !case.proposal.is_rollback();
-        case.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
-        case.proposal.details.hosts.apply(&before, &mut after);
-    }
+    let forces_cnames = case.accepts(Risk::UnresolvedHosts) && !case.proposal.is_rollback();
+    case.proposal.details.hosts = NewHosts { forces_cnames, ..lookups.details() };
+    case.proposal.details.hosts.apply(&before, &mut after);
     case.add_notes(waiting_notes(&after, &lookups));
     let (next, node) = (after.clone(), context.node_id());
     let overload = case.compute(move || overload_note(&next, node)).await?;
@@ -57,14 +54,14 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     } else if let Some(error) = new_flattening_error(&before, &after) {
         return Err(ApiError::invalid(error, Faults::default()));
     } else if case.params.no_probe {
-        record_skip(case);
+        case.proposal.details.probes = FirstProbes::Skipped;
         return Ok(());
     }
     let caller = &case.operator.principal;
     let proposed = Proposed { before, put, grant: caller.grant.clone(), lookups, mode };
     let found =
         changes.features.probe_first.examine(proposed, caller, &mut case.preview_turn).await?;
-    if case.before.has(Feature::ApplyDetails) && mode != Mode::Preview {
+    if mode != Mode::Preview {
         case.proposal.details.probes = found.first_probes;
     }
     let lines = Vec::from_iter(found.report.iter().flat_map(ProbeSummary::result_lines));
@@ -83,17 +80,4 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         case.before = ServedState::without_additions(now);
     }
     Ok(())
-}
-
-/// Records `--no-probe` for the audit trail. Before format generation 15, only the reason can hold the flag.
-fn record_skip(case: &mut Case) {
-    if case.before.has(Feature::ApplyDetails) {
-        case.proposal.details.probes = FirstProbes::Skipped;
-    } else if let Command::PutConfig(put) = &mut case.proposal.command {
-        let reason = format!("{} (with --no-probe)", put.reason).trim().to_owned();
-        // An override without a reason must still be refused.
-        if reason.len() <= REASON_LEN_MAX && !(put.overrules && put.reason.trim().is_empty()) {
-            put.reason = reason;
-        }
-    }
 }

@@ -1,7 +1,6 @@
 //! Checks the changes that switch a name with manual failback, or that let other pools switch it.
 
 use super::Case;
-use crate::context::ApiError;
 use crate::context::finding::Finding;
 use crate::context::text::without_dot;
 use gslb_model::text::abbreviated_list;
@@ -9,7 +8,7 @@ use gslb_model::{Pool, RegionId, SteeredName};
 use gslb_state::command::Switchover;
 use gslb_state::safety::Risk;
 use gslb_state::traffic::{Inheritance, SiteRole};
-use gslb_state::{Command, Feature, RefusalCode, Reply, State};
+use gslb_state::{Command, RefusalCode, Reply, State};
 use std::sync::Arc;
 
 const LISTED_POOLS_MAX: usize = 3;
@@ -21,10 +20,6 @@ pub(super) fn check(case: &mut Case) {
     }
     let inherited = inherited_sites(case).unwrap_or_default();
     case.add_notes(inherited);
-    if needs_finished_upgrade(case) {
-        let advice = "a region that fails its probes can become active only after gslbctl cluster finish-upgrade";
-        return case.block(ApiError::conflict(advice));
-    }
     let Some((region, mut pools)) = destination(&before, case) else { return };
     pools.retain(|pool| !before.site(pool, &region).is_eligible());
     if pools.is_empty() {
@@ -47,9 +42,8 @@ pub(super) fn check(case: &mut Case) {
         !before.may_have_stale_sites(&pool.id)
             && endpoints.any(|(pool, it)| before.is_forced_up(pool, it))
     };
-    // The formats of 0.6 have always permitted these failbacks.
-    let is_permitted = !before.has(Feature::Switchovers)
-        || (matches!(case.command, Command::Resume(_)) && pools.iter().all(is_vouched_for));
+    let is_permitted =
+        matches!(case.command, Command::Resume(_)) && pools.iter().all(is_vouched_for);
     match is_permitted || case.accepts(Risk::FailingEndpoints) {
         true => case.add_note(Finding::reply(problem)),
         false => case.flag(Risk::FailingEndpoints, problem),
@@ -139,15 +133,6 @@ fn forbidden_link_to(case: &Case, after: &State, name: &SteeredName) -> Option<R
         new.id, name.name
     );
     Some(Reply::Refused { code: RefusalCode::Forbidden, message, faults: Default::default() })
-}
-
-/// Returns whether only the formats of 0.7 refuse a switch.
-fn needs_finished_upgrade(Case { before, after, command, .. }: &Case) -> bool {
-    let generation = Feature::ForcedSwitches.generation();
-    matches!(command, Command::Resume(_) | Command::Switchover(_))
-        && after.is_none()
-        && before.generation == Feature::Switchovers.generation()
-        && State { generation, ..State::clone(before) }.dry_run(command).is_ok()
 }
 
 /// Returns the region that a change makes active or readmits, and its pools. Returns `None` for other changes.

@@ -9,7 +9,7 @@ use gslb_model::percent::Rounding;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Filter, Policy, Pool, PoolId, RegionId};
 use gslb_state::command::{SetWeight, SplitPool, SplitTo};
-use gslb_state::{Command, Feature, PoolWeights, RefusalCode, State, format_weights};
+use gslb_state::{Command, PoolWeights, RefusalCode, State, format_weights};
 use std::collections::BTreeSet;
 
 /// Maximum number of pools that a note names, and of client groups of a rule.
@@ -119,7 +119,7 @@ fn multiplication_notes(state: &State, set: &SetWeight) -> Vec<Finding> {
     let command = format!("gslbctl set-weight --pool {} {}", pool.id, format_weights(&weights));
     let mut note = Finding::reply(problem);
     let offered_shares = describe_shares(&weights);
-    let is_possible = state.has(Feature::Splits) && weights.values().any(|weight| *weight > 0);
+    let is_possible = weights.values().any(|weight| *weight > 0);
     if is_possible && offered_shares != present_shares {
         note = note.change(format!("To set the split {offered_shares} instead"), command);
     }

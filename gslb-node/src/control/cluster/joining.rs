@@ -20,7 +20,7 @@ use gslb_api::{
 use gslb_identity::{ClusterKey, IssuingKey, key_of_request};
 use gslb_model::digest::unhex;
 use gslb_state::command::{SealIssuer, SpendInvite};
-use gslb_state::{Command, Feature, Invite, KnownNode, NodeRecord, RefusalCode};
+use gslb_state::{Command, Invite, KnownNode, NodeRecord};
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -85,10 +85,6 @@ fn reseal_commands(
     let cluster = cluster.ok_or_else(|| ApiError::conflict(no_key))?;
     if IssuingKey::open(&cluster, issuer).is_ok() {
         return Ok(Vec::new());
-    }
-    if !state.has(Feature::Dnssec) {
-        let message = "zones are signed, and not all nodes can decrypt their keys with two cluster keys yet: upgrade them first";
-        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }
     let Some(next) = next_cluster_key(&cluster, request) else {
         let message = "the cluster has encrypted keys, and this node has another cluster.key than your directory: copy yours \

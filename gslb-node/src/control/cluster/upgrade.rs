@@ -5,26 +5,19 @@ use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
 use crate::control::admission::Case;
 use crate::control::changes::Changes;
-use crate::health::remarks::Remarks;
-use crate::health::routes::all_measurements;
+use crate::control::config::old_meaning::new_meaning_notes;
 use crate::members::upgrade::is_older;
 use axum::Json;
-use gslb_api::{
-    ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind, ProbeLine,
-    ProbePhase,
-};
-use gslb_data_path::outlook::{names_losing_aaaa, names_moving};
+use gslb_api::{ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind};
+use gslb_data_path::outlook::names_moving;
+use gslb_model::UPGRADE_EFFECTS;
 use gslb_model::text::abbreviated_list;
 use gslb_state::command::{FinishUpgrade, SetGeneration};
-use gslb_state::{Command, Feature, Generation, RefusalCode, Reply, ServedState, State};
-use std::collections::BTreeSet;
+use gslb_state::{Command, Generation, RefusalCode, Reply, ServedState, State};
 use std::sync::Arc;
 
-/// Maximum number of names or endpoints in one sentence of the reply.
+/// Maximum number of objects in one sentence of the reply.
 const LISTED_MAX: usize = 100;
-/// The share of failed probes at which an endpoint is listed, per mille. Random failures at this rate reach the default
-/// `degrade` of a fifth every few minutes.
-const LAPSES_LISTED: u16 = 100;
 
 /// Handles the operation `FinishClusterUpgrade`.
 pub(crate) async fn finish_upgrade(
@@ -65,18 +58,9 @@ pub(crate) async fn finish_upgrade(
         let message = format!("cannot finish the upgrade: {reason}");
         return Err(Reply::refused(RefusalCode::UpgradeUnfinished, message).into());
     }
-    let probes = all_measurements(&changes.features.probes).await;
-    reply.degraded = likely_degraded(&state, &probes);
-    let unverified = without_verdict(&state, &probes);
     let _turn = context.queues.turn(operator.principal.key()).await;
     let mut case = Case::for_log(state, command.clone().into(), operator);
-    reply.changes = describe_changes(case.before.clone(), command, &reply.degraded).await?;
-    reply.changes.extend((!unverified.is_empty()).then(|| format!(
-        "No node can probe these endpoints, although their check passes elsewhere, so their clients will move to \
-         passing endpoints, except under manual failback: {}. If they work, give them a monitor that they can \
-         pass (see gslbctl health --probes).",
-abbreviated_list(&unverified, LISTED_MAX))));
-    reply.degraded.extend(unverified);
+    reply.changes = describe_changes(case.before.clone(), command).await?;
     case.params.plan = request.plan;
     if request.plan {
         case.admit(&changes).await?;
@@ -118,49 +102,18 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
-/// Returns the endpoints that keep failing some probes or are in their cooldown, if they cannot be degraded yet.
-fn likely_degraded(state: &State, probes: &[ProbeLine]) -> Vec<String> {
-    let whole = probes.iter().filter(|_| !state.has(Feature::DegradedState));
-    let all = whole.chain(probes.iter().flat_map(|it| it.addresses.values()));
-    let likely =
-        all.filter(|it| it.lapses_permille >= LAPSES_LISTED || it.phase == ProbePhase::Held);
-    Vec::from_iter(BTreeSet::from_iter(likely.map(|it| it.endpoint.clone())))
-}
-
-/// Returns the endpoints on which all nodes will abstain, for the whole endpoint or for one address.
-fn without_verdict(state: &State, probes: &[ProbeLine]) -> Vec<String> {
-    let (remarks, ids) = (Remarks::new(probes), state.config.endpoints().map(|(_, it)| &it.id));
-    let abstains = |id: &&_| {
-        state.health.is_up(id) && remarks.inconclusive(id).any(|(_, it)| it.passes_elsewhere)
-    };
-    ids.filter(abstains).map(ToString::to_string).collect()
-}
-
-/// Describes the rules that change, and the names and endpoints that these rules affect now.
-async fn describe_changes(
-    state: ServedState,
-    command: Command,
-    degraded: &[String],
-) -> Result<Vec<String>> {
-    let mut lines = Vec::from_iter(state.generation.pending_effects().map(str::to_owned));
-    if !degraded.is_empty() {
-        lines.push(format!(
-"These endpoints fail some probes, so they are likely to become degraded and lose their clients: {}. \
-             Repair them first, or apply `degrade = \"off\"` right after this command.",
-abbreviated_list(degraded, LISTED_MAX)
-));
-    }
+/// Describes the rules that change, and the objects that these rules affect now.
+async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<String>> {
     let work = move || {
+        let mut lines = Vec::from(UPGRADE_EFFECTS.map(str::to_owned));
+        let switched = new_meaning_notes(&state.old_settings(), &state.config, LISTED_MAX);
+        lines.extend(switched.into_iter().map(|note| format!("{note}.")));
+
         let after = state.try_derive(|state| state.dry_run(command))?;
-        let names = abbreviated_list(names_losing_aaaa(&state, &after), LISTED_MAX);
-        lines.extend(
-            (!names.is_empty()).then(|| format!("AAAA queries for {names} will get NODATA.")),
-        );
         let names = abbreviated_list(names_moving(&state, &after), LISTED_MAX);
-        lines.extend(
-            (!names.is_empty())
-                .then(|| format!("Some clients of {names} will move to other endpoints.")),
-        );
+        if !names.is_empty() {
+            lines.push(format!("Some clients of {names} will move to other endpoints."));
+        }
         Ok(lines)
     };
     run_low_priority("cannot compare the answers: see the node's log", work).await?

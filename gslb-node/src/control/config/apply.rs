@@ -13,7 +13,7 @@ use gslb_model::document::parts::Part;
 use gslb_model::document::{self, Base, Document, Extent};
 use gslb_model::error::lines;
 use gslb_model::{Config, DnsName, Fault, Faults};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -75,9 +75,6 @@ pub(super) async fn read(
         let Document { mut config, strict_errors: diagnostics, warnings, notes: advice, contested } =
             parsed?;
         document::reveal(&mut config, &current.config)?;
-        if !current.keeps_letter_case() {
-            config.lowercase_rdata();
-        }
         let mut notes = existing_problem_notes(diagnostics, &current.config, app.is_some())?;
         if app.is_some() && config == Config::default() {
             let message = "the file declares nothing; to remove the app: gslbctl app remove";
@@ -85,9 +82,6 @@ pub(super) async fn read(
         }
         notes.extend(check_contested(&current, &contested, app.is_some(), adopts)?);
         notes.extend(lines(&[warnings, advice].concat()));
-        if !current.has(Feature::DisabledEndpoints) {
-            notes.extend(omit_disabled_endpoints(&mut config));
-        }
         notes.extend(unknown_location_notes(&config, &geoip_table));
         Ok((Arc::new(config), notes))
     };
@@ -98,20 +92,6 @@ pub(super) async fn read(
             errors,
         )
     })
-}
-
-/// Removes the endpoints with `enabled = false`, which older formats cannot store. That changes no answer. Returns a note
-/// if there were any.
-fn omit_disabled_endpoints(config: &mut Config) -> Option<String> {
-    let pools = config.pools.values_mut().filter(|pool| !pool.disabled.is_empty());
-    let omitted =
-        Vec::from_iter(pools.flat_map(|pool| std::mem::take(&mut Arc::make_mut(pool).disabled)));
-    Some(format!(
-        "{} endpoint(s) with `enabled = false` are omitted, such as {}: to store them, apply the file again after \
-         gslbctl cluster finish-upgrade",
-        omitted.len(),
-        omitted.first()?.id
-    ))
 }
 
 /// Returns the configuration parts that the request contains, or `None` if it contains the whole document.

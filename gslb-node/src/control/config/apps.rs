@@ -16,8 +16,8 @@ use gslb_model::limits::{APP_SOURCE_BYTES_MAX, DIAGNOSTICS_MAX};
 use gslb_model::text::abbreviated_list;
 use gslb_model::zone::{Records, type_mnemonic};
 use gslb_model::{AppId, Config, Fault, Faults, RecordRef, document};
+use gslb_state::State;
 use gslb_state::command::PutConfig;
-use gslb_state::{Feature, RefusalCode, State};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -98,13 +98,7 @@ async fn for_app(changes: &Changes, app: &str, params: ConfigParams) -> Result<C
         ));
     }
     // This node may not have applied the team's previous change yet. Without a quorum, the change fails later anyway.
-    let cluster = &changes.context.cluster;
-    let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
-    if !state.has(Feature::Apps) {
-        let message =
-            "apps are available after gslbctl cluster finish-upgrade; nothing was changed";
-        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
-    }
+    let _ = changes.context.cluster.linearizable().await;
     Ok(ConfigParams { app: Some(parse(app)?), ..params })
 }
 
@@ -125,15 +119,13 @@ pub(super) fn check_contested(
         let advice = if !is_app {
             let owner = describe_owner(state.apps.owners.names.get(&name));
             format!("{owner} steers this name, so remove the record from this file")
-        } else if state.has(Feature::AdoptedRecords) {
-            "an operator without limits can replace it with --adopt".to_owned()
         } else {
-            "--adopt can replace it only after gslbctl cluster finish-upgrade".to_owned()
+            "an operator without limits can replace it with --adopt".to_owned()
         };
         let message = format!("the main file has a static {rtype} record at this name: {advice}");
         Fault::new(format!("names[{name}]"), message)
     };
-    let is_allowed = is_app && adopts && state.has(Feature::AdoptedRecords);
+    let is_allowed = is_app && adopts;
     let refused = records.missing_in(&state.apps.adopted_records).filter(|_| !is_allowed);
     let mut errors = Vec::from_iter(refused.take(DIAGNOSTICS_MAX).map(error));
     errors.dedup();

@@ -19,7 +19,7 @@ use gslb_api::{
 use gslb_consensus::background::Priority;
 use gslb_model::AppId;
 use gslb_state::history::{AppliedConfig, AppliedConfigs, Inverse, RevertTarget};
-use gslb_state::{RefusalCode, Revision, State};
+use gslb_state::{Revision, State};
 use std::sync::Arc;
 
 /// Handles the operation `ListHistory`.
@@ -28,7 +28,6 @@ pub(crate) async fn list(
     Params(HistoryParams { consistency, app }): Params<HistoryParams>,
 ) -> Result<Json<HistoryReply>> {
     let (state, read) = context.read(consistency).await?;
-    check_history_supported(&state)?;
     let own = history_of(&state, app.as_ref())?;
     let applied = own.iter().rev().map(|applied| applied_line(&state, applied)).collect();
     let changes =
@@ -82,7 +81,6 @@ pub(crate) async fn compare(
 ) -> Result<Json<HistoryDiff>> {
     let _turn = context.queues.turn(principal.key()).await;
     let state = context.cluster.state();
-    check_history_supported(&state)?;
     let (from, to) = (revision(&params.from, &state)?, revision(&params.to, &state)?);
     history_of(&state, params.app.as_ref())?;
     let work = move || -> Result<_, String> {
@@ -101,7 +99,7 @@ pub(crate) async fn undo(
     Path(target): Path<String>,
     Params(mut params): Params<ConfigParams>,
 ) -> Result<Json<ConfigApplied>> {
-    let state = latest_state(&changes.context).await?;
+    let state = latest_state(&changes.context).await;
     let to = if target == "newest" {
         let own = State {
             applied: Arc::new(history_of(&state, params.app.as_ref())?),
@@ -141,7 +139,7 @@ pub(crate) async fn restore(
     Path(target): Path<String>,
     Params(params): Params<ConfigParams>,
 ) -> Result<Json<ConfigApplied>> {
-    let state = latest_state(&changes.context).await?;
+    let state = latest_state(&changes.context).await;
     history_of(&state, params.app.as_ref())?;
     let to = RevertTarget::At(revision(&target, &state)?);
     revert(&changes, operator, to, &params).await
@@ -167,27 +165,14 @@ fn undo_notes(state: &State, to: RevertTarget) -> Vec<String> {
 
 /// Returns the latest committed state. Without a quorum it returns the local state, which is safe because no change can
 /// be committed then.
-async fn latest_state(context: &Context) -> Result<Arc<State>> {
+async fn latest_state(context: &Context) -> Arc<State> {
     let cluster = &context.cluster;
-    let state = cluster.linearizable().await.unwrap_or_else(|_| cluster.state());
-    check_history_supported(&state)?;
-    Ok(state)
+    cluster.linearizable().await.unwrap_or_else(|_| cluster.state())
 }
 
 fn revision(text: &str, state: &State) -> Result<Revision> {
     let parsed = parse_revision(text, state);
     parsed.map_err(|expected| ApiError::bad_request(format!("{text:?}: {expected}")))
-}
-
-/// Returns an error if the configuration history is not available yet, because the upgrade from a version without it is
-/// unfinished.
-fn check_history_supported(state: &State) -> Result<()> {
-    if state.keeps_applied() {
-        return Ok(());
-    }
-    let message = "history is available once every node runs the new version: the upgrade is not \
-                finished, gslbctl status names the nodes that are behind";
-    Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message))
 }
 
 /// Returns to an earlier configuration. That may end an incident, so it does not yield to other processes.

@@ -15,7 +15,7 @@ mod failover_notes;
 pub(crate) mod history;
 mod movement;
 mod notes;
-mod old_meaning;
+pub(super) mod old_meaning;
 mod replace;
 pub(crate) mod revision;
 mod rollback;

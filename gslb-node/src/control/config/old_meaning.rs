@@ -18,34 +18,43 @@ pub(super) fn meaning_notes(
     past: Option<RevertTarget>,
 ) -> Vec<String> {
     let (before, after) = (state.old_settings(), state.old_settings_after(next, past));
-    let switched = OldSettings::affected_in(next).common(&before.without(&after));
-    let switched = OldMeaning::new(&switched, next).unwrap_or_default();
+    let mut notes = new_meaning_notes(&before.without(&after), next, LISTED_MAX);
+    let restored = OldMeaning::new(&after.without(&before), next).unwrap_or_default();
+    notes.extend(restored.describe(LISTED_MAX));
+    notes
+}
+
+/// Describes the new meaning of the `switched` objects in `config`. Each note names at most `listed_max` objects.
+pub(in crate::control) fn new_meaning_notes(
+    switched: &OldSettings,
+    config: &Config,
+    listed_max: usize,
+) -> Vec<String> {
+    let switched = OldSettings::affected_in(config).common(switched);
+    let switched = OldMeaning::new(&switched, config).unwrap_or_default();
 
     let mut notes = Vec::new();
-    if let Some(pools) = OldMeaning::list("pool", &switched.partial_weight, LISTED_MAX) {
+    if let Some(pools) = OldMeaning::list("pool", &switched.partial_weight, listed_max) {
         let note = format!(
             "partial_weight gets its new meaning in {pools}: a region that is partly up passes traffic to the next \
              regions, under every policy"
         );
         notes.push(note);
     }
-    if let Some(regions) = OldMeaning::list("region", &switched.connection_limits, LISTED_MAX) {
+    if let Some(regions) = OldMeaning::list("region", &switched.connection_limits, listed_max) {
         let note = format!(
             "limits.connections gets its new meaning in {regions}: it counts HAProxy's client connections, idle ones \
              included, which can be many more than the connections to the backend"
         );
         notes.push(note);
     }
-    if let Some(pools) = OldMeaning::list("pool", &switched.host_names, LISTED_MAX) {
+    if let Some(pools) = OldMeaning::list("pool", &switched.host_names, listed_max) {
         let note = format!(
             "host names get their new meaning in {pools}: a host name counts once for min_healthy, and has its whole \
              weight in each address family"
         );
         notes.push(note);
     }
-
-    let restored = OldMeaning::new(&after.without(&before), next).unwrap_or_default();
-    notes.extend(restored.describe(LISTED_MAX));
     notes
 }
 

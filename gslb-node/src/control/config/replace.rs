@@ -159,7 +159,7 @@ async fn open_case(
     let mut case = Case::for_log(Arc::clone(&before), command.into(), operator);
     case.proposal.details.rollback = rollback::requested(&before, &case.proposal, params)?;
     let details = &mut case.proposal.details;
-    // Without apps there is nothing to adopt, and older format generations cannot hold the flag.
+    // Without apps there is nothing to adopt.
     details.adopts = params.adopt && (owner.is_some() || !before.apps.owners.is_empty());
     (details.app, details.source) = (owner.cloned(), sent);
     (case.params, case.report.notes) = (params.clone(), notes);

@@ -4,7 +4,7 @@ use crate::context::{ApiError, Context, Result};
 use gslb_api::{ConfigApplied, ConfigParams, RollbackLine};
 use gslb_model::document::units::parse_ms;
 use gslb_state::history::{Revert, RevertTarget, Rollback};
-use gslb_state::{Command, Feature, Proposal, RefusalCode, State};
+use gslb_state::{Command, Proposal, State};
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -29,11 +29,6 @@ pub(super) fn requested(
     };
     if undone.is_some() {
         return Err(ApiError::bad_request("`rollback_after` is not available for an undo"));
-    }
-    if !state.has(Feature::ApplyDetails) {
-        let message = "--rollback-after is available once every node runs the new version; nothing was changed. \
-                       gslbctl status names the nodes that are behind";
-        return Err(ApiError::refused(RefusalCode::UpgradeUnfinished, message));
     }
     let invalid = |reason| ApiError::bad_request(format!("`rollback_after`: {reason}"));
     Ok(Some(Rollback::After(parse_ms(text).map_err(invalid)?)))

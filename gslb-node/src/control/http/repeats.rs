@@ -4,10 +4,10 @@
 //! requests overlap and are reordered, several connections share an ID, and a script may restart its numbering. A
 //! request is therefore a repeat only if the caller and the whole request, including the body, are the same.
 
+use crate::context::Principal;
 use crate::context::caller::{ChangeId, accept_header};
 use crate::context::error::{ApiError, Result};
 use crate::context::extract::body_bytes;
-use crate::context::{Context, Principal};
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::request::Parts;
@@ -15,44 +15,30 @@ use axum::http::{HeaderMap, Method};
 use axum::middleware::Next;
 use axum::response::Response;
 use gslb_model::digest::{hex, sha256};
-use gslb_state::Feature;
-use std::sync::Arc;
 
 /// Header with the client ID of a change: 128 random bits in hexadecimal.
 const CLIENT_HEADER: &str = "gslb-client";
 const SEQ_HEADER: &str = "gslb-seq";
 
 /// Middleware that adds a [`ChangeId`] to each change request that has a client ID and a sequence number.
-pub(crate) async fn assign_change_id(
-    context: Arc<Context>,
-    request: Request,
-    next: Next,
-) -> Result<Response> {
+pub(crate) async fn assign_change_id(request: Request, next: Next) -> Result<Response> {
     if request.method() == Method::GET {
         return Ok(next.run(request).await);
     }
-    // From format generation 14 on, derive the change ID from the request content. In earlier format generations, use
-    // the ID from the headers, as older members do. Otherwise a retry at an older member would get a different ID.
-    let by_content = context.cluster.state().has(Feature::RetriesByContent);
     let request = match id_from_headers(request.headers())? {
         None => request,
-        Some(sent) if by_content => with_content_id(request, sent).await?,
-        Some(sent) => with_id(request, sent),
+        Some(sent) => with_content_id(request, sent).await?,
     };
     Ok(next.run(request).await)
 }
 
-fn with_id(mut request: Request, id: ChangeId) -> Request {
-    request.extensions_mut().insert(id);
-    request
-}
-
 /// Reads the request body, and adds an ID that is derived from the whole request.
 async fn with_content_id(request: Request, sent: ChangeId) -> Result<Request> {
-    let (parts, body) = request.into_parts();
+    let (mut parts, body) = request.into_parts();
     let body = body_bytes(Request::from_parts(parts.clone(), body), &()).await?;
     let id = content_id(sent, &parts, &body);
-    Ok(with_id(Request::from_parts(parts, Body::from(body)), id))
+    parts.extensions.insert(id);
+    Ok(Request::from_parts(parts, Body::from(body)))
 }
 
 /// Derives the ID of a request from its client ID, sequence number, caller, method, path and body. The ID is the same

@@ -11,7 +11,7 @@ use axum::Json;
 use gslb_api::{
     DisabledEndpoint, DownEndpoint, ElectionLine, ElectionRole, EndpointCause, EndpointHealth,
     HealthParams, HealthReply, HealthState, OverrideLine, OverrideScope, ProbeLine, ProbePhase,
-    ReadLabel, Recovery, SettingsParams, StackedOverride, VantageLine, VoteLine,
+    RECOVERING, ReadLabel, SettingsParams, StackedOverride, VantageLine, VoteLine,
 };
 use gslb_data_path::outlook::shortage::stopped_standbys;
 use gslb_model::{Endpoint, EndpointId, Pool};
@@ -257,7 +257,7 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
     let remarks = Remarks::new(own);
     let reason = |id: &EndpointId| {
         let probes = remarks.probes(id);
-        let recovery = Recovery::from_phases(probes.iter().map(|probe| Some(&probe.phase)));
+        let is_recovering = probes.iter().all(|probe| probe.phase == ProbePhase::Rising);
         match failure_reason(state, id) {
             // No down vote has been committed yet, so use the reason from this node's probes.
             voted if voted.is_empty() => {
@@ -267,7 +267,7 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
             voted if probes.is_empty() => (voted, false),
             voted => {
                 let voted = remarks.with_latest_cause(state, id, voted);
-                (voted + recovery.map_or("", Recovery::suffix), recovery.is_some())
+                (voted + if is_recovering { RECOVERING } else { "" }, is_recovering)
             }
         }
     };

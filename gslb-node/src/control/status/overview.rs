@@ -394,7 +394,7 @@ fn status_reply(
         now_ms,
         leader: raft.leader,
         config: state.config_revision(),
-        generation: state.generation,
+        generation: state.stored().generation,
         nodes: nodes.to_vec(),
         critical_sites: critical_sites(state, raft),
         regions: regions.to_vec(),

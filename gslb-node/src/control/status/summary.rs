@@ -11,7 +11,6 @@ use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
 use crate::geoip::warnings::lacks_needed_data;
 use crate::zones::warnings::held_summary;
-use gslb_api::released_text::ALL_WELL;
 use gslb_api::{
     ClientsState, DownEndpoint, FindingSeverity, HealthState, NodeStatus, RegionStatus,
     RollbackLine, WarningCode,
@@ -251,9 +250,10 @@ impl SummaryInputs<'_> {
 
     /// Returns the summary line of a cluster that has no warning and no incident.
     fn without_problems(&self) -> String {
+        let all_well = if self.down.is_empty() { "All well: " } else { "" };
         if self.regions.is_empty() {
             let zones = pluralize(self.answers.state.config.zones.len(), "zone");
-            return format!("{ALL_WELL}{zones} served.");
+            return format!("{all_well}{zones} served.");
         }
         let unknown = self.regions_in(HealthState::Unknown);
         if !unknown.is_empty() {
@@ -269,8 +269,8 @@ impl SummaryInputs<'_> {
 
         let regions = pluralize(self.regions_in(HealthState::Up).len(), "region");
         match self.nodes.len() {
-            1 => format!("{ALL_WELL}{regions} up, 1 node.{weights}"),
-            nodes => format!("{ALL_WELL}{regions} up, {nodes} nodes agree.{weights}"),
+            1 => format!("{all_well}{regions} up, 1 node.{weights}"),
+            nodes => format!("{all_well}{regions} up, {nodes} nodes agree.{weights}"),
         }
     }
 
@@ -467,7 +467,7 @@ mod tests {
             Finding::warning(WarningCode::Node, "test", "a disk is full"),
             Finding::warning(WarningCode::RateLimited, "test", "a network is rate-limited"),
         ];
-        assert!(summary_with(&state, &findings[..1]).starts_with(ALL_WELL));
+        assert!(summary_with(&state, &findings[..1]).starts_with("All well"));
         let expected = "Some clients are affected: a network is rate-limited.";
         assert_eq!(summary_with(&state, &findings), expected);
     }

@@ -5,7 +5,7 @@ use crate::context::finding::Finding;
 use crate::context::text::{attribution, first_and_more, format_span};
 use gslb_api::WarningCode;
 use gslb_model::{AppId, PoolId, RegionId};
-use gslb_state::{Feature, Override, OverrideKind, OverrideTarget, State, WeightKey};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State, WeightKey};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time before an override expires at which the warning appears, in ms.
@@ -175,10 +175,6 @@ fn clear_command(target: &OverrideTarget) -> String {
 /// Returns warnings for runtime weights that were set before format generation 13. Such a weight only applies among
 /// regions that a policy ranks equally, whereas a newer weight reduces a region's traffic under every policy.
 fn old_weight_warnings(state: &State) -> Vec<Finding> {
-    if !state.has(Feature::Dials) {
-        return Vec::new();
-    }
-
     let mut warnings = Vec::new();
     for ((pool, region), set) in state.weights.iter().filter(|(_, set)| !set.is_dial) {
         let pool_flag = pool.map_or_else(String::new, |pool| format!(" --pool {pool}"));
@@ -281,7 +277,5 @@ mod tests {
         assert_eq!(warnings.len(), 2, "{warnings:?}");
         assert!(warnings[0].ends_with("gslbctl set-weight fra 20"), "{warnings:?}");
         assert!(warnings[1].ends_with("gslbctl set-weight fra 20 --pool web"), "{warnings:?}");
-        state.generation = Generation::FIRST;
-        assert!(old_weight_warnings(&state).is_empty());
     }
 }

@@ -14,7 +14,7 @@ use gslb_data_path::outlook::shortage::{
 use gslb_data_path::steer::Serving;
 use gslb_data_path::steer::blend::WHOLE;
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, RegionId, SteeredName};
-use gslb_state::{Feature, ServedState, State};
+use gslb_state::{ServedState, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -87,9 +87,8 @@ fn pool_family_warnings(
     };
     let view = PoolView::with_resolution(state, pool, pool.endpoints.iter().any(has_addresses));
     let mut policies = state.config.names.index().for_pool(&pool.id);
-    let follows_ipv4 = view.denies_failed_ipv6
-        && policies
-            .any(|id| state.config.policies.get(id).is_some_and(|it| it.keeps_families_together()));
+    let follows_ipv4 = policies
+        .any(|id| state.config.policies.get(id).is_some_and(|it| it.keeps_families_together()));
 
     let mut warnings = Vec::new();
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {
@@ -243,9 +242,7 @@ fn failback_condition(
     }
 
     if is_forced_up(state, id, region) {
-        let advice = if state.generation == Feature::Switchovers.generation() {
-            "If the check is wrong, finish the upgrade, and fail back"
-        } else if still_out.all(|linked| is_forced_up(state, linked, region)) {
+        let advice = if still_out.all(|linked| is_forced_up(state, linked, region)) {
             "If the check is wrong, fail back"
         } else {
             "If the check is wrong, force it up in the linked pools too, and fail back"

@@ -50,7 +50,7 @@ struct FeedKey {
     published: Option<Vec<u8>>,
     inception: u32,
     expiration: u32,
-    /// The CDS record to publish. Up to format generation 13, it is never `Cds::Delete`.
+    /// The CDS record to publish.
     cds: signing::Cds,
     hashes_names: bool,
     /// The kept keys are encoded after the list of zones, because the layout of this struct is released.

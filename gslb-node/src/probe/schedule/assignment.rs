@@ -12,7 +12,7 @@ use gslb_state::addresses::Exclusions;
 use gslb_state::health::Relearned;
 use gslb_state::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
 use gslb_state::legacy::Legacy;
-use gslb_state::{Degradation, EndpointState, Generation, Hosts, ProbingNodes, State, Subject};
+use gslb_state::{Degradation, EndpointState, Hosts, ProbingNodes, State, Subject};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -24,8 +24,6 @@ pub(super) const IMMEDIATE_MAX: usize = 64;
 /// The parts of the state that determine the targets.
 pub(super) struct TargetInputs {
     config: Arc<Config>,
-    /// Raising the generation starts the probes of addresses, and changes the figures that load balancer checks report.
-    generation: Generation,
     withheld: Arc<BTreeSet<EndpointId>>,
     probing_nodes: ProbingNodes,
     /// The paused regions, each with its pools if the pause is limited to an app.
@@ -47,7 +45,6 @@ impl TargetInputs {
     fn new(state: &State) -> Self {
         Self {
             config: Arc::clone(&state.config),
-            generation: state.generation,
             withheld: Arc::clone(&state.secrets_withheld),
             probing_nodes: ProbingNodes::from_state(state),
             pauses: state
@@ -74,8 +71,7 @@ impl TargetInputs {
 
     /// Returns whether all inputs are equal, apart from the configuration.
     fn has_same_runtime(&self, other: &Self) -> bool {
-        self.generation == other.generation
-            && self.withheld == other.withheld
+        self.withheld == other.withheld
             && self.probing_nodes == other.probing_nodes
             && self.pauses == other.pauses
             && self.hosts == other.hosts

@@ -14,7 +14,7 @@ use gslb_api::Shortage;
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
 use gslb_state::sites::PathState;
-use gslb_state::{Degradation, Feature, State};
+use gslb_state::{Degradation, State};
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
@@ -137,7 +137,7 @@ impl Task {
         self.counted_ms = state.time_ms;
         let (is_whole, now) = (self.id.0.address.is_none(), clock::now());
         let around = Surroundings::new(state, &self.id.0, &self.verdict, result.ok, alternatives);
-        if self.may_restore && around.can_degrade {
+        if self.may_restore {
             self.restore(reading);
         }
         let cause = self.cause_if_down(reading);
@@ -285,7 +285,7 @@ impl Task {
         let is_contradicted = others
             .filter_map(|id| state.vote_on(&self.id.0, *id))
             .any(|it| it.up != up && it.since_ms > self.counted_ms && !it.is_old && !it.abstains());
-        if is_contradicted && state.has(Feature::Abstentions) {
+        if is_contradicted {
             // The next result that counts must replace the abstention.
             self.verdict = self.verdict.restarted(clock::now());
             self.abstain(result, outbox);
@@ -312,7 +312,7 @@ impl Task {
         let has_failed = self.verdict.phase().up().is_some()
             || state.vote_on(&self.id.0, node).is_some_and(|it| !it.up)
             || state.is_committed_down(&self.id.0);
-        if passes_elsewhere && !has_failed && state.has(Feature::Abstentions) {
+        if passes_elsewhere && !has_failed {
             self.rejections = earlier.saturating_add(1);
             if self.rejections == self.target.monitor.fall {
                 self.abstain(result, outbox);

@@ -11,7 +11,7 @@ use gslb_state::safety::Rule;
 use gslb_state::secondary_zones::{
     HoldTransfer, NoteTransferLoss, PutTransfer, SecondaryZone, TransferLoss,
 };
-use gslb_state::{ChunkBytes, Command, Feature, RefusalCode, Reply, State};
+use gslb_state::{ChunkBytes, Command, RefusalCode, Reply, State};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -50,7 +50,6 @@ impl<'a> Committer<'a> {
         let (apex, records) = (zone.name.clone(), zone.records.len());
         let serial = zone.serial();
         let state = self.zones.context.cluster.state();
-        let zone = if state.keeps_letter_case() { zone } else { in_lower_case(zone).await? };
         // Validate the zone before its chunks are written to the Raft log. Otherwise each retry would write the chunks
         // of an invalid zone again.
         let check = {
@@ -93,10 +92,7 @@ impl<'a> Committer<'a> {
             removed = note.description.as_str(),
             "a zone transfer removed most zones or answers; gslbctl rule add-defaults holds such transfers"
         );
-        let context = &self.zones.context;
-        if context.cluster.state().has(Feature::GuardedTransfers) {
-            context.propose_automatic(Command::NoteTransferLoss(note)).await;
-        }
+        self.zones.context.propose_automatic(Command::NoteTransferLoss(note)).await;
     }
 
     /// Returns the recent queries of all nodes.
@@ -140,14 +136,6 @@ impl<'a> Committer<'a> {
         refusals.record_transfer(apex, None);
         Ok(())
     }
-}
-
-async fn in_lower_case(mut zone: Arc<Zone>) -> Result<Arc<Zone>, String> {
-    blocking(move || {
-        Zone::lowercase_rdata(&mut zone);
-        Ok(zone)
-    })
-    .await
 }
 
 fn prepare_hold(

@@ -103,10 +103,7 @@ async fn commit(
     source: IpAddr,
 ) -> Result<Revision, Refusal> {
     let (name, may) = (&authenticated.name, &authenticated.key.may);
-    let mut update = {
-        let state = context.cluster.state();
-        read(message, &state.config)?.adapted_to(&state)
-    };
+    let mut update = read(message, &context.cluster.state().config)?;
     // The TSIG key must be allowed for the zone even if the update has no edits, because prerequisites alone would
     // reveal the zone's contents.
     let forbidden = if may.zones.contains(&update.zone) {

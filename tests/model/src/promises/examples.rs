@@ -2,8 +2,7 @@
 
 use super::notation::read;
 use super::plan::{Event, Plan};
-use super::run::{FurtherCheck, Run, Violation};
-use gslb_state::Generation;
+use super::run::{FurtherCheck, Run};
 use gslb_tools::tree;
 use std::path::Path;
 
@@ -39,7 +38,7 @@ fn check_example(plan: &Plan, further: FurtherCheck) -> Result<(), String> {
         }
     }
 
-    let result = play(&mut run, plan, further).map_err(|violation| violation.to_string());
+    let result = run.play(&plan.events, further).map_err(|violation| violation.to_string());
     let Some(known) = &plan.known_failure else { return result };
     match result {
         Err(found) if found.starts_with(known) => Ok(()),
@@ -53,22 +52,6 @@ fn check_example(plan: &Plan, further: FurtherCheck) -> Result<(), String> {
 
 const REPAIRED: &str = "this known failure now passes, so remove it from the list. Move an example to a file in \
                         tests/model/examples, without its line `fails`. Delete a seed.";
-
-fn play(run: &mut Run, plan: &Plan, further: FurtherCheck) -> Result<(), Violation> {
-    // The promises hold only once the upgrade is finished.
-    if plan.generation == Generation::NEWEST {
-        return run.play(&plan.events, further);
-    }
-
-    for event in &plan.events {
-        match event {
-            Event::Expect(expected) => run.expect(expected)?,
-            Event::Briefly(event) => _ = run.world.start(event),
-            _ => run.world.play(event),
-        }
-    }
-    Ok(())
-}
 
 #[cfg(test)]
 mod tests {

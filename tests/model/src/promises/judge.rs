@@ -3,7 +3,6 @@
 use super::plan::Mode;
 use super::servers::{Client, Server, Step, Truth};
 use gslb_model::{Filter, Policy};
-use gslb_state::Feature;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -344,12 +343,7 @@ impl<'c> Case<'c> {
             self.truth.settings.undone_moves.get(&step.pool.id).is_some_and(|it| !it.is_over)
         };
         let causes = [
-            (
-                Exception::Brake,
-                self.is_beside_held(other)
-                    || ((self.is_frozen(served) || self.is_frozen(other))
-                        && !self.truth.settings.has(Feature::DegradedUnderBrake)),
-            ),
+            (Exception::Brake, self.is_beside_held(other)),
             (
                 Exception::Overload,
                 healthy.filter(|it| !self.is_beside_held(it)).count() * 3 < working.count()

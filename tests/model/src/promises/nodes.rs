@@ -88,7 +88,7 @@ impl Mode {
 }
 
 impl Nodes {
-    pub fn new(&Plan { generation, layout, .. }: &Plan) -> Self {
+    pub fn new(&Plan { layout, .. }: &Plan) -> Self {
         let (commands, previewed, probing, starting, emergency, failovers, survivor, deadline_ms) =
             Default::default();
         let contact = Contact { hears_leader: true, voters: vec![1, 2, 3], ..Contact::default() };
@@ -108,14 +108,14 @@ impl Nodes {
             facts,
             deadline_ms,
         };
-        nodes.fixture.state.generation = generation;
+        nodes.fixture.state.generation = gslb_state::Generation::NEWEST;
         for (node, site) in
             (1..).zip(["iad", "fra", if layout == Layout::TwoSites { "fra" } else { "ams" }])
         {
             nodes.send(Command::SetSite(SetSite { node, site: site.to_owned() }));
         }
         for (node, continent) in [(1, Continent::NorthAmerica), (2, Continent::Europe)] {
-            if generation.has(gslb_state::Feature::Paths) && layout == Layout::ThreeSites {
+            if layout == Layout::ThreeSites {
                 nodes
                     .send(Command::SetContinent(SetContinent { node, continent: Some(continent) }));
             }
@@ -274,7 +274,6 @@ impl Nodes {
     /// Lets each node vote. If two other sites can outvote it, node 2 has the results `in_europe`, and its probes of
     /// the `hidden` endpoints fail.
     pub fn report(&mut self, [probes, in_europe]: &[Probes; 2], hidden: &BTreeSet<EndpointId>) {
-        let can_degrade_addresses = self.fixture.state.has(gslb_state::Feature::DegradedAddresses);
         let (is_outvoted, config) = (self.can_outvote(), Arc::clone(&self.fixture.state.config));
         for node in self.probing.clone() {
             let mut results = OwnResults::new();
@@ -289,13 +288,7 @@ impl Nodes {
                 let is_hidden = node == 2 && is_outvoted && hidden.contains(id);
                 let mode =
                     if is_hidden && *mode != Mode::Rejecting { Mode::Missing } else { *mode };
-                let mut outcome = mode.outcome(pool.expects_one());
-                if subject.address.is_some()
-                    && !can_degrade_addresses
-                    && let CheckOutcome::Works(cause) | CheckOutcome::Fails(_, cause) = &mut outcome
-                {
-                    *cause = None;
-                }
+                let outcome = mode.outcome(pool.expects_one());
                 results.insert(subject.clone(), outcome.into());
             }
             if node == 1 {

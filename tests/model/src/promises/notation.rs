@@ -4,7 +4,7 @@ use super::edits::FileEdit;
 use super::plan::{Event, Expected, Layout, Mode, Plan, Scope};
 use super::servers::Client;
 use super::world::World;
-use gslb_state::{Generation, OverrideKind};
+use gslb_state::OverrideKind;
 use serde_json::Value;
 use std::fmt::{self, Display, Formatter};
 use std::str::FromStr;
@@ -244,7 +244,6 @@ fn with_options(service: Value, options: &str) -> Result<Plan, String> {
         events: Vec::new(),
         is_signed: false,
         is_ranked: false,
-        generation: Generation::NEWEST,
         layout: Layout::TwoSites,
         known_failure: None,
     };
@@ -254,7 +253,6 @@ fn with_options(service: Value, options: &str) -> Result<Plan, String> {
             ("ranked", "") => plan.is_ranked = true,
             ("three-sites", "") => plan.layout = Layout::ThreeSites,
             ("witness", "") => plan.layout = Layout::Witness,
-            ("generation", number) => plan.generation = parse(number)?,
             ("seed", number) => plan = super::start(parse(number)?).1,
             _ => return Err(format!("there is no option `{option}`")),
         }

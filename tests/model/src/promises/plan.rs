@@ -5,7 +5,7 @@ use super::judge::Counts;
 use super::servers::Client;
 use crate::states::RECORDS;
 use gslb_model::DnsName;
-use gslb_state::{Generation, OverrideKind};
+use gslb_state::OverrideKind;
 use gslb_tools::random::{Random, one_in, pick};
 use serde_json::{Value, json};
 
@@ -109,7 +109,6 @@ pub struct Plan {
     pub is_signed: bool,
     /// Whether regions are ranked at query time, because other names take all class tables.
     pub is_ranked: bool,
-    pub generation: Generation,
     pub layout: Layout,
     /// The start of the violation that the plan must give, until the product is repaired.
     pub known_failure: Option<String>,
@@ -148,15 +147,7 @@ impl Plan {
         draft.add_cluster_events(&mut events);
         let service =
             json!({ "pools": draft.pools, "policies": draft.policies, "names": draft.names });
-        Self {
-            service,
-            events,
-            is_signed,
-            is_ranked,
-            generation: Generation::NEWEST,
-            layout,
-            known_failure: None,
-        }
+        Self { service, events, is_signed, is_ranked, layout, known_failure: None }
     }
 
     /// Turns about half of the failures and planned moves into the events of `degrade = "auto"`.

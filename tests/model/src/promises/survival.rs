@@ -6,24 +6,18 @@ use super::run::{Answers, Run, Violation, require};
 use super::servers::{Client, Server, Truth};
 use super::world::World;
 use gslb_model::DnsName;
-use gslb_state::{Feature, State};
+use gslb_state::State;
 
 impl Truth<'_> {
     /// Returns the safeguard of an isolated node that may change the answers from these `servers`.
     pub fn safeguard(&self, servers: &[Server<'_>]) -> Option<Exception> {
-        let (nodes, state) = (&self.world.nodes, self.world.committed());
+        let nodes = &self.world.nodes;
         if !nodes.is_alone() {
             return None;
         }
-        // Before format generation 19, the safeguard can hold other names of the pool too.
-        let shared = if state.has(Feature::StaleSites) { [].into() } else { state.manual_sites() };
         let is_guarded = |it: &Server<'_>| {
             let is_silent = matches!(it.mode, Mode::Silent | Mode::Unreachable);
-            it.any(|step| {
-                step.is_manual()
-                    || shared.contains_key(&step.endpoint.id)
-                    || (is_silent && !step.fails_open())
-            })
+            it.any(|step| step.is_manual() || (is_silent && !step.fails_open()))
         };
         let safeguards = [
             (Exception::OwnNetwork, nodes.has_broken_network()),

@@ -14,7 +14,7 @@ use gslb_state::drill::{StartDrill, StopDrill};
 use gslb_state::health::{PauseProbes, Relearn};
 use gslb_state::history::RevertTarget;
 use gslb_state::records::{Edit, UpdateRecords};
-use gslb_state::{Command, Feature, OverrideTarget, Revert, ServedState, State, Subject};
+use gslb_state::{Command, OverrideTarget, Revert, ServedState, State, Subject};
 use gslb_state::{ErrorStep, ShedErrors};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -461,16 +461,12 @@ impl World {
         self.nodes.pass(HOUR_MS);
     }
 
-    /// Ends the shedding for failed requests, as an operator does. In older formats, the leader ends it.
+    /// Ends the shedding for failed requests, as an operator does.
     fn relearn(&mut self) {
         for (pool, region) in Arc::clone(&self.committed().error_shares).keys().cloned() {
             let relearn =
                 Relearn { region, pool: Some(pool), app: None, reason: reason(), clear: false };
-            if self.committed().has(Feature::Relearning) {
-                self.send(Command::Relearn(relearn));
-            } else {
-                self.shed_errors(&Scope::default(), 1_000);
-            }
+            self.send(Command::Relearn(relearn));
         }
     }
 

@@ -1,12 +1,13 @@
 //! The stored form of a log, and its replay. A file holds a list of logs, encoded with postcard and compressed with xz.
 
 use gslb_model::digest::sha256;
-use gslb_state::{Envelope, Reply, State, encode_message};
+use gslb_state::{Envelope, Generation, Reply, State, encode_message};
 use lzma_rust2::XzReader;
 use serde::{Deserialize, Serialize};
 use std::io::Read as _;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 /// The first byte of a SHA-256 hash. Hashes do not compress, and a difference usually shows in many of them.
 type Hash = u8;
@@ -76,9 +77,29 @@ impl Log {
                 return Err(format!("{}: the state differs", at()));
             }
         }
-        let is_equal = hash_snapshot(&state) == self.end;
-        is_equal.ok_or_else(|| format!("{name}, by entry {}: the configuration, the audit trail or another history differs", state.index))
+        if hash_snapshot(&state) != self.end {
+            return Err(format!(
+                "{name}, by entry {}: the configuration, the audit trail or another history differs",
+                state.index
+            ));
+        }
+        check_raised_copy(Arc::new(state)).map_err(|problem| format!("{name}: {problem}"))
     }
+}
+
+/// Checks that a node can serve from the last state of a log, and that the copy leaves no trace in its records.
+fn check_raised_copy(stored: Arc<State>) -> Result<(), &'static str> {
+    let served = Arc::clone(&stored).raised_copy();
+    if served.generation < Generation::FLOOR {
+        return Err("the copy is not raised");
+    }
+    let has_same_records = served.revision() == stored.revision()
+        && served.audit == stored.audit
+        && served.health_transitions == stored.health_transitions;
+    if !has_same_records || served.stored() != &*stored {
+        return Err("the raised copy has changed the records");
+    }
+    Ok(())
 }
 
 pub(super) fn read(path: &Path) -> Vec<Log> {

@@ -46,7 +46,7 @@ fn record() {
     cargo.args("test --locked --quiet -p gslb-state -p gslb-tests --lib".split(' '));
     cargo.env("GSLB_COLLECT_COMMANDS", collected.path());
     assert!(cargo.status().unwrap().success(), "the unit tests of the state fail");
-    log::write(&path(generation), &selection::record(generation, &scripts::all(collected.path())));
+    log::write(&path(generation), &selection::record(&scripts::all(collected.path())));
 }
 
 /// Replays the logs of a generation on all cores, and describes the first entry that differs.

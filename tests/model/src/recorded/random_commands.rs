@@ -14,8 +14,8 @@ use gslb_state::nodes::{Budget, ReadmitNode, ReportBudget};
 use gslb_state::secondaries::RaiseSerials;
 use gslb_state::sites::{MarkSilent, ReportUplink, SetContinent};
 use gslb_state::{
-    Command, Continent, Credential, Degradation, Feature, NodeRecord, NoteClockLead,
-    NoteCredentials, OverrideKind, OverrideTarget, ProbingNode, Report, Revert, State,
+    Command, Continent, Credential, Degradation, NodeRecord, NoteClockLead, NoteCredentials,
+    OverrideKind, OverrideTarget, ProbingNode, Report, Revert, State,
 };
 use gslb_tools::random::{Random, one_in, pick};
 
@@ -88,7 +88,7 @@ pub(super) fn event(random: &mut Random, state: &State) -> Option<Vec<Command>> 
                 app,
             })
         }
-        10 if one_in(random, 3) => relearn(random, state, region, app),
+        10 if one_in(random, 3) => relearn(random, region, app),
         10 => Command::PauseProbes(PauseProbes { region, for_ms: Some(60_000), reason, app }),
         11 | 12 => undo(random, state)?,
         13 => housekeeping(random, state, endpoint)?,
@@ -97,8 +97,8 @@ pub(super) fn event(random: &mut Random, state: &State) -> Option<Vec<Command>> 
     }])
 }
 
-fn relearn(random: &mut Random, state: &State, region: RegionId, app: Option<AppId>) -> Command {
-    let clear = state.has(Feature::ClearedRelearning) && one_in(random, 3);
+fn relearn(random: &mut Random, region: RegionId, app: Option<AppId>) -> Command {
+    let clear = one_in(random, 3);
     Command::Relearn(Relearn { region, pool: None, app, reason: "test".to_owned(), clear })
 }
 

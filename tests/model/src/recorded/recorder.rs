@@ -3,13 +3,12 @@
 use super::log::{Entry, Log, hash_reply, hash_snapshot, hash_state};
 use super::random_commands::{choose, event};
 use super::scripts::Script;
-use gslb_model::check::required_generation;
-use gslb_state::command::{FinishUpgrade, PassTime, ReportFailures, ReportProbes, SetGeneration};
+use gslb_state::command::{FinishUpgrade, PassTime, SetGeneration};
 use gslb_state::emergency::{CommitEmergency, EmergencyView, Submission};
 use gslb_state::health::FirstProbes;
 use gslb_state::{
-    Caller, Command, Degradation, Envelope, Feature, Generation, Proof, Proposal, Reply, State,
-    decode_message, encode_message,
+    Caller, Command, Envelope, Generation, Proof, Proposal, Reply, State, decode_message,
+    encode_message,
 };
 use gslb_tools::random::{Random, one_in, pick};
 
@@ -28,7 +27,6 @@ pub(super) struct Effect {
 
 #[derive(Clone)]
 pub(super) struct Recorder {
-    generation: Generation,
     state: State,
     log: Log,
     /// The effects of the latest entries.
@@ -43,35 +41,20 @@ fn kind(command: &Command) -> u16 {
 }
 
 impl Recorder {
-    /// Starts a log in the generation `first`. Returns `None` if that generation cannot hold the script's first state.
-    pub(super) fn new(script: &Script, first: Generation, generation: Generation) -> Option<Self> {
+    /// Starts a log in the generation `first`.
+    pub(super) fn new(script: &Script, first: Generation) -> Self {
         let start = State { generation: first, ..script.start.clone() }.encode();
-        let state = State::decode(&start).ok()?;
-        let fits = start[0] == first.formats().state && required_generation(&state.config) <= first;
+        let state = State::decode(&start).unwrap();
         let log = Log { name: script.name.clone(), start, entries: Vec::new(), end: [0; 4] };
-        fits.then_some(Self {
-            generation,
-            state,
-            log,
-            effects: Vec::new(),
-            last: None,
-            check: |_, _| {},
-        })
+        Self { state, log, effects: Vec::new(), last: None, check: |_, _| {} }
     }
 
-    /// Raises the state to the recorded generation, if it started in an older one.
+    /// Finishes the upgrade, if the log started in the previous generation.
     pub(super) fn upgrade(&mut self) {
-        let raise = SetGeneration { to: self.generation };
-        if self.state.generation < self.generation {
-            self.send(
-                match self.generation > Generation::LAST_AUTOMATIC {
-                    true => Command::FinishUpgrade(FinishUpgrade { raise, reason: String::new() })
-                        .into(),
-                    false => Command::SetGeneration(raise).into(),
-                },
-                0,
-                None,
-            );
+        if self.state.generation < Generation::NEWEST {
+            let raise = SetGeneration { to: Generation::NEWEST };
+            let finish = FinishUpgrade { raise, reason: String::new() };
+            self.send(Command::FinishUpgrade(finish).into(), 0, None);
         }
     }
 
@@ -97,10 +80,7 @@ impl Recorder {
             );
         } else if one_in(random, 12) {
             let mut envelope = pick(random, related).clone();
-            if matches!(envelope.proposal.command, Command::PutConfig(_))
-                && self.state.has(Feature::ApplyDetails)
-                && one_in(random, 2)
-            {
+            if matches!(envelope.proposal.command, Command::PutConfig(_)) && one_in(random, 2) {
                 envelope.proposal.details.probes = FirstProbes::Done(Vec::new());
             }
             self.repeat(&envelope, delay_ms);
@@ -169,15 +149,12 @@ impl Recorder {
 
     /// Applies and records an entry. Returns `None` if no node could propose it in the current generation.
     pub(super) fn apply(&mut self, index: u64, envelope: Envelope) -> Option<()> {
-        let bytes = self.supported(envelope)?.encode_in(self.state.generation);
-        let (envelope, mut after) = (Envelope::decode(&bytes).unwrap(), self.state.clone());
-        let reply = after.apply(index, &envelope);
-        if (!after.has(Feature::ExtensibleFormats)
-            && after.encode()[0] != after.generation.formats().state)
-            || required_generation(&after.config) > after.generation
-        {
+        if !envelope.proposal.is_known_in(self.state.generation) {
             return None;
         }
+        let bytes = envelope.encode();
+        let (envelope, mut after) = (Envelope::decode(&bytes).unwrap(), self.state.clone());
+        let reply = after.apply(index, &envelope);
         self.log.entries.push(Entry {
             index,
             envelope: bytes,
@@ -212,36 +189,5 @@ impl Recorder {
         (self.check)(&after, &command);
         (self.state, self.last) = (after, Some(command));
         Some(())
-    }
-
-    /// Converts an entry to the form that a node would propose in the current generation, if there is one.
-    fn supported(&self, mut envelope: Envelope) -> Option<Envelope> {
-        let (state, command) = (&self.state, &mut envelope.proposal.command);
-        match command {
-            Command::SetGeneration(raise) | Command::FinishUpgrade(FinishUpgrade { raise, .. }) => {
-                raise.to = raise.to.min(self.generation);
-                return Some(envelope).filter(|it| it.proposal.is_known_in(self.generation));
-            }
-            Command::ReportProbes(probes) if !state.has(Feature::ConfirmedFailures) => {
-                *command = Command::ReportHealth(probes.report.clone());
-            }
-            Command::ReportProbes(probes) if !state.has(Feature::AddressHealth) => {
-                let ReportProbes { report, confirmed, .. } = probes.clone();
-                *command = Command::ReportFailures(ReportFailures { report, confirmed });
-            }
-            Command::ReportProbes(probes) if !state.has(Feature::AutoDegrade) => {
-                use Degradation::{Cooldown, FailedProbes, RequestErrors, SlowProbes};
-                probes.addresses.iter_mut().for_each(|it| it.degraded = None);
-                probes.degraded.retain(|_, cause| {
-                    state.has(Feature::DegradedState)
-                        && matches!(cause, Cooldown | FailedProbes | RequestErrors | SlowProbes)
-                });
-            }
-            _ => {}
-        }
-        let is_sign_in = matches!(envelope.caller, Some(Caller { proof: Proof::Provider(_), .. }));
-        let is_known = envelope.proposal.is_known_in(state.generation)
-            && (!is_sign_in || state.has(Feature::SingleSignOn));
-        is_known.then_some(envelope)
     }
 }

@@ -1,4 +1,4 @@
-//! Chooses the logs of one generation. A replay must be short, so most candidates are kept only up to their last new effect.
+//! Chooses the logs of the newest generation. A replay must be short, so most candidates are kept only up to their last new effect.
 
 use super::log::Log;
 use super::random_commands::choose;
@@ -21,23 +21,19 @@ const EVENTS: usize = 6;
 const BRANCHES: usize = 100;
 
 struct Selection {
-    generation: Generation,
-    previous: Generation,
     random: Random,
     seen: BTreeSet<Effect>,
     logs: Vec<Log>,
 }
 
-pub(super) fn record(generation: Generation, scripts: &[Script]) -> Vec<Log> {
-    let previous = super::generations().rfind(|it| *it < generation).unwrap_or(generation);
-    let (random, seen, logs) =
-        (Random::new(generation.number().into()), BTreeSet::new(), Vec::new());
-    let mut selection = Selection { generation, previous, random, seen, logs };
-    // Older generations share most rules with the newest one, so they need fewer logs.
-    let age = u64::from(Generation::NEWEST.number() - generation.number());
-    let first_seed = SERVICES * u64::from(generation.number());
-    (first_seed..first_seed + SERVICES / (1 + 4 * age))
-        .for_each(|seed| selection.add_service(seed));
+pub(super) fn record(scripts: &[Script]) -> Vec<Log> {
+    let number = u64::from(Generation::NEWEST.number());
+    let mut selection =
+        Selection { random: Random::new(number), seen: BTreeSet::new(), logs: Vec::new() };
+    for seed in SERVICES * number..SERVICES * (number + 1) {
+        selection.add_service(seed);
+    }
+
     let mut by_feature = BTreeMap::<_, BTreeMap<_, _>>::new();
     for script in scripts {
         let distinct = script.entries.values().map(|it| ((it.proposal.summary(), &it.actor), it));
@@ -47,7 +43,7 @@ pub(super) fn record(generation: Generation, scripts: &[Script]) -> Vec<Log> {
         selection
             .add_script(script, &Vec::from_iter(by_feature[script.feature()].values().copied()));
     }
-    let missing = missing_commands(generation, &selection.seen);
+    let missing = missing_commands(&selection.seen);
     assert!(missing.is_empty(), "send these commands through `Bench` in a unit test: {missing:?}");
     selection.logs
 }
@@ -55,8 +51,9 @@ pub(super) fn record(generation: Generation, scripts: &[Script]) -> Vec<Log> {
 impl Selection {
     fn add_service(&mut self, seed: u64) {
         let script = small_services::script(seed);
-        let first = if one_in(&mut self.random, 8) { self.previous } else { self.generation };
-        let mut recorder = Recorder::new(&script, first, self.generation).unwrap();
+        let first =
+            if one_in(&mut self.random, 8) { Generation::FLOOR } else { Generation::NEWEST };
+        let mut recorder = Recorder::new(&script, first);
         script.entries.iter().for_each(|(index, it)| _ = recorder.apply(*index, it.clone()));
         let versions = Vec::from_iter(script.entries.values().rev().take(2));
         for _ in 0..2 {
@@ -69,16 +66,14 @@ impl Selection {
 
     /// Plays a script, and continues it in several ways. `related` has the entries of all scripts of its feature.
     fn add_script(&mut self, script: &Script, related: &[&Envelope]) {
-        for first in [self.generation, self.previous] {
-            let Some(mut recorder) = Recorder::new(script, first, self.generation) else {
-                continue;
-            };
+        for first in [Generation::NEWEST, Generation::FLOOR] {
+            let mut recorder = Recorder::new(script, first);
             let mut kept = None;
             for (index, envelope) in &script.entries {
                 recorder.apply(*index, envelope.clone());
                 if self.is_new(&mut recorder) {
                     kept = Some(recorder.log());
-                    if first == self.generation {
+                    if first == Generation::NEWEST {
                         self.branch(&recorder, envelope, related);
                     }
                 }
@@ -123,14 +118,14 @@ impl Selection {
     }
 }
 
-/// Returns the commands of a generation that no log contains.
-fn missing_commands(generation: Generation, seen: &BTreeSet<Effect>) -> Vec<String> {
+/// Returns the commands that no log applies in the newest generation.
+fn missing_commands(seen: &BTreeSet<Effect>) -> Vec<String> {
     let table = tree::root().join("gslb-consensus/state/src/command/table.rs");
     let missing = |line: &str| {
         let (numbers, name) = line.trim().split_once('(')?.0.split_once(" = ")?;
         let kind = numbers.split(' ').next()?.parse().ok()?;
-        let is_missing = Generation::of_kind(kind) <= generation
-            && seen.iter().all(|it| (it.generation, it.kind) != (generation, kind));
+        let is_missing =
+            seen.iter().all(|it| (it.generation, it.kind) != (Generation::NEWEST, kind));
         is_missing.then(|| name.to_owned())
     };
     std::fs::read_to_string(table).unwrap().lines().filter_map(missing).collect()

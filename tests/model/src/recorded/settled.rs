@@ -20,7 +20,7 @@ fn every_command_settles_the_derived_state() {
     for seed in seeds(0..100).chain(RARE_SEEDS) {
         eprintln!("GSLB_TEST_SEEDS={seed}..{}", seed + 1);
         let script = small_services::script(seed);
-        let mut recorder = Recorder::new(&script, Generation::NEWEST, Generation::NEWEST).unwrap();
+        let mut recorder = Recorder::new(&script, Generation::NEWEST);
         recorder.check = assert_settled;
         for (index, envelope) in &script.entries {
             recorder.apply(*index, envelope.clone());

@@ -3,7 +3,7 @@
 use crate::dnssec::key_command::KeyCommand;
 use crate::dnssec::sign_zone::check_key;
 use crate::dnssec::{Rollover, Stage};
-use crate::{Feature, Reply, State};
+use crate::{OldFeature, Reply, State};
 use gslb_model::DnsName;
 use serde::{Deserialize, Serialize};
 
@@ -49,7 +49,7 @@ impl StartRollover {
         if signed.disabling.is_some() {
             refuse!(Conflict, "{zone} is being disabled: see gslbctl dnssec status");
         }
-        if !signed.ds_allowed && !generation.has(Feature::RolloverWording) {
+        if !signed.ds_allowed && !generation.has(OldFeature::RolloverWording) {
             refuse!(Conflict, "{zone} was signed only lately: see gslbctl dnssec status");
         } else if !signed.ds_allowed {
             refuse!(

@@ -1,7 +1,7 @@
 //! Keeps the keys of another side published, for resolvers that have cached its signatures or its DS record.
 
 use crate::dnssec::{SignedZone, Zsk};
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::limits::KEPT_KEYS_MAX;
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl SignedZone {
 impl State {
     fn key_rotation(&self) -> Option<u64> {
         let issuer = self.joining.issuer.as_ref()?;
-        Some(if self.has(Feature::LongCertificates) { issuer.id() } else { issuer.ends_s })
+        Some(if self.has(OldFeature::LongCertificates) { issuer.id() } else { issuer.ends_s })
     }
 
     /// Returns whether another side has this side's cluster key. That side may have an older format generation.

@@ -26,12 +26,6 @@ fn change_needs_a_reason_and_an_expiry_of_at_most_a_day() {
 }
 
 #[test]
-fn change_is_refused_before_generation_15() {
-    let old = Bench::new(Generation::FOURTEENTH, 1, &traffic_file(""));
-    CutOff::new(&old, 3).refuses(drain("fra"), RefusalCode::UpgradeUnfinished, "version 0.4");
-}
-
-#[test]
 fn change_needs_the_usual_role() {
     let mut majority = majority();
     let regions = ["fra".parse().unwrap()].into();

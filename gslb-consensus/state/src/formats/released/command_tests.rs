@@ -3,10 +3,10 @@
 use crate::access::{PutToken, PutUser, RemoveToken, RemoveUser};
 use crate::bench::{clear, golden, in_pool, read, region};
 use crate::command::{
-    AcceptBrake, ClearOverride, PassTime, PutConfig, PutStaged, SetGeneration, SetOverride,
-    SetSite, SetWeight, StageChunk,
+    AcceptBrake, ClearOverride, PutConfig, PutStaged, SetGeneration, SetOverride, SetSite,
+    SetWeight, StageChunk,
 };
-use crate::{Command, Generation, Grant, LastChange, OverrideKind, Proposal, Role};
+use crate::{Command, Generation, Grant, OverrideKind, Role};
 
 #[test]
 fn access_commands_match_golden_bytes() {
@@ -55,9 +55,8 @@ fn dial_has_weight_body_and_own_kind() {
             earlier: Vec::new(),
         })
     };
-    for (dial, number, generation) in [(true, 110, "13"), (false, 2, "1")] {
+    for (dial, number) in [(true, 110), (false, 2)] {
         let command = set(dial, Some(7));
-        assert_eq!(command.generation().to_string(), generation);
         golden(command, number, b"\x03fra\x00\x01\x07\x01x");
     }
     // Clearing a runtime weight always uses command kind 2. This also holds for a traffic dial, which is a weight that
@@ -74,11 +73,10 @@ fn pool_overrides_match_golden_bytes_of_generation_2() {
         (Command::SetOverride(set), 80, &b"\x02\x03web\x03fra\x02\x01x\x01\x05"[..]),
         (Command::ClearOverride(ends), 81, b"\x02\x03web\x03fra\x01x"),
     ] {
-        assert_eq!(command.generation(), Generation::SECOND);
         golden(command, number, body);
     }
     let old = clear(region("fra"));
-    assert_eq!((old.kind(), old.generation()), (4, Generation::FIRST));
+    assert_eq!(old.kind(), 4);
 }
 
 #[test]
@@ -105,23 +103,6 @@ fn config_beyond_layout_1_matches_golden_bytes() {
     assert_eq!(body.first(), Some(&0), "the packed zones come first");
     assert!(body.ends_with(b"\x02{}\x02{}\x02{}\x02[]\x00\x00\x00"), "{text}");
     assert_eq!(Command::read(70, &body), Ok(command));
-}
-
-#[test]
-fn kind_determines_generation_even_with_precondition() {
-    let first = Command::PassTime(PassTime {});
-    assert_eq!(first.generation(), Generation::FIRST);
-    let set = SetGeneration { to: Generation::NEWEST };
-    let later = Command::SetGeneration(set);
-    assert_eq!(later.generation().to_string(), "2");
-    let guarded = |command: Command| {
-        Proposal { expect: Some(LastChange::NotSet), ..command.into() }.generation()
-    };
-    assert_eq!(guarded(first), Generation::FIRST);
-    assert_eq!(guarded(later.clone()), later.generation());
-    for (number, wanted) in [(1, "1"), (25, "1"), (30, "2"), (109, "2"), (110, "13"), (170, "14")] {
-        assert_eq!(Generation::of_kind(number).to_string(), wanted, "{number}");
-    }
 }
 
 #[test]

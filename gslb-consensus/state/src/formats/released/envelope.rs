@@ -1,8 +1,8 @@
-//! Log entries of formats 1 and 2.
+//! Reads log entries of formats 1 and 2.
 
-use super::codec::{WriteError, with_command, write};
+use super::codec::with_command;
 use crate::{ApplyDetails, Caller, Command, Envelope, LastChange, Proposal, UnknownFormat};
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 
 const FORMAT: u8 = 2;
 /// The previous entry format, whose header lacks the caller's authentication method.
@@ -17,7 +17,7 @@ const OVERRIDE_SAFETY: u16 = 82;
 /// Kind number of the details of a configuration change, which also precede the command.
 const DETAILS: u16 = 202;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Deserialize)]
 struct Header {
     client: u128,
     seq: u64,
@@ -29,27 +29,7 @@ struct Header {
 type CallerHeader = (Header, Caller);
 
 impl Envelope {
-    /// Encodes the log entry as format, kind, version, header and body.
-    pub(crate) fn encode_released(&self) -> Result<Vec<u8>, WriteError> {
-        let mut bytes = vec![if self.caller.is_some() { FORMAT } else { FORMAT_1 }];
-        bytes.extend(self.proposal.kind().to_le_bytes());
-        bytes.extend(BODY_VERSION.to_le_bytes());
-        let header = Header {
-            client: self.client,
-            seq: self.seq,
-            actor: self.actor.clone(),
-            stamp_ms: self.stamp_ms,
-        };
-        let header = match &self.caller {
-            Some(caller) => postcard::to_vec(&(header, caller))?,
-            None => postcard::to_vec(&header)?,
-        };
-        bytes.extend(u32::try_from(header.len()).unwrap_or(u32::MAX).to_le_bytes());
-        bytes.extend(header);
-        // Append the body in place to avoid copying a large configuration.
-        self.proposal.write(&mut bytes).map(|()| bytes)
-    }
-
+    /// Decodes a log entry that consists of format, kind, version, header and body.
     pub(crate) fn decode_released(bytes: &[u8]) -> Result<Self, UnknownFormat> {
         let unknown = |message: String| UnknownFormat { message };
         let short = || unknown("a log entry ends early".to_owned());
@@ -85,38 +65,8 @@ impl Envelope {
 }
 
 impl Proposal {
-    pub(crate) fn kind(&self) -> u16 {
-        if self.details.is_empty() { self.kind_after_details() } else { DETAILS }
-    }
-
-    fn kind_after_details(&self) -> u16 {
-        if self.override_safety.is_some() { OVERRIDE_SAFETY } else { self.compared_kind() }
-    }
-
-    fn compared_kind(&self) -> u16 {
-        if self.expect.is_some() { EXPECT } else { self.command.kind() }
-    }
-
-    /// Appends the encoded proposal, except for its leading kind number. The details, the safety override and the
-    /// precondition come first if they are set, each followed by the kind number of the next item. The command body
-    /// comes last.
-    fn write(&self, bytes: &mut Vec<u8>) -> Result<(), WriteError> {
-        if !self.details.is_empty() {
-            write(&self.details, bytes)?;
-            bytes.extend(self.kind_after_details().to_le_bytes());
-        }
-        if let Some(reason) = &self.override_safety {
-            write(reason, bytes)?;
-            bytes.extend(self.compared_kind().to_le_bytes());
-        }
-        if let Some(seen) = &self.expect {
-            write(seen, bytes)?;
-            bytes.extend(self.command.kind().to_le_bytes());
-        }
-        self.command.write(bytes)
-    }
-
-    /// Decodes a proposal written by [`Self::write`].
+    /// Decodes a proposal, except for its leading kind number. The details, the safety override and the precondition
+    /// come first if they are set, each followed by the kind number of the next item. The command body comes last.
     pub(crate) fn read(mut kind: u16, mut body: &[u8]) -> Result<Self, UnknownFormat> {
         let (mut override_safety, mut expect) = (None, None);
         let mut details = ApplyDetails::default();
@@ -148,14 +98,14 @@ mod tests {
         Envelope { client: 1, seq: 2, actor, caller: None, stamp_ms: 300, proposal }
     }
 
+    const FORMAT_1_SAMPLE: [u8; 25] = [
+        1, 2, 0, 1, 0, 8, 0, 0, 0, 1, 2, 3, b'a', b'n', b'n', 0xac, 2, 3, b'f', b'r', b'a', 0, 1,
+        7, 0,
+    ];
+
     #[test]
     fn the_bytes_of_format_1_are_golden() {
-        let golden = [
-            1, 2, 0, 1, 0, 8, 0, 0, 0, 1, 2, 3, b'a', b'n', b'n', 0xac, 2, 3, b'f', b'r', b'a', 0,
-            1, 7, 0,
-        ];
-        assert_eq!(sample().encode(), golden);
-        assert_eq!(Envelope::decode(&golden), Ok(sample()));
+        assert_eq!(Envelope::decode(&FORMAT_1_SAMPLE), Ok(sample()));
     }
 
     #[test]
@@ -166,12 +116,10 @@ mod tests {
         let set = [2, 0, 3, b'f', b'r', b'a', 0, 1, 7, 0];
         let compared = [&[1, 1, 0xac, 2], &set[..]].concat();
         let golden = [&[1, 11, 0, 1, 0], &header[..], &compared].concat();
-        assert_eq!(envelope.encode(), golden);
         assert_eq!(Envelope::decode(&golden), Ok(envelope.clone()));
         envelope.proposal.override_safety = Some("x".to_owned());
         let both = [&[1, b'x', 11, 0], &compared[..]].concat();
         let golden = [&[1, 82, 0, 1, 0], &header[..], &both].concat();
-        assert_eq!(envelope.encode(), golden);
         assert_eq!(Envelope::decode(&golden), Ok(envelope));
         for twice in
             [(11, [&[0, 11, 0], &compared[..]].concat()), (82, [&[0, 82, 0], &both[..]].concat())]
@@ -193,15 +141,14 @@ mod tests {
             2, 2, 0, 1, 0, 16, 0, 0, 0, 1, 2, 3, b'a', b'n', b'n', 0xac, 2, 2, 2, b'3', b'f', 3,
             b':', b':', b'1', 3, b'f', b'r', b'a', 0, 1, 7, 0,
         ];
-        assert_eq!(envelope.encode(), golden);
         assert_eq!(Envelope::decode(&golden), Ok(envelope));
     }
 
     #[test]
     fn unknown_or_truncated_entries_are_rejected() {
-        let good = sample().encode();
+        let good = FORMAT_1_SAMPLE;
         for (at, value) in [(0, 0), (0, 4), (1, 200), (3, 9)] {
-            let mut bad = good.clone();
+            let mut bad = good;
             bad[at] = value;
             assert!(Envelope::decode(&bad).is_err(), "byte {at}");
         }

@@ -1,7 +1,7 @@
 //! Applies probe results that the mass-failure brake has frozen.
 
 use super::Brake;
-use crate::Feature;
+use crate::OldFeature;
 use crate::command::change::Scope;
 use crate::command::change::{Change, Sender, describe_both};
 use crate::config::ChangedObject;
@@ -46,7 +46,7 @@ impl Change for AcceptBrake {
         }
 
         state.accept_votes(pool);
-        if state.has(Feature::CompleteSchedule) {
+        if state.has(OldFeature::CompleteSchedule) {
             state.settle(Trigger::HealthCommitted, [pool]);
             state.settle(Trigger::FailuresKnown, [pool]);
         } else {
@@ -59,7 +59,7 @@ impl Change for AcceptBrake {
 impl AcceptBrake {
     /// Returns the scope of the command: the app that owns the pool, or otherwise the whole cluster.
     pub(crate) fn scope(&self, state: &State) -> Scope {
-        if state.has(Feature::AppSettings)
+        if state.has(OldFeature::AppSettings)
             && let Some(app) = state.apps.owner_of_pool(&self.pool)
         {
             return Scope::Objects(vec![ChangedObject::App(app.clone())]);

@@ -10,7 +10,7 @@
 
 use super::HealthChange;
 use crate::schedule::Trigger;
-use crate::{Feature, State, Vote};
+use crate::{OldFeature, State, Vote};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,9 +69,9 @@ impl State {
     }
 
     /// Returns whether a probing node is live and not silent, or is the lone voter. Every node counts as reachable in
-    /// the format generations without [`Feature::JudgedChecks`].
+    /// the format generations without [`OldFeature::JudgedChecks`].
     fn is_reachable_voter(&self, node: u64) -> bool {
-        if !self.has(Feature::JudgedChecks) || self.lone_voter == Some(node) {
+        if !self.has(OldFeature::JudgedChecks) || self.lone_voter == Some(node) {
             return true;
         }
         self.health.probing_nodes.get(&node).is_some_and(|known| known.live && !known.is_silent)
@@ -95,7 +95,7 @@ impl State {
     /// results were accepted. An existing mark keeps its time. A confirmed failure has no mark.
     fn unconfirmed_marks(&self, pool: &Pool, due: &[HealthChange]) -> Vec<UnconfirmedMark> {
         // Failures never exceed a threshold of 100 %, so such a pool has no brake.
-        if !self.has(Feature::JudgedChecks) || pool.brake.percent() >= 100 {
+        if !self.has(OldFeature::JudgedChecks) || pool.brake.percent() >= 100 {
             return Vec::new();
         }
         let brake = self.brakes.pools.get(&pool.id);
@@ -150,7 +150,7 @@ impl State {
     /// Clients need somewhere to go. If any of these endpoints works, all confirmed failures are committed. Otherwise,
     /// if there is a fallback, only those in the active regions are committed. Without either, nothing changes.
     pub(crate) fn commit_confirmed_failures(&mut self, id: &PoolId) {
-        if self.held.is_empty() || !self.has(Feature::JudgedChecks) {
+        if self.held.is_empty() || !self.has(OldFeature::JudgedChecks) {
             return;
         }
         let config = Arc::clone(&self.config);

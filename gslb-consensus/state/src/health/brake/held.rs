@@ -1,7 +1,7 @@
 //! The failures that a mass-failure brake holds back. The decision for each name may overrule the brake with them.
 
 use crate::schedule::Scheduled;
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::{EndpointId, Pool};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ owned_table! {
 impl State {
     /// Returns the held failures that snapshots and the feed contain.
     pub(crate) fn stored_held(&self) -> Arc<HeldFailures> {
-        if self.has(Feature::HeldInFeed) { Arc::clone(&self.held) } else { Arc::default() }
+        if self.has(OldFeature::HeldInFeed) { Arc::clone(&self.held) } else { Arc::default() }
     }
 
     /// Computes the failures that a pool's brake holds back now. The result is empty unless the pool is frozen.

@@ -2,14 +2,14 @@
 //! failing and passing by turns.
 
 use super::HealthChange;
-use crate::{EndpointState, Feature, State};
+use crate::{EndpointState, OldFeature, State};
 use gslb_model::{EndpointId, Pool};
 use std::sync::Arc;
 
 impl State {
     /// Records the time of the new failures in `due`, which the brake is about to hold back.
     pub(super) fn note_start_of_held_failures(&mut self, due: &[HealthChange]) {
-        if !self.has(Feature::LastingFailures) {
+        if !self.has(OldFeature::LastingFailures) {
             return;
         }
         for change @ (id, _) in due {
@@ -29,7 +29,7 @@ impl State {
     /// They keep their true time. The brake therefore cannot count them as simultaneous with a later failure, and a name
     /// that fails open prefers the regions that failed later.
     pub(super) fn commit_lasting_failures(&mut self, pool: &Pool) {
-        if !self.has(Feature::LastingFailures) {
+        if !self.has(OldFeature::LastingFailures) {
             return;
         }
         for (id, since_ms) in self.lasting_failures(pool) {

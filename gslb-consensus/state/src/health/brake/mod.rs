@@ -33,7 +33,7 @@ pub use accept::AcceptBrake;
 pub use held::{HeldFailure, HeldFailures};
 
 use crate::schedule::Trigger;
-use crate::{Feature, Health, State};
+use crate::{Health, OldFeature, State};
 use gslb_model::limits::{BRAKE_ACCEPTED_MS, BRAKE_WINDOW_MS_MAX};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -364,7 +364,7 @@ impl State {
     fn voted_in_pool(&self, pool: &Pool, endpoint: &Endpoint) -> Option<bool> {
         // A pause freezes what is known about an endpoint. A held failure must not look like a recovery, or the
         // clients would be sent to the paused region.
-        if self.has(Feature::PausedHeldFailures)
+        if self.has(OldFeature::PausedHeldFailures)
             && self.held.contains_key(&endpoint.id)
             && self.is_probe_paused(&endpoint.id)
         {
@@ -409,7 +409,7 @@ impl State {
     /// Drops the mass-failure brakes of removed or unmonitored pools after a configuration change, and re-evaluates the
     /// remaining brakes.
     pub(crate) fn reconcile_brakes(&mut self) {
-        if !self.has(Feature::Brake) || self.brakes.pools.is_empty() {
+        if !self.has(OldFeature::Brake) || self.brakes.pools.is_empty() {
             return;
         }
         let config = Arc::clone(&self.config);

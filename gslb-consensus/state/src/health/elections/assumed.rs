@@ -123,12 +123,4 @@ endpoints = [{ id = "f", region = "fra", address = "192.0.2.1" }, { id = "i", re
         assert_eq!(passing(&bench.state.if_all_healthy()), ["f"]);
         assert!(!bench.state.if_all_healthy().has_same_traffic(&copy));
     }
-
-    #[test]
-    fn copy_has_no_leader_before_the_upgrade_is_finished() {
-        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
-        bench.vote(1, true, &["i"]);
-        let old = State { generation: Generation::FIFTEENTH, ..bench.state.clone() };
-        assert!(passing(&old.if_all_healthy()).is_empty());
-    }
 }

@@ -24,7 +24,7 @@ pub use outcome::CheckOutcome;
 
 use super::Health;
 use crate::schedule::Scheduled;
-use crate::{Feature, OverrideKind, OverrideTarget, State};
+use crate::{OldFeature, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, EndpointId, Pool};
 use outcome::is_passing_vote;
 use serde::{Deserialize, Serialize};
@@ -131,7 +131,7 @@ impl State {
         // The last pass of a lost site would otherwise never end. It stays until there is a better one, because the
         // server may have outlived its site's node.
         let mut passing = pool.endpoints.iter().zip(&results).filter(|(_, passes)| **passes);
-        let needs_renewal = self.has(Feature::RenewedLeaders)
+        let needs_renewal = self.has(OldFeature::RenewedLeaders)
             && passing.any(|(endpoint, _)| self.can_renew_pass(&endpoint.id));
 
         let mut failed_leader = None;

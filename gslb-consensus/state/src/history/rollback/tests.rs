@@ -102,7 +102,6 @@ fn deadline_is_within_limits_and_needs_a_change() {
         (ROLLBACK_MS_MAX + 1, false),
     ] {
         let proposal = with(Rollback::After(ms), put(&renumbered()));
-        assert_eq!(proposal.generation(), Generation::FIFTEENTH);
         assert_eq!(shop().state.dry_run(proposal).is_ok(), is_valid, "{ms}");
     }
     let mut bench = shop();

@@ -5,7 +5,7 @@ use crate::secondary_zones::tests::{
     catalog, fail, members, name, put, served, traffic_file, version,
 };
 use crate::secondary_zones::{PutTransfer, Retransfer};
-use crate::{ChunkBytes, Command, Generation, Grant, Proof, RefusalCode, Role};
+use crate::{Command, Generation, Grant, Proof, RefusalCode, Role};
 
 const APEX: &str = "a.example.";
 
@@ -126,19 +126,6 @@ fn served_loss_is_audited_and_outlasts_later_transfers() {
     let restarted = State::decode(&bench.state.encode()).unwrap();
     let known = restarted.secondary_zones.get(&name(APEX)).unwrap();
     assert_eq!(known.served_loss.as_ref().map(|loss| loss.serial), Some(1));
-}
-
-#[test]
-fn commands_need_generation_15() {
-    let transfer =
-        PutTransfer { zone: name("a."), base: 1, chunks: Vec::new(), rest: ChunkBytes::default() };
-    let hold = HoldTransfer { transfer, loss: TransferLoss::default(), is_worse: true };
-    let note = NoteTransferLoss { zone: name("a."), serial: 1, description: String::new() };
-    for command in
-        [Command::HoldTransfer(hold), accept("a.", None), Command::NoteTransferLoss(note)]
-    {
-        assert_eq!(command.generation(), Generation::FIFTEENTH);
-    }
 }
 
 #[test]

@@ -122,7 +122,7 @@ impl State {
 
     /// Returns the addresses by which a host name can match a range. An unresolved host name has none.
     ///
-    /// A steered name has the addresses of its public pools. Before [`crate::Feature::OwnAliases`] it has none, and is
+    /// A steered name has the addresses of its public pools. Before [`crate::OldFeature::OwnAliases`] it has none, and is
     /// represented by the result of [`Self::confined_address`]. `confined` caches those results for one range.
     fn addresses_to_match(
         &self,

@@ -11,7 +11,7 @@ use super::decision::{Choice, Regions, Waiting};
 use super::{ActiveSites, LinkedPools, LocalFailover, Outage, manual_failovers};
 use crate::formats::optional;
 use crate::schedule::{Scheduled, Trigger};
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::{EndpointId, Failover, Pool, PoolId, RegionId, SteeredName, differing};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -106,7 +106,7 @@ impl State {
         pools: &[&Pool],
         cause: SwitchCause,
     ) {
-        if !self.has(Feature::ActiveSites) {
+        if !self.has(OldFeature::ActiveSites) {
             return;
         }
         let mut decided = BTreeSet::new();
@@ -133,7 +133,7 @@ impl State {
             self.store_outcome(outcome);
 
             // A committed failure can be the reason to commit those of another linked pool.
-            if self.held.len() >= held_before || !self.has(Feature::CompleteSchedule) {
+            if self.held.len() >= held_before || !self.has(OldFeature::CompleteSchedule) {
                 return;
             }
         }

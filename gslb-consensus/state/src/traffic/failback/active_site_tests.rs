@@ -185,7 +185,6 @@ pools = [{{ pool = "web" }}, {{ pool = "p{at}", sources = ["10.0.0.0/8"] }}]
 fn failback_of_an_app_needs_the_finished_upgrade() {
     let Command::Resume(whole) = resume("fra", None) else { unreachable!() };
     let of_app = Command::Resume(Resume { app: "shop".parse().ok(), ..whole });
-    assert_eq!(of_app.generation(), Generation::SEVENTEENTH);
     let mut bench = linked(Generation::NEWEST);
     bench.set("f1", false);
     bench.set("f1", true);

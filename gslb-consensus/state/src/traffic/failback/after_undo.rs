@@ -3,7 +3,7 @@
 //! The regions that await failback are stored by pool and region. The restored configuration can have other IDs or
 //! another failover order, under which these entries would let clients return to a site with stale data.
 
-use crate::{ActiveSite, Feature, State, SwitchCause};
+use crate::{ActiveSite, OldFeature, State, SwitchCause};
 use gslb_model::{Failover, Pool, PoolId, RegionId, SteeredName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -98,7 +98,7 @@ impl State {
     /// Makes regions await failback, so that the names that failed over since `since_ms` keep the active regions that
     /// they have in `before`.
     pub(crate) fn keep_failovers_since(&mut self, before: &Self, since_ms: u64) {
-        if !self.has(Feature::KeptFailovers) || before.active_sites.is_empty() {
+        if !self.has(OldFeature::KeptFailovers) || before.active_sites.is_empty() {
             return;
         }
 

@@ -4,7 +4,7 @@
 //! servers, so a new name gets the sites of the earlier name that had one of its servers.
 
 use super::AbsentSites;
-use crate::{ActiveSite, Feature, State, SwitchCause, encode_message};
+use crate::{ActiveSite, OldFeature, State, SwitchCause, encode_message};
 use gslb_model::{Config, DnsName, Endpoint, PoolId, RegionId, SteeredName, Target};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
@@ -224,7 +224,7 @@ impl State {
 
     /// Returns the sites that each name with `single_site` inherits if `next` replaces the configuration.
     pub fn inheritances(&self, next: &Config) -> BTreeMap<DnsName, Inheritance> {
-        if !self.has(Feature::StaleSites) || next.names.index().single_site.is_empty() {
+        if !self.has(OldFeature::StaleSites) || next.names.index().single_site.is_empty() {
             return BTreeMap::new();
         }
         let known = self.known_sites();
@@ -242,7 +242,7 @@ impl State {
 
     /// Gives the names of a new configuration their inherited sites, and remembers the sites that it lacks.
     pub(crate) fn keep_known_sites(&mut self, before: &Self) {
-        if !self.has(Feature::StaleSites) {
+        if !self.has(OldFeature::StaleSites) {
             return;
         }
         let config = Arc::clone(&self.config);

@@ -3,7 +3,7 @@
 
 use super::decision::{Choice, Order, Sites, Waiting};
 use super::{manual_failovers, tiers_of};
-use crate::{Degradation, Feature, State, is_nonempty_and_all};
+use crate::{Degradation, OldFeature, State, is_nonempty_and_all};
 use gslb_model::{EndpointId, Failover, PolicyId, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ impl State {
         let mut found = BTreeSet::from([pool]);
 
         // Before format generation 17, each pool switches by itself.
-        if self.has(Feature::ActiveSites) {
+        if self.has(OldFeature::ActiveSites) {
             let mut unvisited = vec![pool];
             while let Some(id) = unvisited.pop() {
                 for (other, policy) in self.config.names.index().links_of(id) {
@@ -207,7 +207,7 @@ impl Sites for LinkedPools<'_> {
     }
 
     fn still_serves(&self, region: &RegionId) -> bool {
-        if !self.state.has(Feature::ContestedSwitches) {
+        if !self.state.has(OldFeature::ContestedSwitches) {
             // In format generation 17, a failure in one pool counts for all.
             return !self.has_failed(region);
         }

@@ -2,7 +2,7 @@
 
 use crate::command::change::{Change, Scope, Sender};
 use crate::schedule::Trigger;
-use crate::{Feature, Generation, Reply, State};
+use crate::{Generation, OldFeature, Reply, State};
 use gslb_model::{PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -209,7 +209,7 @@ impl State {
         at_ms: u64,
         overruled: Option<u64>,
     ) {
-        if self.has(Feature::RememberedFailovers) {
+        if self.has(OldFeature::RememberedFailovers) {
             let settled = SettledFailover { at_ms, overruled, split_since_ms: 0 };
             self.settled_failovers_mut().insert(key.clone(), settled);
         }

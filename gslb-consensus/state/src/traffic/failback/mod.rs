@@ -23,13 +23,11 @@
 //! | `single_site`, `known_sites` | the stricter rules for databases |
 //! | `resume`, `switchover`, `local_failovers` | the commands |
 //! | `after_undo` | what survives an undo or a rollback |
-//! | `by_order` | the rules before format generation 17 |
 //!
 //! Only this module can modify the five tables below.
 
 mod active_site;
 mod after_undo;
-mod by_order;
 mod decision;
 mod known_sites;
 mod linked_pools;
@@ -143,7 +141,7 @@ impl State {
 }
 
 /// Returns the failover filters with manual failback among the policies that are used with a pool.
-fn manual_failovers<'c>(
+pub(crate) fn manual_failovers<'c>(
     config: &'c Config,
     pool: &PoolId,
 ) -> impl Iterator<Item = &'c Failover> + use<'c> {
@@ -153,12 +151,15 @@ fn manual_failovers<'c>(
 }
 
 /// Returns whether a failover order names a region. Only such a region can await failback.
-fn lists(failover: &Failover, region: &RegionId) -> bool {
+pub(crate) fn lists(failover: &Failover, region: &RegionId) -> bool {
     failover.regions().any(|listed| listed == region)
 }
 
 /// Groups regions by failover tier. The regions that the order does not list form the last tier.
-fn tiers_of<'p>(regions: &BTreeSet<&'p RegionId>, failover: &Failover) -> Vec<Vec<&'p RegionId>> {
+pub(crate) fn tiers_of<'p>(
+    regions: &BTreeSet<&'p RegionId>,
+    failover: &Failover,
+) -> Vec<Vec<&'p RegionId>> {
     let mut tiers = Vec::new();
     for tier in &failover.tiers {
         tiers

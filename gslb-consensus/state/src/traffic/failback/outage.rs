@@ -11,7 +11,7 @@
 use super::decision::Sites;
 use super::{ActiveSite, LinkedPools};
 use crate::schedule::Trigger;
-use crate::{Feature, State};
+use crate::{OldFeature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -108,7 +108,7 @@ impl State {
 
         // The wait ends early if the active site recovers, or if an operator forces an endpoint up.
         let has_failed = |region: &RegionId| {
-            if self.has(Feature::LinkedRecoveries) {
+            if self.has(OldFeature::LinkedRecoveries) {
                 linked.has_failed(region)
             } else {
                 self.site(pool, region).has_failed()
@@ -143,7 +143,7 @@ impl<'s> LinkedPools<'s> {
         to: &BTreeSet<&RegionId>,
     ) -> Option<u64> {
         let state = self.state;
-        if !state.has(Feature::ContestedSwitches) {
+        if !state.has(OldFeature::ContestedSwitches) {
             return None;
         }
         let doubters = self.nodes_that_find_down(to.difference(from).copied());

@@ -2,7 +2,7 @@
 //! ends before the endpoint recovers.
 
 use crate::schedule::Scheduled;
-use crate::{EndpointState, Feature, State};
+use crate::{EndpointState, OldFeature, State};
 use gslb_model::{Endpoint, Pool};
 
 impl State {
@@ -35,7 +35,7 @@ impl State {
     /// Returns whether an endpoint that has failed in this millisecond was out of service.
     fn is_new_failure_planned(&self, pool: &Pool, endpoint: &Endpoint, is_marked: bool) -> bool {
         let is_taken_out = self.endpoint_state(pool, endpoint).0 > EndpointState::Sick;
-        if !self.has(Feature::ActiveSites) {
+        if !self.has(OldFeature::ActiveSites) {
             return is_taken_out;
         }
         // A mark stays, because the failure may have aborted a drill earlier in the same millisecond.

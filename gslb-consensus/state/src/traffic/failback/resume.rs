@@ -4,7 +4,7 @@ use super::lists;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
 use crate::schedule::Trigger;
-use crate::{EndpointState, Feature, Generation, Reply, State};
+use crate::{EndpointState, Generation, OldFeature, Reply, State};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_model::{AppId, Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -74,20 +74,20 @@ impl Change for Resume {
 impl State {
     /// Refuses to make a region active that cannot serve the clients of a pool.
     pub(super) fn check_can_take_over(&self, pool: &Pool, region: &RegionId) -> Result<(), Reply> {
-        if !self.has(Feature::Switchovers) {
+        if !self.has(OldFeature::Switchovers) {
             return self.check_can_take_over_before_generation_18(pool, region);
         }
         let site = self.site(pool, region);
         if site.is_eligible() {
             return Ok(());
         }
-        if self.has(Feature::ForcedSwitches) && self.would_stay_active(pool, region) {
+        if self.has(OldFeature::ForcedSwitches) && self.would_stay_active(pool, region) {
             return Ok(());
         }
 
         self.check_not_only_taken_out(pool, region)?;
         let id = &pool.id;
-        if self.has(Feature::ForcedSwitches) {
+        if self.has(OldFeature::ForcedSwitches) {
             refuse!(
                 Conflict,
                 "region {region} is still down in pool {id} according to its probes: see gslbctl health. If the check \
@@ -100,30 +100,13 @@ impl State {
         )
     }
 
-    /// Refuses to make a region active that is down or has lost IPv4. The region need not pass its probes.
-    fn check_can_take_over_before_generation_18(
+    /// Refuses a region whose only problem is a drain, an override or a drill, from format generation 16 on.
+    pub(crate) fn check_not_only_taken_out(
         &self,
         pool: &Pool,
         region: &RegionId,
     ) -> Result<(), Reply> {
-        let site = self.site(pool, region);
-        if site.is_up() && !site.has_lost_ipv4() {
-            return Ok(());
-        }
-
-        self.check_not_only_taken_out(pool, region)?;
-        let id = &pool.id;
-        refuse!(
-            Conflict,
-            self.generation,
-            "region {region} is still down in pool {id} and would fail over again at once",
-            "region {region} is down in pool {id} still, and would be left again at once"
-        )
-    }
-
-    /// Refuses a region whose only problem is a drain, an override or a drill, from format generation 16 on.
-    fn check_not_only_taken_out(&self, pool: &Pool, region: &RegionId) -> Result<(), Reply> {
-        if self.has(Feature::FamilyFailover) && self.site(pool, region).is_only_taken_out() {
+        if self.has(OldFeature::FamilyFailover) && self.site(pool, region).is_only_taken_out() {
             let id = &pool.id;
             refuse!(
                 Conflict,
@@ -146,7 +129,7 @@ impl State {
 
     /// Returns whether [`Self::commit_confirmed_failures`] would take an endpoint out as soon as its region is active.
     fn would_fail_once_active(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
-        self.has(Feature::LastingSwitches)
+        self.has(OldFeature::LastingSwitches)
             && self.held.get(&endpoint.id).is_some_and(|held| held.is_confirmed)
             && self.config.has_fallback(&pool.id)
             && !self.is_forced_up(pool, endpoint)

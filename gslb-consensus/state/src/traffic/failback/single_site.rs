@@ -12,7 +12,7 @@
 use super::decision::{Choice, Sites};
 use super::{ActiveSites, LocalFailover};
 use crate::schedule::Trigger;
-use crate::{EndpointState, Feature, OverrideKind, State, SwitchCause};
+use crate::{EndpointState, OldFeature, OverrideKind, State, SwitchCause};
 use gslb_model::{Endpoint, Pool, PoolId, RegionId};
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ impl State {
     /// Returns whether the cluster guards a pool against two sites that accept writes at the same time. The pool then
     /// stays at a site that no node has reached yet, and records each period in which both sites were served.
     pub fn guards_against_two_sites(&self, pool: &PoolId) -> bool {
-        self.has(Feature::StaleSites) && self.is_single_site(pool)
+        self.has(OldFeature::StaleSites) && self.is_single_site(pool)
     }
 
     /// Returns the region from which the pool's names with `single_site` answer, or `None` if it has no such name.
@@ -61,7 +61,7 @@ impl State {
         if self.state_without_nesting(pool, endpoint).0 == EndpointState::Up {
             return true;
         }
-        self.has(Feature::NestedSites)
+        self.has(OldFeature::NestedSites)
             && self.single_site(pool) == Some(&endpoint.region)
             && self.state_at_single_site(pool, endpoint) == EndpointState::Up
     }

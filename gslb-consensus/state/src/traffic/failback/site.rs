@@ -8,7 +8,7 @@
 //!
 //! `apply` runs these rules, so every change must keep the recorded logs replaying.
 
-use crate::{EndpointState, Feature, OverrideKind, OverrideTarget, State};
+use crate::{EndpointState, OldFeature, OverrideKind, OverrideTarget, State};
 use gslb_model::{Endpoint, Pool, RegionId, Target};
 use std::net::IpAddr;
 
@@ -192,7 +192,7 @@ impl<'s> SiteFacts<'s> {
     /// Returns whether the site is down because of its probes rather than an operator or a drill. An endpoint that
     /// failed while it was drained, for example during a restart, does not count as failed. This holds even if the
     /// drain ends before the endpoint recovers. If the nodes of its site have failed too, the failure was not planned.
-    pub(super) fn is_lost(self) -> bool {
+    pub(crate) fn is_lost(self) -> bool {
         let Self { state, pool, .. } = self;
         if self.is_up() {
             return false;
@@ -219,7 +219,7 @@ impl<'s> SiteFacts<'s> {
     /// Returns whether the probes of an alias only repeat a check that `force up` overrules in the nested name.
     fn is_check_overruled(self, alias: &Endpoint) -> bool {
         let Self { state, pool, region, .. } = self;
-        if !state.has(Feature::NestedSites)
+        if !state.has(OldFeature::NestedSites)
             || state.steered_target(alias).is_none()
             || state.nested_failure(pool, alias).is_some()
         {
@@ -235,7 +235,7 @@ impl<'s> SiteFacts<'s> {
 
     /// Returns whether an endpoint fails its probes while all nodes at its site are silent or lost.
     fn has_failed_with_nodes(self, endpoint: &Endpoint) -> bool {
-        self.state.has(Feature::RememberedFailovers)
+        self.state.has(OldFeature::RememberedFailovers)
             && !self.state.health.is_up(&endpoint.id)
             && self.state.has_lost_site_of(self.region)
     }
@@ -266,7 +266,7 @@ impl<'s> SiteFacts<'s> {
     /// Returns the best state of the site's IPv4 addresses. Returns `None` if it has none, and before format generation
     /// 16, in which only whole regions fail over.
     fn best_ipv4_state(self) -> Option<EndpointState> {
-        if !self.state.has(Feature::FamilyFailover) {
+        if !self.state.has(OldFeature::FamilyFailover) {
             return None;
         }
         self.endpoints().filter_map(|endpoint| self.state.ipv4_state(self.pool, endpoint)).min()
@@ -353,7 +353,7 @@ impl State {
             EndpointState::Up => {
                 // If a nested name is down, its own endpoints show the cause and its time.
                 let has_failed_addresses = self.excluded_addresses.contains_key(&endpoint.id)
-                    && !(self.has(Feature::NestedSites)
+                    && !(self.has(OldFeature::NestedSites)
                         && self.nested_failure(pool, endpoint).is_some());
                 has_failed_addresses.then_some(Removal { at_ms: u64::MAX, is_unplanned: true })
             }

@@ -7,7 +7,7 @@ use crate::bench::{
 use crate::{
     Command, EndpointState, Generation, Grant, OverrideKind, Proof, RefusalCode, Role, StateSource,
 };
-use gslb_model::{check, document};
+use gslb_model::document;
 use gslb_test_traffic::TrafficFile;
 
 /// The pool, ID, region and site of each endpoint. The sites `fra` and `iad` have no endpoints of their own, and pool
@@ -119,13 +119,10 @@ fn endpoint_belongs_to_operator_of_its_site() {
 }
 
 #[test]
-fn site_must_exist_needs_generation_15_and_survives_export() {
+fn site_must_exist_and_survives_export() {
     let text = traffic(&ENDPOINTS);
     let config = read(&text);
-    assert_eq!(check::required_generation(&config).number(), 15);
     assert_eq!(read(&document::write(&config)), config);
-    let own_regions = ENDPOINTS.map(|[pool, id, region, _]| [pool, id, region, region]);
-    assert!(check::required_generation(&read(&traffic(&own_regions))).number() < 15);
     let misspelled = text.replace("site = \"iad\"", "site = \"iaf\"");
     let errors = document::read(&misspelled, None, &|_| Err(String::new())).unwrap_err();
     assert!(errors.to_string().contains("[i1].site: there is no region iaf"), "{errors}");

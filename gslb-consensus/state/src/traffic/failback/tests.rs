@@ -334,7 +334,6 @@ fn the_bytes_of_the_command_are_golden() {
         reason: "x".to_owned(),
     };
     let command = Command::Resume(resume);
-    assert_eq!(command.generation(), Generation::SECOND);
     golden(command, 90, b"\x03fra\x01\x03web\x01x");
 }
 

@@ -29,7 +29,7 @@ use crate::drill::PlannedStep;
 use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::formats::optional;
 use crate::schedule::Scheduled;
-use crate::{EndpointState, Feature, State};
+use crate::{EndpointState, OldFeature, State};
 use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -87,7 +87,7 @@ impl State {
     }
 
     /// Marks the regions that are out of service only because of the failures of the `guarded` endpoints, which must
-    /// count as up already. An older format generation lacks the mark, so these regions get no slow start.
+    /// count as up already.
     pub(crate) fn mark_guarded_slow_starts(&mut self, guarded: &BTreeSet<EndpointId>) {
         let mut starts = self.slow_starts.0.clone();
         for ((id, region), start) in starts.iter_mut().filter(|(_, start)| start.is_out()) {
@@ -97,9 +97,6 @@ impl State {
                 && self.region_in(pool, region).is_up();
         }
 
-        if !self.has(Feature::GuardedSlowStarts) {
-            starts.retain(|_, start| !start.is_guarded);
-        }
         if starts != self.slow_starts.0 {
             *self.slow_starts_mut() = starts;
         }
@@ -153,7 +150,7 @@ impl State {
     /// A pool stops avoiding its degraded endpoints once they are the majority. The problem that causes the undo can
     /// therefore have begun such a ramp just before it.
     pub(crate) fn finish_ramps_of_slow_regions(&mut self, pool: &Pool) {
-        if !self.has(Feature::UndoneSlowStarts) {
+        if !self.has(OldFeature::UndoneSlowStarts) {
             return;
         }
         let without_slow = self.regions_if(pool, |endpoint| {

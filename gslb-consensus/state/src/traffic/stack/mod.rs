@@ -20,7 +20,7 @@ pub use restore::RestoreOverrides;
 
 use super::{AddressAction, Override, OverrideKind, OverrideTarget};
 use crate::command::change::{Scope, Sender};
-use crate::{Command, Feature, LastChange, Proposal, Reply, Revision, State};
+use crate::{Command, LastChange, OldFeature, Proposal, Reply, Revision, State};
 use gslb_model::limits::STACKED_OVERRIDES_MAX;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -81,7 +81,7 @@ impl Proposal {
     /// Returns `None` for any other command, and if overrides do not stack yet.
     pub(crate) fn cleared_revision(&self, state: &State) -> Option<Revision> {
         let Some(LastChange::At(revision)) = self.expect else { return None };
-        if !state.has(Feature::StackedOverrides) || !self.command.clears_overrides() {
+        if !state.has(OldFeature::StackedOverrides) || !self.command.clears_overrides() {
             return None;
         }
 
@@ -93,7 +93,7 @@ impl Proposal {
     /// Returns the revision in `drain --expect` or `force --expect`.
     fn replaced_revision(&self, state: &State) -> Option<Revision> {
         let Some(LastChange::At(revision)) = self.expect else { return None };
-        if !state.has(Feature::NamedReplacement) || self.command.clears_overrides() {
+        if !state.has(OldFeature::NamedReplacement) || self.command.clears_overrides() {
             return None;
         }
         Some(revision)
@@ -170,7 +170,7 @@ impl State {
         kind: OverrideKind,
         author: &str,
     ) -> Vec<Override> {
-        if !self.has(Feature::StackedOverrides) {
+        if !self.has(OldFeature::StackedOverrides) {
             return Vec::new();
         }
         let mut others = self.overrides_on(target);
@@ -218,10 +218,10 @@ impl State {
         // A cluster that was restored from an older backup format cannot store a stack or an app yet.
         let stacked = std::mem::take(&mut top.stacked);
         let mut all = vec![top];
-        if self.has(Feature::StackedOverrides) {
+        if self.has(OldFeature::StackedOverrides) {
             all.extend(stacked);
         }
-        if !self.has(Feature::Apps) {
+        if !self.has(OldFeature::Apps) {
             for entry in &mut all {
                 entry.app = None;
             }

@@ -2,7 +2,9 @@
 
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
-use crate::{Command, Feature, Generation, Override, OverrideKind, OverrideTarget, Reply, State};
+use crate::{
+    Command, Generation, OldFeature, Override, OverrideKind, OverrideTarget, Reply, State,
+};
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_model::{AppId, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
@@ -71,7 +73,7 @@ impl RestoreOverrides {
     /// Returns the command that undoes `command`, which turned `before` into `after`. Returns `None` if `command`
     /// changes no overrides, or if overrides do not stack yet.
     pub(crate) fn undoing(command: &Command, before: &State, after: &State) -> Option<Self> {
-        if !after.has(Feature::StackedOverrides) {
+        if !after.has(OldFeature::StackedOverrides) {
             return None;
         }
         let subject = match command {
@@ -92,7 +94,7 @@ impl RestoreOverrides {
         let restores = only_in(before, after, &changed);
 
         let named_app = match command {
-            Command::OverrideApp(change) if after.has(Feature::AppSettings) => {
+            Command::OverrideApp(change) if after.has(OldFeature::AppSettings) => {
                 Some((&change.app, &change.region))
             }
             Command::RestoreOverrides(Self { app: Some((app, region, _)), .. }) => {
@@ -108,7 +110,7 @@ impl RestoreOverrides {
     /// Converts an undo that was recorded before overrides stacked, and that must therefore replace the override of
     /// any author. Returns other commands unchanged.
     pub(crate) fn upgrade(undo: Command, state: &State, actor: &str) -> Result<Command, Reply> {
-        if !state.has(Feature::StackedOverrides) || undo.override_targets(state).is_empty() {
+        if !state.has(OldFeature::StackedOverrides) || undo.override_targets(state).is_empty() {
             return Ok(undo);
         }
 

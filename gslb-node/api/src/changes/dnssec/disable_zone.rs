@@ -1,10 +1,10 @@
 //! Stops signing a zone.
 
-use crate::changes::{RequestContext, RequestError, Result, zone_name};
+use crate::changes::{RequestContext, Result, zone_name};
 use crate::{DS_TTL_S, ParentLine};
 use gslb_model::DnsName;
 use gslb_state::dnssec::{DisableStep, DisableZone, Disabling, UnsignZone};
-use gslb_state::{Command, Feature, RefusalCode, State};
+use gslb_state::{Command, State};
 use serde::{Deserialize, Serialize};
 
 /// A request to stop signing a zone.
@@ -32,11 +32,6 @@ impl DisableZoneRequest {
         let (zone, reason) = (zone_name(&self.zone)?, self.reason);
         if self.force {
             return Ok(Command::UnsignZone(UnsignZone { zone, reason }));
-        }
-        if !context.state.has(Feature::SafeDnssecDisable) {
-            let message = "some nodes cannot disable DNSSEC safely yet: finish the upgrade first (gslbctl status). --force \
-                 stops signing immediately, and validating resolvers then reject the zone for a while";
-            return Err(RequestError::new(409, RefusalCode::UpgradeUnfinished.into(), message));
         }
         let step = if self.ds_removed {
             DisableStep::DsRemoved {

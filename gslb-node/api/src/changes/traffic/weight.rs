@@ -7,7 +7,7 @@ use gslb_model::AppId;
 use gslb_model::limits::WEIGHT_MAX;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, SetWeight, TimeLimit};
-use gslb_state::{Command, Feature, Proposal, State};
+use gslb_state::{Command, Proposal, State};
 use serde::{Deserialize, Serialize};
 
 /// A request to set or clear the runtime weight of a region.
@@ -66,15 +66,12 @@ impl WeightRequest {
         let limit = for_ms.map(|for_ms| TimeLimit { for_ms, then: AfterExpiry::Previous });
         let expect = parse_expect(expect.as_ref())?;
         let override_safety = override_safety.then(|| reason.clone());
-        // From format generation 13 on, make the weight a traffic dial, which scales all traffic steered to the region.
-        // Older format generations have no traffic dials.
-        let dial = context.state.has(Feature::Dials);
         let app = app_without_pool(app, pool.as_ref())?;
         let command = Command::SetWeight(SetWeight {
             pool,
             app,
             reason,
-            dial,
+            dial: true,
             limit,
             ..SetWeight::new(region, weight)
         });

@@ -69,7 +69,7 @@ impl RecordRequest {
         }
         let conditions = Vec::new();
         let update = UpdateRecords { zone, conditions, edits, is_dns_update: false, reason };
-        Ok(Command::UpdateRecords(update.adapted_to(context.state)))
+        Ok(Command::UpdateRecords(update))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::compile::pool_view::PoolView;
 use crate::compile::{AnswerSource, Group};
 use geo::Continent;
 use gslb_model::{AllDown, DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -166,7 +166,6 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             all_down: policy.map_or(&AllDown::All, |policy| &policy.all_down),
             has_manual_failback,
             is_nested: !self.path.is_empty(),
-            compares_severities: state.steers_with(Feature::AutoDegrade),
         };
         let mut candidates = judge(eligible, &rules);
         candidates.extend(standbys.into_iter().map(Candidate::undecided));

@@ -51,8 +51,7 @@ pub(in crate::compile) fn table(
     let decider = match outcome {
         Outcome::Regions(decider) if records.is_some() => {
             // Records of other types do not depend on the address family, but their hints must not leave its tier.
-            let is_together = decider.view.denies_failed_ipv6
-                && decider.policy.is_some_and(Policy::keeps_families_together);
+            let is_together = decider.policy.is_some_and(Policy::keeps_families_together);
             let [v4, v6] = decider.serving.clone();
             let serving = v6.or(v4).filter(|_| is_together);
             Decider { serving: [serving.clone(), serving], ..decider }
@@ -330,7 +329,7 @@ impl<'v> Rows<'v> {
         let is_alias = !self.view.served_endpoints(region, basis, Kind::Alias).is_empty();
         let kind = if is_alias { Kind::Alias } else { kind };
         let served = self.view.served_endpoints(region, basis, kind);
-        if served.is_empty() && kind == Kind::V6 && self.view.denies_failed_ipv6 {
+        if served.is_empty() && kind == Kind::V6 {
             // The region keeps its sticky clients. Its answers have no AAAA records, so the clients get NODATA.
             return self.endpoints((region, basis), Kind::V4);
         }

@@ -32,8 +32,7 @@ impl RegionRecordSet<'_> {
         let Some(id) = view.regions.get(region).map(|region| &region.id) else { return Vec::new() };
         let addresses = |has_hint: bool, kind| -> Vec<u8> {
             // If the family has failed in this region, its address answers come from other regions or are denied.
-            let is_dropped =
-                view.denies_failed_ipv6 && basis == Basis::Up && !view.has_healthy(region, kind);
+            let is_dropped = basis == Basis::Up && !view.has_healthy(region, kind);
             let has_hint = has_hint && !is_dropped;
             let endpoints =
                 if has_hint { view.served_endpoints(region, basis, kind) } else { Vec::new() };

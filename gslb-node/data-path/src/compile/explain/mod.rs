@@ -83,7 +83,7 @@ pub fn explain(
         regions: regions(state, view, &own, &causes),
         fallback,
         varies: answers.varies(kind) || pools.as_ref().is_some_and(ExplainedPools::is_split),
-        denies_aaaa: kind == Kind::V6 && view.denies_failed_ipv6 && answers.lacks(kind),
+        denies_aaaa: kind == Kind::V6 && answers.lacks(kind),
         pools,
         sticky: own.assignment((address, length)),
         fence: fence(view, &trace, &answers, kind),
@@ -107,7 +107,7 @@ fn fence(
         regions: regions.map(|region| region.id.to_string()).collect(),
         lacks_type: view.pool.endpoints.iter().any(has_type)
             && answers.lacks(kind)
-            && !(kind == Kind::V6 && view.denies_failed_ipv6),
+            && kind != Kind::V6,
     })
 }
 

@@ -9,7 +9,6 @@ use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::compile::pool::rulings::Service;
 use crate::steer::blend::WHOLE;
 use crate::steer::{Avoidance, Part, Ranks, RegionStatus, Serving, shares};
-use gslb_api::released_text::FAILING;
 use gslb_api::{
     ExplainedEndpoint, ExplainedFallback, ExplainedPools, ExplainedRegion, StickyAssignment,
 };
@@ -306,14 +305,16 @@ pub(super) fn regions(
             let grade = view.rulings.grade(e);
             let fails = checks.result(&view.pool, e) == CheckResult::Failing
                 || grade.service == Service::Failing;
+            let failing = fails && endpoint_state == EndpointState::Up;
             let state_name = match endpoint_state {
-                EndpointState::Up if fails => FAILING.to_owned(),
+                _ if failing => "failing".to_owned(),
                 _ if grade.is_reserve && grade.service != Service::Failing => {
                     EndpointState::Up.to_string()
                 }
                 other => other.to_string(),
             };
             ExplainedEndpoint {
+                failing,
                 id: e.id.to_string(),
                 target: e.target.to_string(),
                 weight: e.weight,

@@ -4,7 +4,7 @@ use crate::compile::decision::groups::names_by_group;
 use crate::steer::{Classifier, Digest, MapKey, MapKeys};
 use gslb_model::latency::Measured;
 use gslb_model::{Config, Endpoint, Policy, PolicyId, Pool, PoolId, RegionId, Target};
-use gslb_state::{Feature, State};
+use gslb_state::State;
 use std::cmp::Reverse;
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -26,7 +26,6 @@ pub(super) struct RegionSetUse {
 pub(super) struct NeededMaps {
     config: Arc<Config>,
     measured: Arc<Measured>,
-    ranks_all: bool,
     pub(super) sets: Vec<RegionSetUse>,
     /// The index into `sets` for each pool and policy.
     numbers: BTreeMap<(PoolId, PolicyId), usize>,
@@ -115,14 +114,12 @@ impl NeededMaps {
         });
         let by_pool = by_pool.collect();
         let measured = Arc::clone(&state.latency.measured);
-        let ranks_all = state.steers_with(Feature::FullRanking);
-        Self { config: Arc::clone(config), measured, ranks_all, sets, numbers: by_pool }
+        Self { config: Arc::clone(config), measured, sets, numbers: by_pool }
     }
 
     pub(super) fn matches(&self, state: &State) -> bool {
         Arc::ptr_eq(&self.config, &state.config)
             && Arc::ptr_eq(&self.measured, &state.latency.measured)
-            && self.ranks_all == state.steers_with(Feature::FullRanking)
     }
 
     /// Returns the index of a pool's region set, or `None` if the policy does not depend on location.

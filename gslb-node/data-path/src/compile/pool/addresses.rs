@@ -214,11 +214,11 @@ mod tests {
             "[[pools.endpoints]]\nid = \"i1\"\nregion = \"iad\"\naddress = \"2001:db8::9\"\n",
             "",
         );
-        let mut old = State { generation: Generation::FOURTEENTH, ..tests::state(&file) };
-        let raise = Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH });
-        let mut upgraded = old.dry_run(raise).unwrap();
-        let mut new = State { generation: Generation::NEWEST, ..old.clone() };
-        for (state, is_old) in [(&mut old, true), (&mut upgraded, true), (&mut new, false)] {
+        let old = Arc::new(State { generation: Generation::FOURTEENTH, ..tests::state(&file) });
+        let mut upgraded = Arc::unwrap_or_clone(old.raised_copy());
+        let finish = Command::SetGeneration(SetGeneration { to: Generation::NEWEST });
+        let mut finished = upgraded.dry_run(finish).unwrap();
+        for (state, is_old) in [(&mut upgraded, true), (&mut finished, false)] {
             *state = with_host(state, &ALL, &[]);
             let split = "192.0.2.1*2 192.0.2.2*2 192.0.2.3*2 198.51.100.1*9";
             assert_eq!(served(state, Basis::Up) == split, is_old);

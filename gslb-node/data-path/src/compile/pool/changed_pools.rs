@@ -146,7 +146,6 @@ fn has_same_structure(old: &State, new: &State) -> bool {
     } = new.structure();
     Arc::ptr_eq(&old.latency.measured, &latency.measured)
         && old.legacy == *legacy
-        && old.steering_generation() == new.steering_generation()
         && old.hosts == *hosts
         && old.own_hosts == *own_hosts
         && old.kept_addresses == *kept_addresses

@@ -15,7 +15,7 @@ impl PoolView {
     pub fn servings(&self, policy: Option<&Policy>) -> [Option<Serving>; 2] {
         let [(v4, restricts_v4), (mut v6, mut restricts_v6)] =
             [Kind::V4, Kind::V6].map(|kind| self.family(kind));
-        if self.denies_failed_ipv6 && !v4.healthy.is_empty() && !v6.present.is_empty() {
+        if !v4.healthy.is_empty() && !v6.present.is_empty() {
             let together = policy.filter(|policy| policy.keeps_families_together());
             restricts_v6 |= restricts_v4 && together.is_some();
             v6.lead = restricts_v6.then(|| {
@@ -130,11 +130,7 @@ impl PoolView {
         };
         let dial = (region.weight > 0)
             .then(|| region.dial.times(region.capacity).scale(WHOLE.into()) as u16);
-        let (kept, dial) = if self.passes_traffic_on {
-            (region.kept_per_mille.max(1), dial)
-        } else {
-            (WHOLE, None)
-        };
+        let kept = region.kept_per_mille.max(1);
         Offer { preference, avoidance, is_refuge, kept, dial, sheds_errors: self.sheds_errors }
     }
 }

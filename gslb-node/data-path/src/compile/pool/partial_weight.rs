@@ -134,13 +134,16 @@ mod tests {
     }
 
     #[test]
-    fn upgrade_moves_no_traffic() {
-        for (filters, expected) in [("latency", 1_000), ("weighted", 500)] {
-            let before = third_up(&format!("{{ kind = {filters:?} }}"), Generation::FOURTEENTH);
-            let raise = Command::SetGeneration(SetGeneration { to: Generation::FIFTEENTH });
-            let after = before.dry_run(raise).unwrap();
-            let building = crate::compile::pending_change::with_structure_of(&after, &before).state;
-            assert_eq!([&before, &building, &after].map(fra_share), [expected; 3]);
+    fn old_meaning_lasts_until_the_upgrade_is_finished() {
+        for (filters, old_share) in [("latency", 1_000), ("weighted", 500)] {
+            let filters = format!("{{ kind = {filters:?} }}");
+            let upgraded = Arc::new(third_up(&filters, Generation::FOURTEENTH)).raised_copy();
+            let finish = Command::SetGeneration(SetGeneration { to: Generation::NEWEST });
+            let finished = upgraded.dry_run(finish).unwrap();
+            let building = crate::compile::pending_change::with_structure_of(&finished, &upgraded);
+
+            assert_eq!([&*upgraded, &building.state].map(fra_share), [old_share; 2]);
+            assert_eq!(fra_share(&finished), fra_share(&third_up(&filters, Generation::NEWEST)));
         }
     }
 }

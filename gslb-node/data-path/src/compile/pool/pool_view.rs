@@ -9,7 +9,7 @@ use crate::steer::blend::WHOLE;
 use crate::steer::classifier::regions_of;
 use crate::steer::{Avoidance, Basis, RegionStatus};
 use gslb_model::{Endpoint, EndpointMonitor, Pool, Region, RegionId, Target};
-use gslb_state::{Dial, EndpointState, Feature, RegionInPool, State};
+use gslb_state::{Dial, EndpointState, RegionInPool, State};
 use std::sync::Arc;
 
 /// The steering-relevant state of a pool at one revision. Equal views give equal decisions.
@@ -29,10 +29,6 @@ pub struct PoolView {
     has_split_weights: bool,
     /// Whether the answers may change soon, in which case they get the minimum TTL.
     pub is_unsettled: bool,
-    /// Whether AAAA queries get NODATA instead of failed addresses while IPv4 endpoints are healthy.
-    pub denies_failed_ipv6: bool,
-    /// Whether weights and ramps may pass traffic on to other pools.
-    pub(super) passes_traffic_on: bool,
     pub(super) sheds_errors: bool,
     /// The view of the pool from the last time that any of its regions was up. It is set only while no region is up,
     /// and no nested name returns a working address.
@@ -113,8 +109,6 @@ impl PoolView {
             is_resolved: false,
             has_split_weights: false,
             is_unsettled,
-            denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
-            passes_traffic_on: state.steers_with(Feature::WholeNames),
             last_good: None,
             is_single_site: false,
         }
@@ -224,8 +218,7 @@ impl PoolView {
         let of_kind: Vec<(&Endpoint, EndpointState)> =
             self.endpoints_in(region).filter(|(e, _)| kind.matches(&e.target)).collect();
         let worst = if basis == Basis::AllOut { EndpointState::Drained } else { EndpointState::Up };
-        if self.denies_failed_ipv6
-            && (basis, kind) == (Basis::Up, Kind::V6)
+        if (basis, kind) == (Basis::Up, Kind::V6)
             && !self.has_healthy(region, Kind::V6)
             && self.has_healthy(region, Kind::V4)
         {
@@ -295,7 +288,7 @@ fn region_status<'p>(
         avoidance,
         is_refuge,
         is_chosen: false,
-        is_turned_off: is_off && state.steers_with(Feature::WholeNames),
+        is_turned_off: is_off,
     }
 }
 
@@ -361,9 +354,14 @@ mod tests {
         file.finish()
     }
 
+    /// Returns the state of a cluster from 0.1, whose pool keeps the old meaning of its settings.
+    fn upgraded(pool: &str) -> State {
+        Arc::unwrap_or_clone(Arc::new(state(&traffic_file(pool))).raised_copy())
+    }
+
     /// Marks the endpoints in `down` as down. Returns whether region `fra` is then up, and its weight.
     fn fra_status(pool: &str, down: &[&str]) -> (bool, u16) {
-        let mut state = state(&traffic_file(pool));
+        let mut state = upgraded(pool);
         set_health(&mut state, down, false);
         let view = PoolView::new(&state, &state.config.pools["web"]);
         (view.status[0].up, view.status[0].weight)
@@ -413,7 +411,7 @@ mod tests {
 
     #[test]
     fn old_partial_weight_follows_server_shares() {
-        let mut state = state(&traffic_file("partial_weight = true"));
+        let mut state = upgraded("partial_weight = true");
         let weight =
             |state: &State| PoolView::new(state, &state.config.pools["web"]).status[0].weight;
         let shares = Arc::make_mut(&mut state.server_shares);

@@ -405,14 +405,9 @@ impl<'s> Outlooks<'s> {
     }
 
     /// Returns the outlooks from which the load of regions is computed. That load decides the shedding, so it follows
-    /// CNAMEs and flattened aliases only once the upgrade is finished.
+    /// flattened aliases only once the upgrade is finished.
     pub(crate) fn for_load(state: &'s State) -> Self {
-        if state.steers_with(Feature::NestedLoad) {
-            let follows_addresses = state.steers_with(Feature::FlattenedLoad);
-            Self { follows_addresses, ..Self::following(state) }
-        } else {
-            Self::new(state)
-        }
+        Self { follows_addresses: state.has(Feature::FlattenedLoad), ..Self::following(state) }
     }
 
     /// Creates an outlook that the caller owns. Returns `None` if one of the pools does not exist.

@@ -139,7 +139,7 @@ impl PoolOutlook {
         let is_nodata = match all_down {
             Some(AllDownAnswer::Nodata) => true,
             Some(AllDownAnswer::Servfail) => false,
-            _ => kind == Kind::V6 && view.denies_failed_ipv6,
+            _ => kind == Kind::V6,
         };
         let is_servfail = lacks_records && !is_nodata;
 

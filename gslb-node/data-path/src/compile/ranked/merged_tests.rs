@@ -85,14 +85,9 @@ fn clients_get_the_best_remaining_region() {
 }
 
 #[test]
-fn tables_are_unchanged_while_the_best_regions_are_up() {
+fn tables_rank_no_client_while_the_best_regions_are_up() {
     for filter in ["latency", "proximity"] {
-        let [old, new] = [Generation::FOURTEENTH, Generation::NEWEST].map(|generation| {
-            let table = Arc::clone(&compiled(&line(filter, generation)).steered[0].table);
-            assert!(table.ranked().is_none());
-            (0..table.classes() as u16).map(|class| table.shares(class)).collect::<Vec<_>>()
-        });
-        assert_eq!(old, new);
+        assert!(compiled(&line(filter, Generation::NEWEST)).steered[0].table.ranked().is_none());
     }
 }
 
@@ -103,20 +98,6 @@ fn pools_share_a_table_that_ranks_some_classes() {
     assert!(Arc::ptr_eq(web, twin) && web.ranked().is_some());
     let ranked = (0..web.classes() as u16).filter(|class| web.shares(*class).is_empty());
     assert!((1..5).contains(&ranked.count()), "distant clients keep their rows");
-}
-
-#[test]
-fn ranks_are_merged_below_generation_15() {
-    let (geoip, mut compiler) = (Arc::new(PlaceTable::empty()), Compiler::new(1));
-    let old = without_first(&line("proximity", Generation::FOURTEENTH), 4);
-    assert_eq!(explained(&old, Lookup::Table(&[])).len(), REGIONS - 4);
-    assert!(
-        compiler.compile(&as_served(&old), &geoip).unwrap().steered[0].table.ranked().is_none()
-    );
-    let new = State { generation: Generation::FIFTEENTH, ..old };
-    assert!(
-        compiler.compile(&as_served(&new), &geoip).unwrap().steered[0].table.ranked().is_some()
-    );
 }
 
 #[test]

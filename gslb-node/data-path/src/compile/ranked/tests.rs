@@ -171,8 +171,7 @@ fn random_state(rng: &mut Rng) -> State {
         Measured { extra, reporting: regions.into_iter().collect(), ..Measured::default() };
     Arc::make_mut(&mut state.latency).measured = Arc::new(measured);
     // Set the generation last, because newer generations refuse to drain the last region.
-    let generation = rng.pick(&[Generation::FOURTEENTH, Generation::NEWEST, Generation::NEWEST]);
-    State { generation, ..state }
+    State { generation: Generation::NEWEST, ..state }
 }
 
 /// Returns the region and the records that a query gets.

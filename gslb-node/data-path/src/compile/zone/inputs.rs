@@ -11,9 +11,9 @@ use crate::wire::code::rtype;
 use gslb_model::pool::Families;
 use gslb_model::signing::KEY_TTL;
 use gslb_model::{Config, DnsName, RecordRef, SteeredName, Zone, differing};
-use gslb_state::records::{DynamicRecords, RecordRules, ServedZone};
+use gslb_state::records::{DynamicRecords, ServedZone};
 use gslb_state::secondary_zones::{SecondaryZone, SecondaryZones};
-use gslb_state::{Differing, Feature, SharedMap, State};
+use gslb_state::{Differing, SharedMap, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
@@ -32,13 +32,10 @@ pub(in crate::compile) struct Inputs {
     declared: Arc<Config>,
     transferred: Arc<SecondaryZones>,
     pub(super) dynamic: Arc<DynamicRecords>,
-    rules: RecordRules,
     pub(in crate::compile) serials: Arc<SharedMap<DnsName, u32>>,
     keys: Arc<ZoneKeys>,
     /// The address families of each name whose alias endpoints are resolved to addresses.
     pub(in crate::compile) resolved: BTreeMap<DnsName, Families>,
-    /// Whether names with both address families need a denial of AAAA alone.
-    pub(super) denies_failed_ipv6: bool,
     /// The zones whose negative TTL is capped.
     capped: Arc<BTreeSet<DnsName>>,
 }
@@ -80,11 +77,9 @@ impl Inputs {
             declared: Arc::clone(&state.config),
             transferred: Arc::clone(&state.secondary_zones),
             dynamic: Arc::clone(&state.dynamic_records),
-            rules: state.record_rules(),
             serials: Arc::clone(&state.serials),
             keys: Arc::clone(keys),
             resolved: if resolves_no_name { BTreeMap::new() } else { resolved(state) },
-            denies_failed_ipv6: state.steers_with(Feature::FamilyFailover),
         }
     }
 
@@ -146,8 +141,6 @@ impl Inputs {
             && transfers.all(|zone| hides(zone.old) == hides(zone.new))
             && self.resolved == other.resolved
             && self.capped == other.capped
-            && self.denies_failed_ipv6 == other.denies_failed_ipv6
-            && (self.rules == other.rules || (self.dynamic.is_empty() && other.dynamic.is_empty()))
             && (Arc::ptr_eq(&self.keys, &other.keys) || self.keys == other.keys)
     }
 
@@ -159,7 +152,7 @@ impl Inputs {
     pub(in crate::compile) fn zone(&self, apex: &DnsName) -> Option<ZoneInputs<'_>> {
         let zone = self.records(apex)?;
         let dynamic = if self.is_secondary(apex) { &*NO_DYNAMIC_RECORDS } else { &*self.dynamic };
-        let served = ServedZone { config: &self.config, zone, dynamic, rules: self.rules };
+        let served = ServedZone::new(&self.config, zone, dynamic);
         let mut inputs =
             ZoneInputs::new(served, self.serials.get(apex).copied(), self.signing(zone));
         inputs.dnames_hide_names =

@@ -87,7 +87,7 @@ impl SteeredIds {
         let declared = config.names.values().zip(0..).map(|(name, id)| {
             let kind =
                 inputs.resolved.get(&name.name).copied().unwrap_or_else(|| kind_of(name, &kinds));
-            let denies_aaaa = inputs.denies_failed_ipv6 && kind.v4 && kind.v6;
+            let denies_aaaa = kind.v4 && kind.v6;
             let records = records.remove(&name.name).unwrap_or_default().into();
             Entry { name: name.name.clone(), kind, denies_aaaa, id: SteeredId(id), records }
         });

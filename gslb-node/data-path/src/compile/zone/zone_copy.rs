@@ -9,7 +9,7 @@ use crate::compile::dnssec::signing::{Signer, Signing, ZoneKey};
 use crate::wire::code::rtype;
 use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{Record, RecordRef, Zone};
-use gslb_state::records::{RecordRules, ServedZone};
+use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in `parts` for all records that are not signatures.
@@ -37,8 +37,7 @@ impl ZoneCopy {
         let apex = zone.name.wire();
         // `zone` already includes its dynamic records, so pass an empty set.
         let (config, dynamic) = Default::default();
-        let served =
-            ServedZone { config: &config, zone, dynamic: &dynamic, rules: RecordRules::OwnNames };
+        let served = ServedZone::new(&config, zone, &dynamic);
         let mut inputs =
             ZoneInputs::new(served, Some(serial), key.map_or(Signing::Unsigned, Signing::Signed));
         inputs.dnames_hide_names = dnames_hide_names;

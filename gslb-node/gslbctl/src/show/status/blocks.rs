@@ -43,7 +43,7 @@ pub(super) fn group(findings: &[StatusFinding], is_wide: bool) -> Vec<Block<'_>>
 
     let mut blocks: BTreeMap<Subject<'_>, (usize, Block<'_>)> = BTreeMap::new();
     for (position, finding) in ordered.into_iter().enumerate() {
-        let subject = if is_wide || !finding.has_parts() {
+        let subject = if is_wide {
             Subject::Alone(position)
         } else if finding.nodes.is_empty() {
             Subject::Kind(&finding.kind, finding.region.as_ref())

@@ -157,10 +157,6 @@ impl Printer<'_> {
         has_advice: bool,
     ) {
         let finding = similar.first;
-        if !finding.has_parts() {
-            return self.o.indented(tone, indent, &format!("{label} {}", finding.text));
-        }
-
         let problem = format!("{label} {}", similar.problem());
         match &finding.advice {
             Some(advice) if has_advice => {
@@ -251,11 +247,9 @@ fn lasting_notes(reply: &StatusReply, is_wide: bool) -> Vec<String> {
 
 /// Returns the first line of an incident, with its cause, extent and age.
 fn describe_incident(incident: &IncidentLine, now_ms: u64) -> String {
-    let cause = match (&incident.error, &incident.clients) {
-        (Some(error), _) => format!("{}: {error}", incident.title),
-        (None, Some(_)) => incident.title.clone(),
-        // A node of version 0.8 sends only whole sentences.
-        (None, None) => incident.text.clone(),
+    let cause = match &incident.error {
+        Some(error) => format!("{}: {error}", incident.title),
+        None => incident.title.clone(),
     };
 
     let mut facts = Vec::new();

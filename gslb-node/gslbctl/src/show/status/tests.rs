@@ -208,17 +208,6 @@ fn advice_of_an_alarm_follows_the_summary_during_an_incident() {
 }
 
 #[test]
-fn sentences_of_an_old_node_are_printed_as_they_are() {
-    let sentences =
-        ["node fra-1 is drained: gslbctl node clear fra-1", "node fra-1: its disk is slow"];
-    let findings = sentences.map(
-        |text| json!({ "code": "node", "severity": "warning", "text": text, "nodes": ["fra-1"] }),
-    );
-    let text = in_pipe(&test_replies::status(&json!({ "findings": findings })));
-    assert!(text.ends_with(&format!("! {}\n! {}\n", sentences[0], sentences[1])), "{text}");
-}
-
-#[test]
 fn failed_endpoints_without_an_incident_keep_their_reason() {
     let mut reply = dead_site(3, false);
     assert!(!in_pipe(&reply).contains("p2-fra"));

@@ -176,7 +176,6 @@ fn accepted_errors_move_no_clients_until_they_rise() {
     let lowest =
         |state, percent| run(state, 300, first_fails(percent, 300)).0.iter().map(|it| it[0]).min();
     assert_eq!([10, 30].map(|percent| lowest(state.clone(), percent)), [Some(1_000), Some(50)]);
-    assert_eq!(clear.generation().number(), 20);
     assert_eq!(lowest(state.dry_run(clear).unwrap(), 10), Some(50));
     state.time_ms += 86_400_000;
     assert_eq!(lowest(state, 10), Some(50));

@@ -198,12 +198,9 @@ fn traffic_moves_to_clearly_fewer_errors_even_above_the_limit() {
 }
 
 #[test]
-fn manual_failback_and_an_unfinished_upgrade_keep_small_steps() {
+fn manual_failback_keeps_small_steps() {
     let run = |state| Model { state, ..Model::new([20, 20]) }.run(220, failure([1.0, 0.0], 220));
     let mixed = run(two_regions(&["auto", "manual"]));
     assert_eq!((mixed.shares[219][0], steps(&mixed.manual, 0)), (50, vec![1_000, 800, 640]));
-    let old = State { generation: Generation::FIFTEENTH, ..two_regions(&["auto"]) };
-    for state in [two_regions(&["manual"]), old] {
-        assert_eq!(steps(&run(state).shares, 0), [1_000, 800, 640]);
-    }
+    assert_eq!(steps(&run(two_regions(&["manual"])).shares, 0), [1_000, 800, 640]);
 }

@@ -83,13 +83,7 @@ fn delegation(state: &State, child: &DnsName) -> Delegation {
 
 fn served_records<'s>(state: &'s State, name: &'s DnsName) -> Vec<RecordRef<'s>> {
     let Some(zone) = state.config.zone_of(name) else { return Vec::new() };
-    let served = ServedZone {
-        config: &state.config,
-        zone,
-        dynamic: &state.dynamic_records,
-        rules: state.record_rules(),
-    };
-    served.records_of(name)
+    ServedZone::new(&state.config, zone, &state.dynamic_records).records_of(name)
 }
 
 fn is_extended_by_file(

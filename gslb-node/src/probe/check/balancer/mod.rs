@@ -61,7 +61,7 @@ impl BalancerProbe {
         let frontends = check.frontends.clone();
         let (history, failed_servers) = (Mutex::default(), FailedServers::default());
         let (path, supplements) = match program {
-            BalancerKind::Envoy => envoy::paths(http.path(), backend.as_deref(), legacy),
+            BalancerKind::Envoy => envoy::paths(http.path(), backend.as_deref()),
             BalancerKind::Nginx => {
                 (http.path().to_owned(), nginx::supplements(http.path(), legacy))
             }
@@ -126,7 +126,7 @@ impl BalancerProbe {
     async fn fetch(&self, path: &str) -> Result<Fetched, Failure> {
         let is_envoy = self.program == BalancerKind::Envoy;
         let fetched = self.http.page(path, is_envoy.then_some(envoy::NOT_READY).as_slice()).await?;
-        match fetched.cut.filter(|_| !self.legacy.partial_pages) {
+        match fetched.cut {
             Some(cut) => Err(cut.to_string().into()),
             None => Ok(fetched),
         }

@@ -16,8 +16,7 @@ pub(super) fn supplements(path: &str, legacy: LegacyFigures) -> Vec<String> {
     let http = path.split_once("/http/upstreams");
     let any = http.or(path.split_once("/stream/upstreams")).filter(|_| !legacy.backend_connections);
     let connections = any.map(|(api, _)| format!("{api}/connections"));
-    let zones =
-        http.filter(|_| !legacy.counts_attempts).map(|(api, _)| format!("{api}/http/server_zones"));
+    let zones = http.map(|(api, _)| format!("{api}/http/server_zones"));
     connections.into_iter().chain(zones).collect()
 }
 
@@ -115,8 +114,7 @@ fn parse_api(page: &str, backend: Option<&str>, legacy: LegacyFigures) -> Result
     stats.counts_errors = all.iter().any(|peer| peer.get("responses").is_some());
     // An attempt that times out or is reset has no response, and a request that finds the queue full has no attempt.
     let overflows = total(upstreams.iter().filter_map(|it| number(it, "/queue/overflows")));
-    let is_counted = stats.counts_errors && !legacy.counts_attempts;
-    let [fails, overflows] = if is_counted { [sum("/fails"), overflows] } else { [0, 0] };
+    let [fails, overflows] = if stats.counts_errors { [sum("/fails"), overflows] } else { [0, 0] };
     stats.counters = BalancerCounters {
         requests: requests.saturating_add(overflows),
         errors: sum("/responses/5xx").saturating_add(fails).saturating_add(overflows),
@@ -164,12 +162,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    const NEW: LegacyFigures = LegacyFigures {
-        counts_rows: false,
-        backend_connections: false,
-        partial_pages: false,
-        counts_attempts: false,
-    };
+    const NEW: LegacyFigures = LegacyFigures { counts_rows: false, backend_connections: false };
 
     /// Builds an upstream from words such as `up`, `unhealthy*3` (a weight) and `+up` (a backup server).
     fn upstream(peers: &str) -> Value {
@@ -262,12 +255,10 @@ mod tests {
     }
 
     #[test]
-    fn timeouts_and_full_queues_are_errors_once_the_upgrade_is_finished() {
+    fn timeouts_and_full_queues_are_errors() {
         let page = r#"{"peers":[{"state":"up","requests":100,"fails":60,"responses":{"5xx":2,"total":40}}],
             "queue":{"size":0,"overflows":7}}"#;
-        let old = LegacyFigures { counts_attempts: true, ..NEW };
-        let counters = [NEW, old].map(|legacy| load_of(parse(page, None, None, legacy)).3);
-        assert_eq!(counters, [[107, 69, 0], [100, 2, 0]]);
+        assert_eq!(load_of(parse(page, None, None, NEW)).3, [107, 69, 0]);
         let zones =
             r#"{"a":{"responses":{"5xx":1,"total":30}},"b":{"responses":{"5xx":2,"total":40}}}"#;
         let stats = parse(page, [zones], None, NEW).ok().unwrap();

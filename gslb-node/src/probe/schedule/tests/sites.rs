@@ -425,15 +425,11 @@ async fn flaky_endpoint_stays_degraded_until_it_is_repaired() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn node_abstains_on_rejected_handshakes_once_the_upgrade_is_finished() {
-    let new = state(1, 1, Layout::OwnAddresses, HTTP);
-    let lab = Lab::start(State { generation: Generation::SEVENTEENTH, ..new.clone() }, usize::MAX);
+async fn node_abstains_on_rejected_handshakes() {
+    let lab = Lab::start(state(1, 1, Layout::OwnAddresses, HTTP), usize::MAX);
     lab.fra.send_replace(Fra::RejectingTls);
     pass(60_000).await;
-    assert_eq!(lab.avoided(), 0);
     assert_eq!(lab.nodes[0].measures.all().values().filter(|it| it.passes_elsewhere).count(), 1);
-    lab.states.send_replace(Arc::new(new));
-    pass(12_000).await;
     assert_eq!(lab.count(|it| it.degraded == Some(Degradation::NoVerdict)), 1);
     lab.fra.send_replace(Fra::Healthy);
     pass(10_000).await;

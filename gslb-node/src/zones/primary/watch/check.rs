@@ -10,7 +10,7 @@ use gslb_consensus::raft::Role;
 use gslb_model::DnsName;
 use gslb_model::zone::is_newer;
 use gslb_state::secondaries::{AdvanceSerials, Secondary};
-use gslb_state::{Command, Feature, SharedMap, State};
+use gslb_state::{Command, SharedMap, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -119,9 +119,8 @@ impl Checker<'_> {
             )
     }
 
-    fn may_advance(&self, state: &State) -> bool {
-        state.has(Feature::SerialCatchUp)
-            && self.zones.context.cluster.status().role == Role::Leader
+    fn may_advance(&self) -> bool {
+        self.zones.context.cluster.status().role == Role::Leader
     }
 
     /// Returns whether a newer serial at the secondary may come from members that have taken over. Passing that serial
@@ -146,7 +145,7 @@ impl Checker<'_> {
 
     /// Adds the serials of the last transfers, if the SOA queries leave a question open.
     async fn add_transfers(&self, state: &State, round: &mut Round) {
-        let needs_latest = self.may_advance(state)
+        let needs_latest = self.may_advance()
             && round.iter().any(|(apex, seen)| self.starts_equal(state, apex, seen));
         if !needs_latest && round.iter().all(|(_, seen)| seen.answered_serial().is_some()) {
             return;
@@ -161,7 +160,7 @@ impl Checker<'_> {
     /// Advances the serials of the zones that the secondary has from another source. Only the leader proposes this
     /// change, because other members may be behind the secondary themselves.
     async fn advance_serials(&self, state: &State, round: &Round) {
-        if !self.may_advance(state) {
+        if !self.may_advance() {
             return;
         }
         let (mut past, may_have_rival) = (BTreeMap::new(), self.may_have_rival(state));

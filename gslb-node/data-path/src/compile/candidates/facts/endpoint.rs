@@ -7,8 +7,7 @@ use crate::steer::Avoidance;
 use gslb_model::{Endpoint, Pool, RegionId};
 use gslb_state::health::AvoidedEndpoints;
 use gslb_state::{
-    Degradation, Dial, EndpointState, Feature, Health, OverrideKind, RegionInPool, State,
-    StateSource,
+    Degradation, Dial, EndpointState, Health, OverrideKind, RegionInPool, State, StateSource,
 };
 use std::collections::BTreeMap;
 
@@ -154,15 +153,9 @@ impl<'s> PoolReader<'s> {
     /// Returns whether an endpoint has a committed failure that a broken check could explain. That needs a pool with a
     /// brake, and an endpoint whose state comes from its probes.
     fn may_be_broken_check(&self, health: &Health, source: StateSource) -> bool {
-        if self.used.pool.brake.percent() >= 100 || source != StateSource::Probes {
-            return false;
-        }
-        if self.state.steers_with(Feature::JudgedChecks) {
-            health.unconfirmed_until_ms.is_some()
-        } else {
-            // Older format generations mark no failure. The brake cannot judge a pool with only one region.
-            !health.up && self.regions.len() == 1
-        }
+        self.used.pool.brake.percent() < 100
+            && source == StateSource::Probes
+            && health.unconfirmed_until_ms.is_some()
     }
 }
 
@@ -202,18 +195,13 @@ fn unconfirmed_failure(
 
 /// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none. The possible causes are
 /// a drill that the state has skipped in this pool, the runtime weight 0 of its site, the deletion of all its
-/// addresses, and an expired override that a node without a quorum ignores. Older format generations have no
-/// withdrawals.
+/// addresses, and an expired override that a node without a quorum ignores.
 fn withdrawal(
     state: &State,
     pool: &Pool,
     endpoint: &Endpoint,
     has_manual_failback: bool,
 ) -> Option<Withdrawal> {
-    if !state.steers_with(Feature::WholeNames) {
-        return None;
-    }
-
     // The state skips a drill in a pool that has no other region, but the name may have another pool.
     let skipped_drill = state.drills.running.values().find(|drill| {
         endpoint.regions().any(|region| {

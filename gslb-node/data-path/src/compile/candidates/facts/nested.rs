@@ -11,7 +11,7 @@ use crate::compile::prediction::Outlook;
 use crate::steer::{Avoidance, RegionStatus, TRIAL_PER_MILLE};
 use gslb_model::limits::NESTED_ALIASES_MAX;
 use gslb_model::{DnsName, PoolId, SteeredName};
-use gslb_state::{Dial, EndpointState, Feature, State, StateSource};
+use gslb_state::{Dial, EndpointState, State, StateSource};
 use std::collections::BTreeSet;
 
 /// The largest share of any client's answers that a candidate on trial gets, with room for rounding.
@@ -106,8 +106,6 @@ fn region_of<'o>(outlook: &'o Outlook, facts: &Facts<'_>) -> Option<&'o RegionSt
 struct InnerName<'s> {
     /// Whether the outer name returns the addresses themselves, instead of a CNAME.
     is_flattened: bool,
-    /// Whether the weights and ramps of the inner name also move the clients of the outer name.
-    passes_traffic_on: bool,
     is_behind_manual_failback: bool,
     /// The pools with an address that a flattened answer avoids.
     pools_with_avoided: BTreeSet<&'s PoolId>,
@@ -128,7 +126,6 @@ impl<'s> InnerName<'s> {
         }
         Self {
             is_flattened,
-            passes_traffic_on: state.steers_with(Feature::WholeNames),
             is_behind_manual_failback: state.has_manual_failback(&alias.pool.id),
             pools_with_avoided,
         }
@@ -147,22 +144,15 @@ impl<'s> InnerName<'s> {
         facts.grade.is_refuge =
             !facts.is_canary || self.pools_with_avoided.contains(facts.home.pool);
 
-        let mut is_given = share.is_some();
-        if self.passes_traffic_on {
-            // A partial failure within the inner name must not split the clients of an active site.
-            let capacity =
-                if self.is_behind_manual_failback { Dial::WHOLE } else { region.capacity };
-            facts.grade.kept = facts.grade.kept.min(region.kept_per_mille.max(1));
-            facts.grade.dial = facts.grade.dial.min(region.dial.times(capacity));
-        } else if self.is_flattened {
-            // Until the upgrade is finished, a healthy standby keeps the clients that flattening has given it.
-            is_given |= facts.can_take_over() && facts.grade.avoidance == Avoidance::None;
-        }
+        // A partial failure within the inner name must not split the clients of an active site.
+        let capacity = if self.is_behind_manual_failback { Dial::WHOLE } else { region.capacity };
+        facts.grade.kept = facts.grade.kept.min(region.kept_per_mille.max(1));
+        facts.grade.dial = facts.grade.dial.min(region.dial.times(capacity));
 
         // A trial within the inner name is no reason to avoid its CNAME.
         let is_on_trial = facts.grade.avoidance == Avoidance::Trial
             && share.is_none_or(|share| share < TRIAL_SHARE_LIMIT);
-        facts.is_offered &= is_given && (self.is_flattened || !is_on_trial);
+        facts.is_offered &= share.is_some() && (self.is_flattened || !is_on_trial);
         facts
     }
 }

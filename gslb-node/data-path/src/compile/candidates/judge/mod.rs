@@ -38,8 +38,6 @@ pub(super) struct NameRules<'p> {
     pub(super) has_manual_failback: bool,
     /// Whether the name is decided for an alias of an outer name.
     pub(super) is_nested: bool,
-    /// Whether the format generation compares broken paths and the severities of degradations.
-    pub(super) compares_severities: bool,
 }
 
 impl<'p> NameRules<'p> {
@@ -130,10 +128,8 @@ fn judge_family(family: &mut [&mut Candidate<'_>], rules: &NameRules<'_>, ipv4: 
         .iter_mut()
         .map(|candidate| &mut **candidate)
         .partition(|candidate| candidate.is_fallback());
-    if rules.compares_severities {
-        compare_severities(&mut own);
-        compare_severities(&mut fallback);
-    }
+    compare_severities(&mut own);
+    compare_severities(&mut fallback);
     for &audience in &rules.audiences {
         avoid_degraded(&mut own, audience);
     }

@@ -34,7 +34,7 @@ impl Warning {
             lines.clear();
         }
 
-        let parts = findings.first().filter(|finding| finding.has_parts());
+        let parts = findings.first();
         let (title, cause) = first_clause(parts.map_or(&text, |finding| &finding.problem));
 
         // The key becomes the ID of an element, and a finding's subject can have any character.
@@ -83,7 +83,7 @@ pub(super) fn merged(status: &StatusReply, findings: &[StatusFinding]) -> Vec<Wa
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut positions = HashMap::new();
     for (finding, key) in findings.iter().zip(finding_keys(findings)) {
-        let position = if finding.has_parts() && finding.nodes.len() == 1 {
+        let position = if finding.nodes.len() == 1 {
             *positions.entry((&finding.kind, &finding.severity)).or_insert(groups.len())
         } else {
             groups.len()
@@ -121,9 +121,6 @@ fn reports_lost_quorum(status: &StatusReply, warning: &StatusFinding) -> bool {
 
 /// Returns the problem and the advice of a finding. The page shows the command below them.
 fn line(finding: &StatusFinding) -> String {
-    if !finding.has_parts() {
-        return finding.text.clone();
-    }
     let problem = &finding.problem;
     match (&finding.advice, &finding.command) {
         (Some(advice), Some(_)) => format!("{problem}. {advice}:"),
@@ -200,17 +197,6 @@ mod tests {
     fn key_does_not_change_with_the_figures() {
         let key = |problem: &str| entries(&[finding("disk_space", "n1", problem)]).remove(0).key;
         assert_eq!(key("3 MiB free"), key("2 MiB free"));
-    }
-
-    #[test]
-    fn texts_of_an_old_node_are_shown_as_they_are() {
-        let texts = ["node n1: 3 MiB free", "node n1 is drained: gslbctl node drain n1 --clear"];
-        let findings = texts.map(
-            |text| json!({ "code": "node", "severity": "warning", "text": text, "nodes": ["n1"] }),
-        );
-        let entries = entries(&findings);
-        assert_eq!([entries[0].text.as_str(), entries[1].text.as_str()], texts);
-        assert_ne!(entries[0].key, entries[1].key);
     }
 
     #[test]

@@ -97,7 +97,7 @@ pub(super) fn parse<'s>(
 ) -> Result<Stats, Failure> {
     let (mut page, supplements) = (read(text), Vec::from_iter(supplements.into_iter().map(read)));
     // `/clusters` counts attempts, and only `/stats` has the final responses.
-    let others = supplements.iter().filter(|_| !legacy.counts_attempts).flat_map(|it| &it.clusters);
+    let others = supplements.iter().flat_map(|it| &it.clusters);
     let responses = BTreeMap::from_iter(others.map(|(name, it)| (plain(name), it.counters)));
     for (name, cluster) in page.clusters.iter_mut().filter(|_| !responses.is_empty()) {
         cluster.counters = responses.get(&plain(name)).copied().unwrap_or(cluster.counters);
@@ -106,7 +106,7 @@ pub(super) fn parse<'s>(
     if let Some(failure) = pages().find_map(|page| page.state).and_then(State::failure) {
         return Err(failure);
     }
-    if !legacy.partial_pages && pages().any(|page| page.is_drained) {
+    if pages().any(|page| page.is_drained) {
         return Err(out_of_service("Envoy has stopped its listeners", false));
     }
     // Statistics without the wanted cluster are an error, but `/ready` and `/server_info` never have clusters.

@@ -3,7 +3,6 @@
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::metrics::CLUSTER_STATISTICS;
-use crate::probe::target::LegacyFigures;
 
 const MUST_ENCODE: &AsciiSet = &NON_ALPHANUMERIC.remove(b'_').remove(b'.');
 /// Matches the statistics that show whether Envoy accepts clients, and since when it runs. In every format, a filter
@@ -23,20 +22,16 @@ const RESPONSES: [&str; 7] = [
 ];
 
 /// Returns the path to request for a monitor's `path`, and the paths of the pages that add Envoy's state and counters.
-pub(in super::super) fn paths(
-    path: &str,
-    backend: Option<&str>,
-    legacy: LegacyFigures,
-) -> (String, Vec<String>) {
+pub(in super::super) fn paths(path: &str, backend: Option<&str>) -> (String, Vec<String>) {
     let (page, query) = path.split_once('?').unwrap_or((path, ""));
     let filter = |names: &str| {
         format!("filter={}", utf8_percent_encode(&format!("^({names})$"), MUST_ENCODE))
     };
     let (root, name) = split_page(page);
-    let state = (!legacy.partial_pages).then(|| format!("{root}/stats?{}", filter(STATE)));
+    let state = format!("{root}/stats?{}", filter(STATE));
     let has_filter = query.split('&').any(|parameter| parameter.starts_with("filter="));
     match name {
-        "stats" if !has_filter && !legacy.partial_pages => {
+        "stats" if !has_filter => {
             let names =
                 format!("{STATE}|{CONNECTIONS}|{}", cluster_names(backend, &CLUSTER_STATISTICS));
             let separator = if query.is_empty() { "" } else { "&" };
@@ -44,13 +39,9 @@ pub(in super::super) fn paths(
         }
         "clusters" => {
             let responses = format!("{root}/stats?{}", filter(&cluster_names(backend, &RESPONSES)));
-            let responses = (!legacy.counts_attempts).then_some(responses);
-            (
-                path.into(),
-                [format!("{root}/ready")].into_iter().chain(state).chain(responses).collect(),
-            )
+            (path.into(), vec![format!("{root}/ready"), state, responses])
         }
-        "ready" | "server_info" => (path.into(), Vec::from_iter(state)),
+        "ready" | "server_info" => (path.into(), vec![state]),
         _ => (path.into(), Vec::new()),
     }
 }

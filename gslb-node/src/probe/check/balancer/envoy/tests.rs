@@ -10,18 +10,8 @@ use super::{Age, age_path, not_ready, parse, parse_age, paths};
 use crate::probe::failure::Evidence;
 use crate::probe::target::LegacyFigures;
 
-const NEW: LegacyFigures = LegacyFigures {
-    counts_rows: false,
-    backend_connections: false,
-    partial_pages: false,
-    counts_attempts: false,
-};
-const OLD: LegacyFigures = LegacyFigures {
-    counts_rows: true,
-    backend_connections: true,
-    partial_pages: true,
-    counts_attempts: true,
-};
+const NEW: LegacyFigures = LegacyFigures { counts_rows: false, backend_connections: false };
+const OLD: LegacyFigures = LegacyFigures { counts_rows: true, backend_connections: true };
 
 /// A cluster's name, and its healthy, degraded, excluded and failed hosts.
 type Members<'n> = (&'n str, [u64; 4]);
@@ -135,7 +125,6 @@ fn stopped_listeners_are_a_planned_stop() {
         for page in ["LIVE\n", &clusters] {
             assert_eq!(parse(page, ["LIVE\n", &text], None, NEW).is_err(), expected == drained);
         }
-        assert!(parse(&text, None, None, OLD).is_ok(), "an upgrade alone moves no traffic");
     }
 }
 
@@ -146,9 +135,8 @@ fn only_the_needed_statistics_are_requested() {
         let filter = percent_encoding::percent_decode_str(filter).decode_utf8().unwrap();
         regex::Regex::new(&filter).unwrap().is_match(name)
     };
-    let (one, _) = paths("/stats?format=json", Some("outbound|80||web"), NEW);
-    let ((all, _), (ready, more)) =
-        (paths("/stats/prometheus", None, NEW), paths("/ready", None, NEW));
+    let (one, _) = paths("/stats?format=json", Some("outbound|80||web"));
+    let ((all, _), (ready, more)) = (paths("/stats/prometheus", None), paths("/ready", None));
     assert!(one.starts_with("/stats?format=json&filter=") && ready == "/ready", "{one}");
     for (name, expected) in [
         ("server.live", [true, true, true]),
@@ -168,11 +156,11 @@ fn only_the_needed_statistics_are_requested() {
     ] {
         assert_eq!([&one, &all, &more[0]].map(|path| is_requested(path, name)), expected, "{name}");
     }
-    for (path, legacy) in [("/stats?filter=web", NEW), ("/metrics", NEW), ("/stats", OLD)] {
-        assert_eq!(paths(path, None, legacy), (path.to_owned(), Vec::new()));
+    for path in ["/stats?filter=web", "/metrics"] {
+        assert_eq!(paths(path, None), (path.to_owned(), Vec::new()));
     }
-    assert_eq!(paths("/admin/clusters?format=json", None, OLD).1, ["/admin/ready"]);
-    assert!(paths("/admin/clusters", None, NEW).1[1].starts_with("/admin/stats?filter="));
+    assert_eq!(paths("/admin/clusters?format=json", None).1[0], "/admin/ready");
+    assert!(paths("/admin/clusters", None).1[1].starts_with("/admin/stats?filter="));
 }
 
 #[test]
@@ -352,16 +340,11 @@ fn clusters_page_takes_the_final_responses_from_the_statistics() {
     let statistics = "cluster.web.membership_total: 1\ncluster.web.retry.upstream_rq_5xx: 5\n\
                       cluster.web.upstream_rq_completed: 5\ncluster.full_1.membership_total: 1\n\
                       cluster.full_1.upstream_rq_5xx: 5\ncluster.full_1.upstream_rq_completed: 5\n";
-    for (backend, legacy, expected) in [
-        ("web", NEW, (5, 0)),
-        ("full:1", NEW, (5, 5)),
-        ("web", OLD, (10, 5)),
-        ("full:1", OLD, (0, 0)),
-    ] {
-        let counters = parse(clusters, [statistics], Some(backend), legacy).ok().unwrap().counters;
+    for (backend, expected) in [("web", (5, 0)), ("full:1", (5, 5))] {
+        let counters = parse(clusters, [statistics], Some(backend), NEW).ok().unwrap().counters;
         assert_eq!((counters.requests, counters.errors), expected, "{backend}");
     }
-    assert!(paths("/clusters", Some("web"), NEW).1[2].contains("upstream_rq_5xx"));
+    assert!(paths("/clusters", Some("web")).1[2].contains("upstream_rq_5xx"));
 }
 
 /// Returns `/stats` as text and in the format of Prometheus, for a cluster `web` with the given request counters.
@@ -405,5 +388,5 @@ fn only_requests_that_end_without_a_response_are_abandoned() {
             assert_eq!(abandoned_between(added(&earlier), added(&later)), expected, "{kind}");
         }
     }
-    assert!(paths("/clusters", Some("web"), NEW).1[2].contains("upstream_rq_active"));
+    assert!(paths("/clusters", Some("web")).1[2].contains("upstream_rq_active"));
 }

@@ -226,7 +226,7 @@ fn old_meanings_count_rows_and_backend_connections() {
         "web,BACKEND,UP,scur=2",
     ]);
     let with = |counts_rows, backend_connections| {
-        let legacy = LegacyFigures { counts_rows, backend_connections, ..LegacyFigures::default() };
+        let legacy = LegacyFigures { counts_rows, backend_connections };
         describe(parse(&rows, Some("web"), &[], legacy, &FailedServers::default()))
     };
     assert_eq!(with(true, false), "25 1 of 2 servers up, 200 connections");

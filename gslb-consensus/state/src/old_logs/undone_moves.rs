@@ -5,10 +5,9 @@
 //! may have received these clients then gets problems, the move is undone: the pools tolerate slow endpoints for a
 //! while.
 
-use super::UndoneMove;
 use crate::is_nonempty_and_all;
 use crate::schedule::Trigger;
-use crate::{Dial, Feature, State, StateSource};
+use crate::{Dial, OldFeature, State, StateSource, UndoneMove};
 use gslb_model::{Endpoint, Filter, Pool, PoolId, RegionId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -56,7 +55,7 @@ impl State {
     /// Records the slow regions of a pool, and undoes the moves that may have caused its new problems. Does nothing
     /// outside format generation 18.
     pub(crate) fn watch_moves(&mut self, pool: &Pool) {
-        if !self.has(Feature::AutoDegrade) || self.has(Feature::ReceivedMoves) {
+        if !self.has(OldFeature::AutoDegrade) || self.has(OldFeature::ReceivedMoves) {
             return;
         }
         if self.slow_since.is_empty() && !self.has_mildly_degraded_endpoint(pool) {

@@ -10,16 +10,17 @@
 //! first choice is serving has not failed over, and stays available. A waiting region serves temporarily if an operator
 //! or a drill takes out all other regions. It waits again once one of them returns.
 
-use super::{lists, manual_failovers, tiers_of};
 use crate::schedule::Scheduled;
-use crate::{Feature, State};
+use crate::traffic::failback::{lists, manual_failovers, tiers_of};
+use crate::{OldFeature, Replica, Reply, State};
 use gslb_model::{Failover, Pool, PoolId, RegionId};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl State {
     /// Updates the regions of a pool that await failback. Does nothing from format generation 17 on.
     pub(crate) fn update_failback_before_active_sites(&mut self, _: Scheduled, pool: &Pool) {
-        if self.has(Feature::ActiveSites) {
+        if self.has(OldFeature::ActiveSites) {
             return;
         }
         let config = Arc::clone(&self.config);
@@ -59,10 +60,10 @@ impl State {
 
         let now_ms = self.time_ms;
         for region in returning {
-            self.awaiting_failback_mut().remove(&(pool.id.clone(), region.clone()));
+            self.failovers_by_order_mut().remove(&(pool.id.clone(), region.clone()));
         }
         for region in lost {
-            self.awaiting_failback_mut().insert((pool.id.clone(), region.clone()), now_ms);
+            self.failovers_by_order_mut().insert((pool.id.clone(), region.clone()), now_ms);
         }
     }
 
@@ -102,12 +103,41 @@ impl State {
     /// alarm. Does nothing from format generation 17 on.
     pub(crate) fn cancel_failovers_before_active_sites(&mut self, pool: &PoolId, since_ms: u64) {
         // The new site of a name with `single_site` has accepted writes, whatever caused the switch.
-        if self.has(Feature::ActiveSites) || self.may_have_stale_sites(pool) {
+        if self.has(OldFeature::ActiveSites) || self.may_have_stale_sites(pool) {
             return;
         }
         let is_false_alarm = |id: &PoolId, at_ms: u64| id == pool && at_ms >= since_ms;
         if self.awaiting_failback.iter().any(|((id, _), at_ms)| is_false_alarm(id, *at_ms)) {
-            self.awaiting_failback_mut().retain(|(id, _), at_ms| !is_false_alarm(id, *at_ms));
+            self.failovers_by_order_mut().retain(|(id, _), at_ms| !is_false_alarm(id, *at_ms));
         }
+    }
+
+    /// Refuses to make a region active that is down or has lost IPv4. The region need not pass its probes.
+    pub(crate) fn check_can_take_over_before_generation_18(
+        &self,
+        pool: &Pool,
+        region: &RegionId,
+    ) -> Result<(), Reply> {
+        let site = self.site(pool, region);
+        if site.is_up() && !site.has_lost_ipv4() {
+            return Ok(());
+        }
+
+        self.check_not_only_taken_out(pool, region)?;
+        let id = &pool.id;
+        refuse!(
+            Conflict,
+            self.generation,
+            "region {region} is still down in pool {id} and would fail over again at once",
+            "region {region} is down in pool {id} still, and would be left again at once"
+        )
+    }
+
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "these rules owned the table in their generations"
+    )]
+    fn failovers_by_order_mut(&mut self) -> &mut BTreeMap<(PoolId, RegionId), u64> {
+        Arc::make_mut(&mut self.awaiting_failback).content_of_copy()
     }
 }
