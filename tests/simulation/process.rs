@@ -41,12 +41,12 @@ pub(crate) fn passes(index: usize, case: Case, options: &Options, tally: &Tally)
 pub(crate) fn runs_repeat() -> bool {
     let run = |variant: u8| {
         child(0)
-            .args(["--seed", "1", "--trace", "--variant", &variant.to_string()])
+            .args(["--seed", "31", "--trace", "--variant", &variant.to_string()])
             .output()
             .unwrap()
     };
     let first = run(0);
-    // Two variants can have the same events, if no election timeout decides anything.
+    // Variants differ only if an election timeout decides something, as it does with this seed.
     first == run(0) && (1..10).any(|variant| first != run(variant))
 }
 
