@@ -309,7 +309,7 @@ pub(crate) mod tests {
             assert_eq!(upgrade_alarms_for([Some(21), Some(20), None], generation), [""; 0]);
         }
         let blocked = upgrade_alarms_for([Some(21), Some(19), Some(19)], old);
-        assert!(blocked[0].contains("these members are older than 0.9: n2, n3"), "{blocked:?}");
+        assert!(blocked[0].contains("members are older than 0.9: n2, n3"), "{blocked:?}");
         let lost = upgrade_alarms_for([Some(21), Some(20), Some(21)], newest);
         assert!(lost[0].starts_with("node n2 runs a version that is too old"), "{lost:?}");
         assert_eq!((blocked.len(), lost.len()), (1, 1));

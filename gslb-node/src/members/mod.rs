@@ -54,7 +54,7 @@ pub(crate) fn findings(inputs: &Inputs<'_>) -> Vec<Finding> {
         inputs.now_ms,
     ));
     findings.extend(observers::warnings(inputs.observers, inputs.revision));
-    findings.extend(upgrade::note(nodes, state.generation));
+    findings.extend(upgrade::note(nodes, state.stored().generation));
     findings.extend(alarms::time_note(state.time_ms, inputs.voters_ms));
     findings
 }

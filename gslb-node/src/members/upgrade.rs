@@ -20,17 +20,16 @@ pub(crate) fn upgrade_alarms(nodes: &[NodeStatus], current: Generation) -> Vec<F
 
     if current < Generation::FLOOR && !too_old.is_empty() {
         let names: Vec<&str> = too_old.iter().map(|status| status.node.name.as_str()).collect();
-        let (previous, own) = (wanted.formats().release, Generation::NEWEST.formats().release);
+        let previous = Generation::FLOOR.formats().release;
         let problem = format!(
-            "nodes of version {own} commit no changes and no probe results, because these members are older than \
-             {previous}: {}",
+            "failover can stop, because this node commits no probe results and no changes while members are older \
+             than {previous}: {}",
             names.join(", ")
         );
         let advice =
-            format!("Upgrade them to {previous} or {own}, or return this node to their version");
-        return vec![
-            Finding::warning(WarningCode::Node, "upgrade_blocked", problem).advice(advice),
-        ];
+            format!("Return this node to their version, and upgrade all nodes to {previous} first");
+        let alarm = Finding::warning(WarningCode::Node, "upgrade_blocked", problem).advice(advice);
+        return vec![alarm.critical_if(true)];
     }
 
     let mut alarms = Vec::new();

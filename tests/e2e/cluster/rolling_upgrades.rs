@@ -218,7 +218,10 @@ mod older_releases {
         mixed.make_lead(skipping);
         mixed.write();
         mixed.assert_no_change_lost();
-        let operator = only(&mixed.cluster, skipping);
+        let mut operator = only(&mixed.cluster, skipping);
+        let refused = operator.attempt("status", &[]);
+        assert!(refused.err.contains("older than 0.9"), "{refused:?}");
+        operator.program = old.ctl();
         operator.retry("audit verify", &[]);
         assert_eq!(operator.json("status")["generation"], mixed.generation);
     }

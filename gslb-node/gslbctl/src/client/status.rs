@@ -2,7 +2,7 @@
 
 use super::own_clock::check_signatures;
 use super::{Client, REQUEST_TIMEOUT, STATUS_TIMEOUT, is_not_modified, json};
-use crate::Result;
+use crate::{CtlError, Result};
 use gslb_api::operations::GetStatus;
 use gslb_api::{MEASUREMENT_HEADER, StatusParams, StatusReply};
 use reqwest::header::{ETAG, HeaderValue};
@@ -84,6 +84,10 @@ impl Client {
 
         let tag = response.headers().get(ETAG).cloned();
         let mut status: StatusReply = json(response).await?;
+        if status.verdict.is_none() {
+            let problem = "the node is older than 0.9: use the gslbctl of its version";
+            return Err(CtlError::Response(problem.to_owned()));
+        }
         check_signatures(&mut status);
         Ok(TaggedStatus { status: Arc::new(status), tag, measurement, received })
     }
