@@ -266,12 +266,12 @@ fn start_nodes(hosts: &Arc<Hosts>, resolver: SocketAddr, reference: SocketAddr) 
         ..Setup::default()
     };
     let mut cluster = Cluster::init(&SITES.map(|site| format!("{site}-1")), &setup);
-    let dns = format!("[dns]\nwhen_stale = \"failover\"\nresolvers = [\"{resolver}\"]\n");
+    let dns = format!("[dns]\nresolvers = [\"{resolver}\"]\n");
     for (node, site) in cluster.nodes.iter().zip(SITES) {
         node.edit_config(|text| {
             format!(
                 "site = \"{site}\"\nreferences = [\"{reference}\"]\n{}",
-                text.replace("[dns]\n", &dns)
+                gslb_tests::node::with_failover(text).replace("[dns]\n", &dns)
             )
         });
     }

@@ -122,9 +122,7 @@ pub(crate) fn run(name: &str, timers: &'static str) -> bool {
     for node in &cluster.nodes {
         let settings =
             format!("site = {:?}\nreferences = [\"{}\"]\n", node.name, servers[2].address());
-        node.edit_config(|text| {
-            settings + &text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
-        });
+        node.edit_config(|text| settings + &gslb_tests::node::with_failover(text));
     }
     cluster.start();
     let mut lab = Lab { cluster, hosts, servers, private_servers, files: 0 };

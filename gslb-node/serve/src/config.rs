@@ -42,13 +42,20 @@ pub struct ServeConfig {
 pub struct RateLimit {
     /// Maximum number of identical answers per second. 0 means unlimited.
     pub answers: u32,
-    /// If true, answers above the limit are truncated or dropped. If false, they are sent and only counted.
-    pub is_enforced: bool,
+    /// Whether answers to private and loopback addresses are only counted. Such a source can be a proxy.
+    pub spares_private: bool,
+}
+
+impl RateLimit {
+    /// Returns a limit that applies to every source.
+    pub fn for_all(answers: u32) -> Self {
+        Self { answers, spares_private: false }
+    }
 }
 
 impl Default for RateLimit {
     fn default() -> Self {
-        Self { answers: 500, is_enforced: false }
+        Self { answers: 500, spares_private: true }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Each network (/24 or /56) gets a limited number of identical UDP answers per second, and a large answer counts as
 //! several. Above the limit, every second answer is truncated and the others are dropped, so a real client can still
-//! retry over TCP. If the limit is not enforced, only every eighth answer is checked, and it counts as eight.
+//! retry over TCP.
 //!
 //! The kernel may give all queries of a network to one worker, or spread them. Each worker therefore counts in its own
 //! table, and adds to the node's table in steps. It never overestimates the node's count, and only busy networks cause
@@ -10,6 +10,7 @@
 
 use super::config::RateLimit;
 use super::cut_networks::LimitedNetworks;
+use gslb_data_path::compare::is_private;
 use gslb_data_path::wire::name::fold;
 use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
@@ -19,9 +20,6 @@ use std::time::Instant;
 
 /// Number of counters in the hash table. A network whose counter is overwritten starts again from zero.
 const SLOTS: usize = 1 << 14;
-
-/// If the limit is not enforced, only one in this many answers is checked.
-pub(super) const SAMPLE: u32 = 8;
 
 /// One in this many rate-limited answers is recorded for reporting.
 const REPORT_EVERY: u32 = 64;
@@ -36,9 +34,6 @@ const SHARED_LIMITS_MAX: u32 = 100;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RateAction {
     Send,
-    /// Send the answer although it is above the limit, because the limit is not enforced. In this mode, only one in
-    /// [`SAMPLE`] answers is checked, and each checked answer stands for that many answers.
-    CountOnly,
     /// Send a truncated answer, so that the client retries over TCP.
     Truncate,
     Discard,
@@ -57,7 +52,7 @@ pub(super) struct RateLimiter {
     max_answers: u32,
     /// This worker's part of the limit. It sends that many answers in each second without counting them by network.
     uncounted: u32,
-    is_enforced: bool,
+    spares_private: bool,
     /// The current second, and the number of answers to all networks in that second.
     total: (u64, u32),
     /// Number of identical answers in the current second for the network that was checked last.
@@ -91,7 +86,7 @@ impl RateLimiter {
             step: 1 << (part / 4).max(1).ilog2(),
             max_answers: limit.answers,
             uncounted: if limit.answers == 0 { u32::MAX } else { part },
-            is_enforced: limit.is_enforced,
+            spares_private: limit.spares_private,
             total: (0, 0),
             last_count: 0,
             last_cost: 1,
@@ -114,8 +109,7 @@ impl RateLimiter {
             (*second, *count) = (now_s, 0);
         }
         *count = count.saturating_add(1);
-        let is_checked = self.is_enforced || *count % SAMPLE == 0;
-        if *count > self.uncounted && is_checked {
+        if *count > self.uncounted {
             self.count_answer(source, answer, bytes, now_s)
         } else {
             RateAction::Send
@@ -139,7 +133,7 @@ impl RateLimiter {
         let Some(slot) = self.slots.get_mut(index) else { return RateAction::Send };
         let before = if slot.key == key { slot.count } else { 0 };
         let cost = bytes.div_ceil(COUNTED_BYTES).max(1) as u32;
-        *slot = Slot { key, count: before + if self.is_enforced { cost } else { cost * SAMPLE } };
+        *slot = Slot { key, count: before + cost };
         (self.last_count, self.last_cost) = (slot.count, cost);
         if before ^ slot.count >= self.step { self.share(index, before) } else { self.action() }
     }
@@ -167,10 +161,14 @@ impl RateLimiter {
     fn action(&self) -> RateAction {
         match self.last_count {
             count if count <= self.max_answers => RateAction::Send,
-            _ if !self.is_enforced => RateAction::CountOnly,
             count if (count / self.last_cost).is_multiple_of(2) => RateAction::Truncate,
             _ => RateAction::Discard,
         }
+    }
+
+    /// Returns whether `source` gets its answers even above the limit.
+    pub(super) fn spares(&self, source: IpAddr) -> bool {
+        self.spares_private && is_private(source)
     }
 
     /// Records that the last checked answer was rate-limited, so that its network is reported to operators. Only a
@@ -194,8 +192,8 @@ mod tests {
         source: &str,
         (times, bytes): (usize, usize),
         now_s: u64,
-    ) -> [usize; 4] {
-        let mut counts = [0; 4];
+    ) -> [usize; 3] {
+        let mut counts = [0; 3];
         for _ in 0..times {
             counts[limiter.check(source.parse().unwrap(), 7, bytes, now_s) as usize] += 1;
         }
@@ -205,21 +203,21 @@ mod tests {
     #[test]
     fn limit_holds_however_the_queries_are_spread_over_the_workers() {
         for (workers, used) in [(1, 1), (2, 1), (2, 2), (32, 1), (32, 5), (32, 32), (256, 256)] {
-            let limit = RateLimit { answers: 500, is_enforced: true };
+            let limit = RateLimit::for_all(500);
             let mut all = vec![RateLimiter::new(limit, workers, &Arc::default()); used];
             let mut send = |network: u8, queries: usize, now_s| {
-                let (source, mut counts) = (IpAddr::from([192, 0, network, 1]), [0_usize; 4]);
+                let (source, mut counts) = (IpAddr::from([192, 0, network, 1]), [0_usize; 3]);
                 (0..queries).for_each(|at| {
                     counts[all[at % used].check(source, 7, 100, now_s) as usize] += 1
                 });
                 counts
             };
             for now_s in [1, 2] {
-                let [sent, _, truncated, dropped] = send(1, 80_000, now_s);
+                let [sent, truncated, dropped] = send(1, 80_000, now_s);
                 assert!((500..=1_125).contains(&sent), "{used} of {workers}: {sent}");
                 assert!(truncated.abs_diff(dropped) < 1_000, "{used} of {workers}: {truncated}");
                 // The flood has used up the uncounted answers.
-                assert_eq!(send(2, 500, now_s), [500, 0, 0, 0], "{used} of {workers}");
+                assert_eq!(send(2, 500, now_s), [500, 0, 0], "{used} of {workers}");
                 assert!(send(2, 500, now_s)[0] <= 125, "{used} of {workers}");
             }
         }
@@ -227,23 +225,31 @@ mod tests {
 
     #[test]
     fn excess_answers_are_truncated_or_dropped() {
-        let mut limiter =
-            RateLimiter::new(RateLimit { answers: 100, is_enforced: true }, 1, &Arc::default());
-        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 1), [100, 0, 0, 0]);
+        let mut limiter = RateLimiter::new(RateLimit::for_all(100), 1, &Arc::default());
+        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 1), [100, 0, 0]);
         // Another address in the same /24 network still gets 100 full answers before it is limited. The first 100
         // answers were not counted for the network, because that counting starts only once the total of all answers
         // exceeds the limit.
-        assert_eq!(count_actions(&mut limiter, "192.0.2.9", (200, 100), 1), [100, 0, 50, 50]);
-        assert_eq!(count_actions(&mut limiter, "192.0.3.1", (50, 100), 1), [50, 0, 0, 0]);
-        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 2), [100, 0, 0, 0]);
+        assert_eq!(count_actions(&mut limiter, "192.0.2.9", (200, 100), 1), [100, 50, 50]);
+        assert_eq!(count_actions(&mut limiter, "192.0.3.1", (50, 100), 1), [50, 0, 0]);
+        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 2), [100, 0, 0]);
         // Large answers reach the limit sooner.
-        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 3), [100, 0, 0, 0]);
-        assert_eq!(count_actions(&mut limiter, "192.0.4.1", (90, 1_232), 3), [33, 0, 29, 28]);
-        let mut counting =
-            RateLimiter::new(RateLimit { answers: 100, is_enforced: false }, 2, &Arc::default());
-        assert_eq!(count_actions(&mut counting, "2001:db8::1", (200, 100), 1), [193, 7, 0, 0]);
-        let mut off =
-            RateLimiter::new(RateLimit { answers: 0, is_enforced: true }, 1, &Arc::default());
-        assert_eq!(count_actions(&mut off, "2001:db8::1", (200, 100), 1), [200, 0, 0, 0]);
+        assert_eq!(count_actions(&mut limiter, "192.0.2.1", (100, 100), 3), [100, 0, 0]);
+        assert_eq!(count_actions(&mut limiter, "192.0.4.1", (90, 1_232), 3), [33, 29, 28]);
+        let mut off = RateLimiter::new(RateLimit::for_all(0), 1, &Arc::default());
+        assert_eq!(count_actions(&mut off, "2001:db8::1", (200, 100), 1), [200, 0, 0]);
+    }
+
+    #[test]
+    fn only_the_built_in_limit_spares_private_sources() {
+        let built_in = RateLimiter::new(RateLimit::default(), 1, &Arc::default());
+        let declared = RateLimiter::new(RateLimit::for_all(500), 1, &Arc::default());
+        for source in ["127.0.0.1", "10.1.2.3", "192.168.0.1", "100.64.0.1", "::1", "fd00::1"] {
+            let source = source.parse().unwrap();
+            assert!(built_in.spares(source) && !declared.spares(source), "{source}");
+        }
+        for source in ["192.0.2.1", "172.32.0.1", "2001:db8::1"] {
+            assert!(!built_in.spares(source.parse().unwrap()), "{source}");
+        }
     }
 }

@@ -10,7 +10,7 @@ use tokio::task::spawn_blocking;
 
 use super::Backups;
 use super::archive::build_archive;
-use crate::config::BackupConfig;
+use crate::config::{BackupConfig, NodeConfig};
 use gslb_clock as clock;
 use std::sync::Arc;
 
@@ -29,9 +29,29 @@ pub(crate) struct BackupReport {
     pub(crate) failed: Option<String>,
 }
 
-/// Saves backups periodically until the node stops. GeoIP files are included only if `reserve_bytes` stay free on the
-/// disk.
-pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_bytes: u64) {
+/// The disk space that backups leave free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Reserve {
+    /// A backup is postponed while less space is free.
+    state_bytes: u64,
+    /// A backup omits the GeoIP files if they would leave less space free.
+    geoip_bytes: u64,
+}
+
+impl Reserve {
+    pub(crate) fn new(config: &NodeConfig) -> Self {
+        let low_bytes = config.space.low_bytes;
+        if config.backup.is_declared() {
+            Self { state_bytes: 0, geoip_bytes: low_bytes }
+        } else {
+            // Nobody has planned space for the built-in backups, so they leave the Raft log room to grow.
+            Self { state_bytes: low_bytes, geoip_bytes: low_bytes * 2 }
+        }
+    }
+}
+
+/// Saves backups periodically until the node stops.
+pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve: Reserve) {
     let report = &backups.report;
     let (cluster, identity) = (&backups.context.cluster, &backups.context.identity);
     let interval_ms = u64::try_from(config.every.as_millis()).unwrap_or(u64::MAX);
@@ -59,15 +79,18 @@ pub(crate) async fn run(backups: Arc<Backups>, config: BackupConfig, reserve_byt
         }
         let state = cluster.state();
         saved = irreplaceable(&state);
-        if state.index == 0 {
-            // This node has not applied any log entry yet, so there is nothing to back up.
+        // A node without any log entry has nothing to back up, and a disk that is low on space has its own warning.
+        let is_low =
+            cluster.status().space.free_bytes.is_some_and(|free| free < reserve.state_bytes);
+        if state.index == 0 || is_low {
             pause = RETRY_DELAY.min(config.every);
             continue;
         }
         let (task_config, backups) = (config.clone(), backups.clone());
         let result = spawn_blocking(move || {
             let archive = build_archive(&backups.context.identity, &state, &backups.geoip_files);
-            save_backup(&task_config, reserve_bytes, archive.map_err(|error| error.to_string())?)
+            let archive = archive.map_err(|error| error.to_string())?;
+            save_backup(&task_config, reserve.geoip_bytes, archive)
         });
         let result = result.await;
         let result = result.unwrap_or_else(|error| Err(error.to_string()));
@@ -289,6 +312,16 @@ mod tests {
         assert_eq!(attempt(u64::MAX), (false, 0));
         assert_eq!(attempt(0), (true, 1));
         assert_eq!(attempt(u64::MAX), (true, 1), "a complete backup is not replaced");
+    }
+
+    #[test]
+    fn built_in_backups_leave_more_space_than_declared_ones() {
+        let reserve = |section: &str| {
+            let text = format!("[space]\nlow_mib = 100\n{section}");
+            Reserve::new(&crate::config::read(&text, Path::new("node.toml")).unwrap())
+        };
+        assert_eq!(reserve(""), Reserve { state_bytes: 100 << 20, geoip_bytes: 200 << 20 });
+        assert_eq!(reserve("[backup]"), Reserve { state_bytes: 0, geoip_bytes: 100 << 20 });
     }
 
     #[test]

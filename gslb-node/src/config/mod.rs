@@ -27,7 +27,8 @@ pub use dns_server::DnsServer;
 pub use family::Family;
 pub use front::TlsConfig;
 pub use node_config::{
-    ApiConfig, BackupConfig, BudgetConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
+    ApiConfig, BackupConfig, BackupSetting, BudgetConfig, DnsConfig, LogConfig, NodeConfig,
+    RaftConfig, WhenStale,
 };
 pub use outbound::OutboundConfig;
 pub use query_logs::{DnstapConfig, DnstapTo, LogFiles, QueryLogConfig};

@@ -36,7 +36,7 @@ pub struct NodeConfig {
     /// Time without a quorum after which the node marks its answers as stale.
     pub stale_after: Duration,
     pub budget: BudgetConfig,
-    pub backup: Option<BackupConfig>,
+    pub backup: BackupSetting,
     pub outbound: super::OutboundConfig,
     pub dns: DnsConfig,
     pub api: ApiConfig,
@@ -65,14 +65,27 @@ impl NodeConfig {
         self.anycast.iter().flat_map(|anycast| &anycast.addresses).map(SocketAddr::ip).collect()
     }
 
-    /// Returns the settings for a witness, which has no DNS listeners.
+    /// Returns the schedule of the node's backups, or `None` if it makes none.
+    pub fn scheduled_backups(&self) -> Option<BackupConfig> {
+        match &self.backup {
+            BackupSetting::Declared(config) => Some(config.clone()),
+            BackupSetting::BuiltIn if self.observe_from.is_empty() => Some(BackupConfig {
+                dir: self.data.join("backups"),
+                every: Duration::from_hours(24),
+                keep: 7,
+            }),
+            BackupSetting::BuiltIn | BackupSetting::Off => None,
+        }
+    }
+
+    /// Returns the settings for a witness, which has no DNS listeners and makes no backups.
     ///
     /// # Errors
     /// Fails if the file has settings that only a node that answers queries can use.
     pub fn for_witness(mut self) -> Result<Self, String> {
         let settings = [
             ("[anycast]", self.anycast.is_some()),
-            ("[backup]", self.backup.is_some()),
+            ("[backup]", self.backup.is_declared()),
             ("[dns.tls]", self.dns.tls.is_some()),
             ("dns.xdp", !self.dns.xdp.is_empty()),
             ("[dnstap]", self.dnstap.is_some()),
@@ -88,6 +101,7 @@ impl NodeConfig {
             ));
         }
         self.dns.listen.clear();
+        self.backup = BackupSetting::Off;
         Ok(self)
     }
 
@@ -102,7 +116,7 @@ impl NodeConfig {
             rtt_max_ms: u64::try_from(timers.longest_round_trip().as_millis()).unwrap_or(u64::MAX),
             fails_over_without_quorum: self.dns.when_stale == WhenStale::Failover,
             sets_rate_limit: self.dns.rate_limit.is_some(),
-            makes_backups: self.backup.is_some(),
+            makes_backups: self.scheduled_backups().is_some(),
         }
     }
 }
@@ -113,6 +127,21 @@ pub struct BudgetConfig {
     /// The memory budget in bytes. If `None`, it is derived from the memory limit of the node.
     pub memory_bytes: Option<u64>,
     pub cpu: Duration,
+}
+
+/// The `[backup]` section.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BackupSetting {
+    /// The file has no such section. A member keeps backups in its data directory, and an observer makes none.
+    BuiltIn,
+    Declared(BackupConfig),
+    Off,
+}
+
+impl BackupSetting {
+    pub fn is_declared(&self) -> bool {
+        matches!(self, Self::Declared(_))
+    }
 }
 
 /// Settings for the backups that the node makes automatically.
@@ -144,7 +173,7 @@ pub struct DnsConfig {
     /// Idle time after which a TCP connection is closed.
     pub tcp_idle: Duration,
     /// Maximum number of identical UDP responses per second to one client network. 0 means unlimited. With `None`,
-    /// responses above the default limit are counted but not limited.
+    /// the built-in limit applies, which spares private and loopback sources.
     pub rate_limit: Option<u32>,
     /// Whether clients get DNS cookies. A client that returns a valid cookie is exempt from rate limiting.
     pub cookies: bool,
@@ -161,10 +190,9 @@ pub struct DnsConfig {
 }
 
 /// The behaviour of a node that has been cut off from the quorum for a long time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenStale {
     /// The node answers from the last committed state.
-    #[default]
     Serve,
     /// The node answers from the last committed state, but omits endpoints that fail its own probes.
     Subtract,

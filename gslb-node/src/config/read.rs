@@ -16,7 +16,8 @@ use super::anycast::read_anycast;
 use super::clashes::clashes;
 use super::front::{read_proxies, read_tls};
 use super::node_config::{
-    ApiConfig, BackupConfig, BudgetConfig, DnsConfig, LogConfig, NodeConfig, RaftConfig, WhenStale,
+    ApiConfig, BackupConfig, BackupSetting, BudgetConfig, DnsConfig, LogConfig, NodeConfig,
+    RaftConfig, WhenStale,
 };
 use super::query_logs::{read_dnstap, read_query_log};
 use super::world::line_of;
@@ -59,8 +60,8 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
     let table = |key| root.table(key).unwrap_or_else(|| reading.fields(&empty));
     let geoip = table("place");
     let databases: Vec<FilePath> = geoip.list("databases");
-    let geoip_from_feed = read_geoip_source(&geoip, &databases);
     let observe = root.table("observe");
+    let geoip_from_feed = read_geoip_source(&geoip, &databases, observe.is_some());
     let dns = read_dns(&table("dns"), observe.is_some(), dir);
     let anycast = root.table("anycast").map(|fields| read_anycast(&fields, &dns.listen, dir));
     let data = dir.join(root.text("data").unwrap_or("data"));
@@ -77,7 +78,9 @@ pub fn read(text: &str, path: &Path) -> Result<NodeConfig, Faults> {
         data,
         space: read_space(&table("space")),
         budget: read_budget(&table("budget")),
-        backup: root.table("backup").map(|fields| read_backup(&fields, dir)),
+        backup: root
+            .table("backup")
+            .map_or(BackupSetting::BuiltIn, |fields| read_backup(&fields, dir)),
         outbound: root
             .table("outbound")
             .map(|fields| super::outbound::read(&fields, dir))
@@ -148,7 +151,7 @@ fn read_when_stale(fields: &Fields<'_, '_>, is_observer: bool) -> WhenStale {
         ("subtract", WhenStale::Subtract),
         ("servfail", WhenStale::Servfail),
     ];
-    let when = fields.choice("when_stale", &known, WhenStale::Serve);
+    let when = fields.choice("when_stale", &known, WhenStale::Failover);
     if when == WhenStale::Subtract && is_observer {
         let message =
             "an observer has no probes, so it can only use \"failover\", \"serve\" or \"servfail\"";
@@ -255,8 +258,10 @@ fn read_observe(fields: &Fields<'_, '_>) -> Vec<String> {
     from.into_iter().map(|at| at.0).collect()
 }
 
-fn read_geoip_source(fields: &Fields<'_, '_>, databases: &[FilePath]) -> bool {
-    let is_feed = fields.choice("from", &[("feed", true)], false);
+/// Returns whether the node uses the GeoIP databases of the node that it follows.
+fn read_geoip_source(fields: &Fields<'_, '_>, databases: &[FilePath], is_observer: bool) -> bool {
+    let default = is_observer && databases.is_empty();
+    let is_feed = fields.choice("from", &[("feed", true), ("local", false)], default);
     if is_feed && !databases.is_empty() {
         fields.error("from", "use either from = \"feed\" or `databases`, not both");
     }
@@ -264,14 +269,15 @@ fn read_geoip_source(fields: &Fields<'_, '_>, databases: &[FilePath]) -> bool {
     is_feed
 }
 
-fn read_backup(fields: &Fields<'_, '_>, dir: &Path) -> BackupConfig {
+fn read_backup(fields: &Fields<'_, '_>, dir: &Path) -> BackupSetting {
+    let is_enabled = fields.flag("enabled", true);
     let config = BackupConfig {
         dir: dir.join(fields.text("dir").unwrap_or("backups")),
         every: millis(fields, "every", 1_000, 31 * 86_400_000, 86_400_000),
         keep: count(fields, "keep", 1, BACKUPS_MAX, 14),
     };
     fields.finish();
-    config
+    if is_enabled { BackupSetting::Declared(config) } else { BackupSetting::Off }
 }
 
 fn read_space(fields: &Fields<'_, '_>) -> SpaceLimits {
@@ -385,7 +391,7 @@ mod tests {
     #[test]
     fn parses_when_stale() {
         for (line, expected) in [
-            ("", WhenStale::Serve),
+            ("", WhenStale::Failover),
             ("when_stale = \"serve\"", WhenStale::Serve),
             ("when_stale = \"failover\"", WhenStale::Failover),
             ("when_stale = \"subtract\"", WhenStale::Subtract),
@@ -515,7 +521,7 @@ filter = \"a=b=c\"
         assert_eq!(config.raft.advertise, "127.0.0.1:8112");
         assert_eq!(config.dns.when_stale, WhenStale::Failover);
         assert_eq!(config.raft.timers, Timers::Global);
-        assert_eq!(config.backup.unwrap().dir, Path::new("/etc/gslb/data/backups"));
+        assert_eq!(config.scheduled_backups().unwrap().dir, Path::new("/etc/gslb/data/backups"));
 
         let uncomment =
             |text: String, key: &str| text.replace(&format!("# {key} = "), &format!("{key} = "));
@@ -534,7 +540,53 @@ filter = \"a=b=c\"
         let upstreams = ["192.0.2.1:8054".to_owned(), "[2001:db8::1]:8054".to_owned()];
         let config = read(&starter_file(&upstreams), Path::new("node.toml")).unwrap();
         assert_eq!(config.observe_from, upstreams);
-        assert!(config.geoip_from_feed && config.backup.is_none());
+        assert!(config.geoip_from_feed && config.scheduled_backups().is_none());
+    }
+
+    #[test]
+    fn built_in_values_are_those_of_a_generated_file() {
+        let path = Path::new("/etc/gslb/node.toml");
+        let generated = read(&starter_file(&[]), path).unwrap();
+        let empty = read("", path).unwrap();
+        assert_eq!(empty.dns.when_stale, generated.dns.when_stale);
+        assert_eq!(empty.scheduled_backups(), generated.scheduled_backups());
+        assert_eq!(Some(gslb_serve::RateLimit::default().answers), generated.dns.rate_limit);
+    }
+
+    #[test]
+    fn only_members_that_answer_queries_make_backups_by_default() {
+        let config = |text| read(text, Path::new("/etc/gslb/node.toml")).unwrap();
+        let daily = |dir: &str, keep| {
+            Some(BackupConfig { dir: dir.into(), every: Duration::from_hours(24), keep })
+        };
+        for (text, expected) in [
+            ("data = \"/var/lib/gslb\"", daily("/var/lib/gslb/backups", 7)),
+            ("[backup]", daily("/etc/gslb/backups", 14)),
+            ("[backup]\nenabled = false\nkeep = 3", None),
+            ("[observe]\nfrom = [\"a:1\"]", None),
+        ] {
+            assert_eq!(config(text).scheduled_backups(), expected, "{text}");
+        }
+
+        for text in ["", "[backup]\nenabled = false"] {
+            assert_eq!(config(text).for_witness().unwrap().scheduled_backups(), None, "{text}");
+        }
+        assert!(config("[backup]").for_witness().is_err());
+    }
+
+    #[test]
+    fn observer_without_databases_uses_those_of_the_cluster() {
+        let uses_feed = |text: &str| read(text, Path::new("node.toml")).unwrap().geoip_from_feed;
+        for (place, expected) in [
+            ("", true),
+            ("[place]\ndatabases = []", true),
+            ("[place]\ndatabases = [\"a.mmdb\"]", false),
+            ("[place]\nfrom = \"local\"", false),
+        ] {
+            let text = format!("[observe]\nfrom = [\"a:1\"]\n{place}");
+            assert_eq!(uses_feed(&text), expected, "{place}");
+        }
+        assert!(!uses_feed(""));
     }
 
     #[test]

@@ -36,7 +36,7 @@ pub(super) fn write_node(dir: &Path, name: &str, n: usize, ports: &Ports) -> Res
     let dns = Vec::from_iter(ports.dns_listeners(n).iter().map(ToString::to_string));
     let text = format!(
         "name = \"{name}\"\nidentity = \".\"\ndata = \"data\"\n\n\
-         [dns]\nlisten = {dns:?}\nworkers = 1\nwhen_stale = \"failover\"\n\n\
+         [dns]\nlisten = {dns:?}\nworkers = 1\n\n\
          [api]\nlisten = \"{api}\"\nplain = \"{plain}\"\n\n\
          [raft]\nlisten = \"{raft}\"\n"
     );
@@ -118,7 +118,6 @@ fall = 2
 rise = 2
 cooldown = \"1s\"
 hold = \"1s\"
-degrade = \"auto\"
 
 [[pools]]
 id = \"web\"

@@ -66,8 +66,6 @@ impl Dns {
             idle_timeout: config.tcp_idle,
             ..TcpLimits::default()
         };
-        let default = RateLimit::default();
-        let answers = config.rate_limit.unwrap_or(default.answers);
         let xdp_mode = if config.xdp_zero_copy { XdpMode::ZeroCopy } else { XdpMode::Copy };
         // Leave three quarters of the budget for the state.
         let xdp_bytes = own_budget(&node.budget).memory_bytes / 4;
@@ -80,7 +78,7 @@ impl Dns {
             tls,
             taps: logs.taps(),
             proxies: Proxies::new(&config.proxy_from),
-            rate_limit: RateLimit { answers, is_enforced: config.rate_limit.is_some() },
+            rate_limit: config.rate_limit.map_or_else(RateLimit::default, RateLimit::for_all),
             anycast: anycast
                 .iter()
                 .flat_map(|anycast| &anycast.addresses)

@@ -112,7 +112,7 @@ fn different_geoip(name: &str, report: &NodeReport) -> Option<Finding> {
 
     let problem =
         format!("observer {name} uses different GeoIP data than the node that it follows");
-    let advice = "Give it the same files, or set [place] from = \"feed\"";
+    let advice = "Give it the same files, or remove [place] from its node.toml";
     Some(observer_warning(name, "geoip_differs", problem).advice(advice))
 }
 

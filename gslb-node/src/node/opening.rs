@@ -45,7 +45,7 @@ fn load_identity(config: &NodeConfig) -> Result<Identity, StartError> {
         _ if identity.observer && config.observe_from.is_empty() => Err(StartError::Role(
             "this node is an observer, but no nodes to follow are set: add [observe] from = [\"HOST:PORT\"]",
         )),
-        _ if identity.observer && config.backup.is_some() => Err(StartError::Role(
+        _ if identity.observer && config.backup.is_declared() => Err(StartError::Role(
             "this node is an observer, which makes no backups: remove [backup]",
         )),
         _ if !identity.observer && (!config.observe_from.is_empty() || config.geoip_from_feed) => {

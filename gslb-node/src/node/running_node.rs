@@ -135,7 +135,7 @@ impl RunningNode {
             trail,
             trials,
             certificates: certificates.reports.subscribe(),
-            makes_backups: config.backup.is_some(),
+            makes_backups: config.scheduled_backups().is_some(),
             transfer_sources: Arc::new(TransferSources::new(&config)),
         };
         let (publication, tls) = (&lanes.outputs.publication, certificates.tls());
@@ -365,12 +365,12 @@ impl RunningNode {
     }
 
     fn start_backups(&mut self) {
-        if let Some(plan) = self.config.backup.clone() {
-            let reserve_bytes = self.config.space.low_bytes;
+        if let Some(plan) = self.config.scheduled_backups() {
+            let reserve = backups::schedule::Reserve::new(&self.config);
             self.tasks.spawn(backups::schedule::run(
                 Arc::clone(&self.features.backups),
                 plan,
-                reserve_bytes,
+                reserve,
             ));
         }
     }

@@ -16,19 +16,16 @@ id = "page"
 kind = "http"
 path = "/"
 timeout = "1s"
-degrade = "auto"
 
 [[monitors]]
 id = "http"
 kind = "http"
 path = "/health"
-degrade = "auto"
 
 [[monitors]]
 id = "haproxy"
 kind = "haproxy"
 backend = "web"
-degrade = "auto"
 
 [[monitors]]
 id = "web"
@@ -51,7 +48,8 @@ pub(crate) fn form_cluster(network: &Network, programs: &Programs) -> Cluster {
     for (node, site) in cluster.nodes.iter().zip(Site::ALL) {
         let resolvers = format!("[dns]\nresolvers = [\"{}\"]\n", peers::resolver(site));
         node.edit_config(|text| {
-            // The harness shortens `stale_after`, but the benchmark measures the defaults.
+            // The harness sets `stale_after` and `when_stale`, but the benchmark measures the defaults.
+            let text = gslb_tests::node::with_failover(text);
             let kept = text.lines().filter(|line| !line.starts_with("stale_after"));
             let text = kept.collect::<Vec<_>>().join("\n").replacen("[dns]\n", &resolvers, 1);
             format!("site = {:?}\ncontinent = {:?}\n{text}\n", site.name(), site.continent())

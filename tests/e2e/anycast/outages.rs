@@ -43,7 +43,6 @@ fn clients_reach_working_region_through_every_outage() {
     let Some(()) = Hosts::enter(&["bird", "unbound"]) else { return };
     let (mut cluster, hosts, _bird) = three_sites();
     for node in &mut cluster.nodes {
-        // Set `when_stale = "failover"`, as newly generated node configurations do.
         node.restart_with_dns("when_stale = \"failover\"");
     }
     cluster.wait_for_voters();

@@ -41,7 +41,7 @@ fn generated_files_work_and_doctor_warns_about_the_checklist() {
     ctl.retry("apply --wait -f", &[&path("new/traffic.toml")]);
     ctl.wait_for("health --probes", "HTTP 200");
     assert_eq!(Query::new(NAME, "A").ask(member.dns()).data(), [ip.to_string()]);
-    let missed = ["geoip", "name-servers", "protect-regions", "references", "sites", "voters"];
+    let missed = ["geoip", "name-servers", "sites", "voters"];
     wait_for_checklist(&ctl, &missed);
 
     let observer = add_observer(&ctl, dir);
@@ -52,14 +52,11 @@ fn generated_files_work_and_doctor_warns_about_the_checklist() {
         geoip(&observer)["coarse"] == false && geoip(&observer)["id"] == geoip(&member)["id"]
     });
     Query::new(NAME, "A").until(observer.dns(), |answer| answer.data() == [ip.to_string()]);
-
-    let references = format!("references = [\"{}\"]\n[dns]", observer.api());
-    member.restart_with(|text| text.replacen("[dns]", &references, 1));
-    ctl.retry("rule add protect-regions protect-regions --reason checklist", &[]);
     wait_for_checklist(&ctl, &["name-servers", "sites", "voters"]);
 }
 
-/// Adds an observer and starts it with its generated `node.toml`, in which only the privileged DNS port is replaced.
+/// Adds an observer and starts it with its generated `node.toml`, in which the privileged DNS port is replaced. The
+/// line that selects the GeoIP databases of the cluster is removed, because it states the default.
 fn add_observer(ctl: &Operator, dir: &Path) -> Node {
     let mut node = Node::new("edge", dir.join("edge"), loopback::fresh(), DNS_PORT);
     let out = node.directory.display().to_string();
@@ -73,6 +70,7 @@ fn add_observer(ctl: &Operator, dir: &Path) -> Node {
         "a new node gets the cluster's timers: {text}"
     );
     node.edit_config(|text| text.replace(":53\"", &format!(":{DNS_PORT}\"")));
+    node.edit_config(|text| text.replace("from = \"feed\"\n", ""));
     node.start();
     node
 }

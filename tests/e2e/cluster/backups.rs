@@ -2,6 +2,7 @@
 
 use crate::cli::startup_errors::{founder, gslb_node, run};
 use crate::traffic;
+use gslb_backup::BackupFile;
 use gslb_tests::client::Query;
 use gslb_tests::cluster::{Cluster, Setup};
 use gslb_tests::operator::{CommandOutput, find};
@@ -175,6 +176,19 @@ fn damaged_data_directory_is_reported_and_refused(cluster: &mut Cluster) {
     let refused = run(&cluster.nodes[0].config());
     assert_eq!(refused.code, 3, "{refused:?}");
     assert!(refused.err.contains("log.redb"), "{refused:?}");
+}
+
+#[test]
+fn member_without_a_backup_section_saves_its_first_configuration() {
+    let cluster = traffic::cluster(1);
+    let dir = cluster.nodes[0].directory.join("data/backups");
+    wait::until_true("a backup with the zone", || {
+        fs::read_dir(&dir).into_iter().flatten().flatten().any(|entry| {
+            BackupFile::open(&entry.path()).is_ok_and(|file| file.backup.state.config_index > 0)
+        })
+    });
+    let (_, metrics) = cluster.nodes[0].get("/metrics");
+    assert!(metrics.contains("gslb_backup_failed 0.0"), "{metrics}");
 }
 
 #[test]

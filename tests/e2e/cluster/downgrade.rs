@@ -23,8 +23,8 @@ const FINISH: &str = "cluster finish-upgrade --reason CHG-7 --json";
 
 /// The entries of a data directory that 0.4 knows. A new entry needs a check that a downgrade loses nothing with it.
 /// 0.4 ignores `events` and `cache`, which hold nothing that it serves.
-const RELEASED_FILES: &str = "LOCK audit builds cache data.toml emergency events feed-deaths load log.redb \
-                              places serving serving-traffic serving.gslb signatures snapshots";
+const RELEASED_FILES: &str = "LOCK audit backups builds cache data.toml emergency events feed-deaths load \
+                              log.redb places serving serving-traffic serving.gslb signatures snapshots";
 
 struct Lab {
     cluster: Cluster,

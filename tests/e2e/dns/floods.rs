@@ -110,10 +110,10 @@ fn rate_limit_reduces_responses_to_flood() {
     cluster.operator.run("dnssec enable shop.example --reason test --wait", &[]);
     let node = &mut cluster.nodes[0];
     let (full, truncated, bytes) = flood(node.dns(), BURST);
-    assert_eq!((full, truncated), (QUERIES, 0), "without a configured limit, the node only counts");
+    assert_eq!((full, truncated), (QUERIES, 0), "the built-in limit spares a loopback source");
     assert!(dns_counter(node, "above_rate_limit") > 0 && dns_counter(node, "rate_limited") == 0);
     let factor = |bytes: usize| bytes as f64 / (QUERIES * QUERY.len()) as f64;
-    println!("amplification without a limit: {:.1}", factor(bytes));
+    println!("amplification if nothing is limited: {:.1}", factor(bytes));
 
     node.restart_with_dns("rate_limit = 20");
     wait::until("the node to answer again", || {

@@ -88,12 +88,12 @@ fn isolated_node_answers_and_reports_staleness(cluster: &Cluster, hosts: &Hosts)
     assert_eq!(history::check(&history), Ok(()));
 }
 
-/// Restarts a node with `when_stale = "failover"`, as in a newly generated configuration. Also raises `stale_after` to
-/// a day, so that the node's state never counts as stale during the test.
+/// Restarts a node without any `when_stale`. Also raises `stale_after` to a day, so that the node's state never counts
+/// as stale during the test.
 fn enable_local_failover(node: &mut Node) {
     node.restart_with(|text| {
         let text = text.replace("stale_after = \"3s\"", "stale_after = \"1d\"");
-        text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n")
+        gslb_tests::node::with_failover(&text)
     });
 }
 

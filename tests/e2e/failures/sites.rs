@@ -39,7 +39,7 @@ impl Lab {
             Cluster::init(names, &Setup { hosts: Some(Arc::clone(&hosts)), ..Setup::default() });
         for node in &cluster.nodes {
             node.edit_config(|text| {
-                let text = text.replace("[dns]\n", "[dns]\nwhen_stale = \"failover\"\n");
+                let text = gslb_tests::node::with_failover(text);
                 format!(
                     "site = {:?}\nreferences = [\"{}\"]\n{text}",
                     &node.name[..3],

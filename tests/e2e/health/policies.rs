@@ -349,7 +349,7 @@ fn isolated_node_follows_when_stale_setting() {
     cluster
         .wait_for_answer(&[1, 2], &www, |r| r.data() == addresses(0) && r.extended_error.is_none());
 
-    // With the default setting, an isolated node keeps serving.
+    // With `serve`, an isolated node keeps serving.
     cluster.nodes[2].kill();
     cluster.wait_for_answer(&[1], &www, |r| {
         r.data() == addresses(0) && extended_error_of(r) == (Some(3), "")

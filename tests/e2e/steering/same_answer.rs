@@ -125,7 +125,6 @@ fn all_views_agree_with_dns_answers() {
     fixture.cluster.nodes[2].kill();
     fixture.browser.wait_for("#state", "No quorum");
     fixture.set(0, false);
-    // Without a quorum, the node keeps serving the committed state, so clients get the failed region. A node with
-    // `when_stale = "failover"`, as in newly generated configurations, would follow its local health checks instead.
+    // With `when_stale = "serve"`, the node keeps serving the committed state, so clients get the failed region.
     fixture.wait_for_all_views("fra fails without a quorum", "failing");
 }

@@ -16,6 +16,13 @@ pub const PLAIN_PORT: u16 = 9153;
 /// DNS port for tests that do not need port 53.
 pub const DNS_PORT: u16 = 5353;
 
+const KEEPS_HEALTH: &str = "when_stale = \"serve\"\n";
+
+/// Removes the `when_stale` of [`Node::write_config`] from a `node.toml`. The node then fails over without a quorum.
+pub fn with_failover(text: &str) -> String {
+    text.replace(KEEPS_HEALTH, "")
+}
+
 #[derive(Debug)]
 pub struct Node {
     pub name: String,
@@ -124,11 +131,13 @@ impl Node {
         self.directory.join("node.toml")
     }
 
-    /// Writes the node's `node.toml`, with one DNS worker and a short `stale_after`.
+    /// Writes the node's `node.toml`, with one DNS worker and a short `stale_after`. Without a quorum, the node keeps
+    /// the committed health, so that a test can tell what was committed.
     pub fn write_config(&self, geoip_files: &[PathBuf]) {
         let mut text = format!(
             "name = {:?}\nidentity = \".\"\ndata = \"data\"\nstale_after = \"3s\"\n\n\
-             [dns]\nlisten = [\"{}\"]\nworkers = 1\n\n[api]\nlisten = \"{}\"\nplain = \"{}\"\n\n\
+             [dns]\n{KEEPS_HEALTH}listen = [\"{}\"]\nworkers = 1\n\n\
+             [api]\nlisten = \"{}\"\nplain = \"{}\"\n\n\
              [raft]\nlisten = \"{}\"\ntimers = \"{}\"\n",
             self.name,
             self.dns(),
@@ -143,6 +152,8 @@ impl Node {
         }
         if self.disk_mib.is_some() {
             text.push_str("\n[space]\nlow_mib = 16\nshort_mib = 10\nstop_mib = 5\n");
+            // A backup during a disk fault would add its own warning, until its retry a minute later.
+            text.push_str("\n[backup]\nenabled = false\n");
         }
         std::fs::write(self.config(), text).expect("the node's directory is writable");
     }
@@ -151,6 +162,7 @@ impl Node {
     /// from upstream.
     pub fn observe(&self, from: &[String], geoip_files: &[PathBuf]) {
         self.write_config(geoip_files);
+        // An observer of the previous release needs this line.
         let places = if geoip_files.is_empty() { "\n[place]\nfrom = \"feed\"\n" } else { "" };
         self.edit_config(|text| format!("{text}\n[observe]\nfrom = {from:?}\n{places}"));
     }
@@ -203,9 +215,14 @@ impl Node {
         self.start();
     }
 
+    /// Restarts the node with another line in `[dns]`. A `when_stale` replaces that of [`Self::write_config`].
     #[track_caller]
     pub fn restart_with_dns(&mut self, line: &str) {
-        self.restart_with(|text| text.replacen("[dns]\n", &format!("[dns]\n{line}\n"), 1));
+        self.restart_with(|text| {
+            let text =
+                if line.contains("when_stale") { with_failover(text) } else { text.to_owned() };
+            text.replacen("[dns]\n", &format!("[dns]\n{line}\n"), 1)
+        });
     }
 
     pub fn process(&mut self) -> &mut Process {

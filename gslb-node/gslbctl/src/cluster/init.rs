@@ -117,7 +117,7 @@ impl Init {
         }
         o.line("next:");
         o.line("  1. copy each node's directory to its machine");
-        o.line("  2. check each node.toml: site, references, DNS addresses");
+        o.line("  2. check each node.toml: site, continent, DNS addresses");
         o.line("  3. in each directory: gslb-node check --config node.toml && gslb-node --config node.toml");
         o.line(&format!("  4. here: {export}"));
         o.line("  5. gslbctl status");

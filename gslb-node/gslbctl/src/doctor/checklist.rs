@@ -6,10 +6,9 @@
 use super::reports::steers_by_location;
 use crate::delegation::Findings;
 use crate::print::plural;
-use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus, SecondaryLine};
+use gslb_api::{CriticalSite, MemberKind, NodeReport, NodeSettings, NodeStatus};
 use gslb_model::Config;
 use gslb_model::text::abbreviated_list;
-use gslb_state::safety::Rule;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
@@ -30,7 +29,7 @@ struct Item {
 }
 
 /// The items, in the order of the manual.
-const ITEMS: [Item; 14] = [
+const ITEMS: [Item; 8] = [
     Item { name: "checklist/voters", check: voters, advice: "add nodes with gslbctl node invite" },
     Item {
         name: "checklist/sites",
@@ -44,35 +43,15 @@ const ITEMS: [Item; 14] = [
         advice: "set `continent` in node.toml, such as \"EU\", so that a broken path moves the clients behind it",
     },
     Item {
-        name: "checklist/references",
-        check: references,
-        advice: "list hosts outside the node's site in `references` in node.toml",
-    },
-    Item {
         name: "checklist/timers",
         check: timers,
         advice: "set the same `timers` under [raft] on all members: \"region\" up to 25 ms, \"continent\" up to \
                  100 ms, \"global\" up to 300 ms",
     },
     Item {
-        name: "checklist/when-stale",
-        check: when_stale,
-        advice: "set when_stale = \"failover\" under [dns] in node.toml",
-    },
-    Item {
-        name: "checklist/rate-limit",
-        check: rate_limit,
-        advice: "set rate_limit = 500 under [dns] in node.toml, or 0 if a proxy hides the client addresses",
-    },
-    Item {
-        name: "checklist/backups",
-        check: backups,
-        advice: "add [backup] to the node.toml of a member",
-    },
-    Item {
         name: "checklist/geoip",
         check: geoip,
-        advice: "install a database with gslbctl geo rollout; an observer needs from = \"feed\" under [place]",
+        advice: "install a database with gslbctl geo rollout",
     },
     Item {
         name: "checklist/name-servers",
@@ -89,16 +68,6 @@ const ITEMS: [Item; 14] = [
         check: ttl,
         advice: "lower `ttl` of the name: resolvers return a failed endpoint until the TTL ends",
     },
-    Item {
-        name: "checklist/secondaries",
-        check: secondaries,
-        advice: "repeat its gslbctl secondary add command with --notify and --follow-health",
-    },
-    Item {
-        name: "checklist/protect-regions",
-        check: protect_regions,
-        advice: "gslbctl rule add protect-regions protect-regions --reason checklist",
-    },
 ];
 
 type Outcome = Result<String, Gap>;
@@ -114,9 +83,6 @@ enum Gap {
 pub(super) struct Cluster<'c> {
     pub(super) config: &'c Config,
     pub(super) nodes: &'c [NodeStatus],
-    pub(super) secondaries: &'c [SecondaryLine],
-    /// The expressions of the safety rules.
-    pub(super) rules: &'c [String],
 }
 
 /// A node that has reported its settings.
@@ -213,18 +179,15 @@ fn sites(cluster: &Cluster<'_>) -> Outcome {
 }
 
 fn continents(cluster: &Cluster<'_>) -> Outcome {
-    if !cluster.config.monitors.values().any(|it| it.degrade.is_auto) {
-        return Ok("not needed: no monitor has degrade = \"auto\"".to_owned());
+    if !cluster.config.monitors.values().any(|monitor| monitor.degrade.is_auto) {
+        return Ok("not needed: no monitor detects broken paths".to_owned());
     }
     let members = cluster.select(|status| is_member(status) && status.node.serves())?;
+    if members.len() < 2 {
+        return Ok("not needed: only one member sends probes".to_owned());
+    }
     require_all(&members, |node| node.settings.continent.is_some(), "`continent` is not set on")?;
     Ok("every member declares its continent".to_owned())
-}
-
-fn references(cluster: &Cluster<'_>) -> Outcome {
-    let members = cluster.select(|status| is_member(status) && status.node.serves())?;
-    require_all(&members, |node| node.settings.has_references, "`references` is not set on")?;
-    Ok("every member can detect a failure of its own uplink".to_owned())
 }
 
 fn timers(cluster: &Cluster<'_>) -> Outcome {
@@ -246,26 +209,6 @@ fn timers(cluster: &Cluster<'_>) -> Outcome {
         )));
     }
     Ok(format!("\"{profile}\" on every member; the highest RTT is {rtt_ms} ms"))
-}
-
-fn when_stale(cluster: &Cluster<'_>) -> Outcome {
-    let (nodes, problem) = (cluster.answering_nodes()?, "`when_stale` is not \"failover\" on");
-    require_all(&nodes, |node| node.settings.fails_over_without_quorum, problem)?;
-    Ok("every node fails over without a quorum".to_owned())
-}
-
-fn rate_limit(cluster: &Cluster<'_>) -> Outcome {
-    let nodes = cluster.answering_nodes()?;
-    require_all(&nodes, |node| node.settings.sets_rate_limit, "`rate_limit` is not set on")?;
-    Ok("`rate_limit` is set on every node".to_owned())
-}
-
-fn backups(cluster: &Cluster<'_>) -> Outcome {
-    let members = cluster.members()?;
-    match list(members.iter().filter(|node| node.settings.makes_backups).map(|node| node.name)) {
-        Some(names) => Ok(format!("backups are scheduled on {names}")),
-        None => Err(Gap::Missed("no member makes scheduled backups".to_owned())),
-    }
 }
 
 fn geoip(cluster: &Cluster<'_>) -> Outcome {
@@ -303,35 +246,6 @@ fn ttl(cluster: &Cluster<'_>) -> Outcome {
     Ok(format!("every health-checked name has a TTL of at most {TTL_MAX_S} s"))
 }
 
-fn secondaries(cluster: &Cluster<'_>) -> Outcome {
-    let zones = cluster
-        .config
-        .zones
-        .keys()
-        .filter(|zone| cluster.config.steered_names_in(zone).next().is_some());
-    let steered = BTreeSet::from_iter(zones.map(ToString::to_string));
-    let keeps_failures = |it: &&SecondaryLine| {
-        !(it.follow_health || it.without_steered || steered.is_empty())
-            && (it.zones.is_empty() || it.zones.iter().any(|zone| steered.contains(zone)))
-    };
-    match abbreviated_list(
-        cluster.secondaries.iter().filter(keeps_failures).map(|it| &it.name),
-        LISTED_MAX,
-    ) {
-        none if none.is_empty() => Ok("no secondary server ignores health".to_owned()),
-        names => {
-            Err(Gap::Missed(format!("secondary {names} keeps failed endpoints in its answers")))
-        }
-    }
-}
-
-fn protect_regions(cluster: &Cluster<'_>) -> Outcome {
-    if !cluster.rules.iter().any(|it| it.parse() == Ok(Rule::ProtectRegions)) {
-        return Err(Gap::Missed("no safety rule keeps a typo from taking a region out".to_owned()));
-    }
-    Ok("the safety rule protect-regions is on".to_owned())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,7 +263,7 @@ mod tests {
         );
         file.region("fra").location(50.11, 8.68);
         file.region("iad").location(39.04, -77.49);
-        file.monitor("ping", "icmp");
+        file.monitor("ping", "icmp").value("degrade", "\"auto\"");
         file.pool("web").monitor("ping");
         file.endpoint("w1", "fra").address("192.0.2.1");
         file.endpoint("w2", "iad").address("192.0.2.2");
@@ -363,8 +277,6 @@ mod tests {
     struct Bench {
         traffic: String,
         nodes: Vec<NodeStatus>,
-        follows_health: bool,
-        rules: Vec<String>,
     }
 
     impl Bench {
@@ -373,25 +285,17 @@ mod tests {
                 let is_voter = id <= 3;
                 let settings = NodeSettings {
                     site: format!("site-{id}"),
-                    continent: None,
-                    has_references: is_voter,
+                    continent: is_voter.then(|| "EU".to_owned()),
                     timers: TimerProfile::Region,
                     rtt_max_ms: 25,
-                    fails_over_without_quorum: true,
-                    sets_rate_limit: true,
-                    makes_backups: id == 1,
+                    ..NodeSettings::default()
                 };
                 let member = if is_voter { MemberKind::Voter } else { MemberKind::Observer };
                 let report = NodeReport { id, settings, ..NodeReport::default() };
                 let node = NodeLine { id, name: format!("n{id}"), member, ..NodeLine::default() };
                 NodeStatus { node, heard: true, heard_ms_ago: Some(0), report: Some(report) }
             };
-            Self {
-                traffic: traffic_file(),
-                nodes: (1..=4).map(node).collect(),
-                follows_health: true,
-                rules: vec![Rule::ProtectRegions.to_string()],
-            }
+            Self { traffic: traffic_file(), nodes: (1..=4).map(node).collect() }
         }
 
         fn report(&mut self, id: usize) -> &mut NodeReport {
@@ -415,15 +319,7 @@ mod tests {
         fn warnings(&self) -> Vec<Finding> {
             let config = document::read(&self.traffic, None, &|_| Err(String::new())).unwrap();
             let mut findings = Findings::default();
-            let secondary = serde_json::json!({
-                "name": "ns2", "zones": [], "from": [], "notify": [], "without_steered": false, "tls_only": false,
-                "follow_health": self.follows_health,
-            });
-            let secondaries = &[serde_json::from_value(secondary).unwrap()];
-            check(
-                &Cluster { config: &config, nodes: &self.nodes, secondaries, rules: &self.rules },
-                &mut findings,
-            );
+            check(&Cluster { config: &config, nodes: &self.nodes }, &mut findings);
             assert_eq!(findings.0.len(), ITEMS.len());
             assert!(findings.0.iter().all(|finding| finding.level <= Level::Warn));
             findings.0.into_iter().filter(|finding| finding.level == Level::Warn).collect()
@@ -433,21 +329,13 @@ mod tests {
     /// The name of an item, a mistake that misses the item, and the end of the resulting warning.
     type Mistake = (&'static str, fn(&mut Bench), &'static str);
 
-    const MISTAKES: [Mistake; 17] = [
+    const MISTAKES: [Mistake; 11] = [
         ("voters", |b| b.nodes[2].node.member = MemberKind::Learner, "stops all changes"),
         ("sites", |b| b.settings(2).site.clear(), "not set on n2"),
         ("sites", |b| b.settings(2).site = "site-1".to_owned(), "with site site-1 (2 of 3 voters)"),
-        (
-            "continents",
-            |b| b.edit("kind = \"icmp\"", "kind = \"icmp\"\ndegrade = \"auto\""),
-            "not set on n1, n2, n3",
-        ),
-        ("references", |b| b.settings(3).has_references = false, "not set on n3"),
+        ("continents", |b| b.settings(3).continent = None, "not set on n3"),
         ("timers", |b| b.settings(3).timers = TimerProfile::Global, "region on n2, global on n3"),
         ("timers", |b| b.set_rtt(2, 26), "26 ms is too high for the timers \"region\""),
-        ("when-stale", |b| b.settings(4).fails_over_without_quorum = false, "on n4"),
-        ("rate-limit", |b| b.settings(4).sets_rate_limit = false, "not set on n4"),
-        ("backups", |b| b.settings(1).makes_backups = false, "makes scheduled backups"),
         ("geoip", |b| b.report(4).places.coarse = true, "is loaded on n4"),
         (
             "name-servers",
@@ -461,8 +349,6 @@ mod tests {
         ),
         ("monitors", |b| b.edit("monitor = \"ping\"", ""), "for pool web"),
         ("ttl", |b| b.edit("ttl = 60", "ttl = 61"), "for www.x.example."),
-        ("secondaries", |b| b.follows_health = false, "ns2 keeps failed endpoints in its answers"),
-        ("protect-regions", |b| b.rules.clear(), "from taking a region out"),
     ];
 
     #[test]
@@ -470,7 +356,7 @@ mod tests {
         let mut bench = Bench::new();
         let NodeSettings { site, timers, rtt_max_ms, .. } = bench.settings(3).clone();
         *bench.settings(3) = NodeSettings { site, timers, rtt_max_ms, ..NodeSettings::default() };
-        assert_eq!(bench.warnings().len(), 3);
+        assert_eq!(bench.warnings().len(), 1);
         bench.nodes[2].node.witness = true;
         assert!(bench.warnings().is_empty());
     }
@@ -513,11 +399,19 @@ mod tests {
     }
 
     #[test]
+    fn lone_member_needs_no_continent() {
+        let mut bench = Bench::new();
+        bench.nodes.truncate(1);
+        bench.settings(1).continent = None;
+        assert!(bench.warnings().iter().all(|warning| warning.what != "checklist/continents"));
+    }
+
+    #[test]
     fn member_without_a_report_causes_only_warnings() {
         let mut bench = Bench::new();
         bench.nodes[1].report = None;
         let warnings = bench.warnings();
-        assert_eq!(warnings.len(), 7, "{warnings:?}");
+        assert_eq!(warnings.len(), 4, "{warnings:?}");
         assert!(warnings.iter().all(|warning| warning.found.ends_with("were reported by n2")));
     }
 

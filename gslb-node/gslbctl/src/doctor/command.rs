@@ -5,7 +5,6 @@ use crate::delegation::{Finding, Findings, Level, Served, server_address, table}
 use crate::print::{Output, Tone, plural};
 use crate::{CtlError, Result, Session};
 use clap::Args;
-use gslb_api::operations::ListRules;
 use gslb_model::DnsName;
 use serde::Serialize;
 use std::net::SocketAddr;
@@ -59,29 +58,15 @@ impl Doctor {
         session.output.progress("checking; servers that do not answer take a few seconds");
         let mut findings = Findings::default();
         let validity = context.validity()?;
-        let mut rules = Vec::new();
         let served = match api::check(&context, &mut findings).await? {
-            Some(client) => {
-                // An observer refuses this request, and the other checks do not need it.
-                let reply = client.get(ListRules).await;
-                rules.extend(reply.into_iter().flat_map(|it| it.rules).map(|it| it.rule));
-                Served::read(&client).await
-            }
+            Some(client) => Served::read(&client).await,
             None => Err(CtlError::Response("no node is reachable".to_owned())),
         };
         match &served {
             Ok(served) => {
                 reports::check_reports(served, &mut findings);
                 let (config, nodes) = (&served.config, &served.status.nodes);
-                checklist::check(
-                    &checklist::Cluster {
-                        config,
-                        nodes,
-                        secondaries: &served.secondaries,
-                        rules: &rules,
-                    },
-                    &mut findings,
-                );
+                checklist::check(&checklist::Cluster { config, nodes }, &mut findings);
             }
             Err(error) => findings.check("cluster").unknown(
                 format!("quorum, disks, GeoIP data and certificates: {}", error.summary()),

@@ -101,8 +101,8 @@ pub(super) fn other_data_warning(reply: &PlaceDataReply) -> Option<String> {
         .collect();
     (!differing.is_empty()).then(|| {
         format!(
-            "other GeoIP data is in use on {}: an observer needs [place] from = \"feed\", and time to \
-             download the files",
+            "other GeoIP data is in use on {}: an observer needs time to download the files, or has its \
+             own under [place]",
             differing.join(", ")
         )
     })

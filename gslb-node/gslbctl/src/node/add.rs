@@ -123,7 +123,7 @@ fn print_added(new: &NewNode, is_founder: bool, o: Output) {
         "  1. copy the directory {out} to its machine; it contains the node's private key"
     ));
     let settings = match new.kind {
-        NodeKind::Member => "site, references, DNS addresses",
+        NodeKind::Member => "site, continent, DNS addresses",
         NodeKind::Witness => "site",
         NodeKind::Observer => "site, DNS addresses",
     };

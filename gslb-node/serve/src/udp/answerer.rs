@@ -4,7 +4,7 @@ use super::Lane;
 use crate::config::ServeConfig;
 use crate::proxy::Proxies;
 use crate::publication::{Publication, Reader};
-use crate::rate_limit::{RateAction, RateLimiter, SAMPLE};
+use crate::rate_limit::{RateAction, RateLimiter};
 use crate::slow::SlowSender;
 use crate::sys::{Datagram, WIDTH};
 use crate::tap::BatchTaps;
@@ -213,9 +213,8 @@ impl Responder {
             return Some(length);
         }
         let counters = self.worker.counters();
-        let weight = if action == RateAction::CountOnly { SAMPLE } else { 1 };
-        counters.above_limit.add_many(weight.into());
-        if matches!(action, RateAction::Send | RateAction::CountOnly) {
+        counters.above_limit.add();
+        if self.limiter.spares(source) {
             return Some(length);
         }
         counters.limited.add();

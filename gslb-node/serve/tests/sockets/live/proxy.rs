@@ -156,7 +156,7 @@ fn cookie_is_bound_to_proxied_client() {
 fn rate_limit_applies_per_proxied_client() {
     let (running, _) = start(|config| {
         behind_proxy(config);
-        config.rate_limit = RateLimit { answers: 2, is_enforced: true };
+        config.rate_limit = RateLimit::for_all(2);
     });
     let proxy = udp_socket("127.0.0.1:0", running.addresses()[0]);
     for network in 0..100 {

@@ -59,7 +59,7 @@ fn rate_limited_query_is_logged_without_answer() {
     let tap = Tap::new(1);
     let (running, _) = start(|config| {
         config.taps = vec![tap.clone()];
-        config.rate_limit = RateLimit { answers: 1, is_enforced: true };
+        config.rate_limit = RateLimit::for_all(1);
     });
     let socket = udp_socket("127.0.0.1:0", running.addresses()[0]);
     let mut bytes = Vec::new();
