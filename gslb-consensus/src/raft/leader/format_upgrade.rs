@@ -174,7 +174,8 @@ fn target_generation(
     if !too_old.is_empty() {
         return Err(too_old.join(", "));
     }
-    if state.is_new() && members_behind(supported, state, Generation::NEWEST).is_empty() {
+    // The founders usually start one after another, so the quorum of a new cluster forms before the last one runs.
+    if state.is_new() && members_behind(&reachable, state, Generation::NEWEST).is_empty() {
         return Ok(Generation::NEWEST);
     }
     Ok(Generation::FLOOR)
@@ -224,11 +225,11 @@ mod tests {
     }
 
     #[test]
-    fn new_cluster_gets_the_newest_generation_if_every_member_supports_it() {
+    fn new_cluster_gets_the_newest_generation_unless_a_running_member_is_older() {
         let new = State::default();
         assert_eq!(target(&new, NEWEST), Ok(Generation::NEWEST));
         assert_eq!(target(&new, PREVIOUS), Ok(Generation::FLOOR));
-        assert_eq!(target(&new, None), Ok(Generation::FLOOR));
+        assert_eq!(target(&new, None), Ok(Generation::NEWEST));
     }
 
     #[test]
