@@ -56,7 +56,7 @@ resource "restapi_object" "shop" {
   # The keys are those of a traffic file. Keep monitors with secret headers in the main file: the API hides secrets, so
   # every plan would show a change.
   data = jsonencode({
-    monitors = [{ id = "shop", kind = "http", port = 80, path = "/health", degrade = "auto" }]
+    monitors = [{ id = "shop", kind = "http", port = 80, path = "/health" }]
     pools = [{
       id        = "shop"
       monitor   = "shop"

@@ -137,6 +137,7 @@ fn check(tape: &mut Tape, number: usize) -> Check {
                 http,
                 backend: text(tape),
                 frontends: Vec::new(),
+                adds_stats: false,
             })
         }
         8 => Check::Agent(AgentCheck { port, send: text(tape) }),
@@ -170,6 +171,7 @@ fn http(tape: &mut Tape, port: u16, host: Option<String>) -> HttpCheck {
         body: tape.pick(&bodies).clone(),
         version: *tape.pick(&[HttpVersion::Http1, HttpVersion::Http2]),
         redirects: tape.number(5) as u8,
+        follows_upgrade: false,
     }
 }
 

@@ -38,6 +38,12 @@ pub enum Feature {
     FlattenedLoad,
     /// No pool or limit keeps the meaning that its settings had before generation 15.
     NewMeaningsOnly,
+    /// A traffic file gets the defaults of 0.10.
+    SafeDefaults,
+    /// If every check fails, an unconfirmed failure with a reply ranks above a confirmed failure.
+    RepliesFirst,
+    /// Secondary servers follow health unless they opt out.
+    FollowingSecondaries,
 }
 
 impl From<Feature> for Generation {

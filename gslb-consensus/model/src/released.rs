@@ -80,28 +80,38 @@ pub(crate) struct StoredCheck {
     http: HttpCheck,
     /// The backend, after any frontends: `http,https -> web`. Names in HAProxy contain neither spaces nor commas.
     backend: Option<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    adds_stats: bool,
 }
 
 pub(crate) const ROUTE_SEPARATOR: &str = " -> ";
 
 impl From<BalancerCheck> for StoredCheck {
-    fn from(BalancerCheck { program, http, mut backend, frontends }: BalancerCheck) -> Self {
+    fn from(
+        BalancerCheck { program, http, mut backend, frontends, adds_stats }: BalancerCheck,
+    ) -> Self {
         if !frontends.is_empty() {
             backend =
                 Some([frontends.join(","), backend.unwrap_or_default()].join(ROUTE_SEPARATOR));
         }
-        Self { program, http, backend }
+        Self { program, http, backend, adds_stats }
     }
 }
 
 impl From<StoredCheck> for BalancerCheck {
-    fn from(StoredCheck { program, http, backend }: StoredCheck) -> Self {
+    fn from(StoredCheck { program, http, backend, adds_stats }: StoredCheck) -> Self {
         let route = backend.as_deref().filter(|_| program == BalancerKind::Haproxy);
         let Some((frontends, name)) = route.and_then(|route| route.split_once(ROUTE_SEPARATOR))
         else {
-            return Self { program, http, backend, frontends: Vec::new() };
+            return Self { program, http, backend, frontends: Vec::new(), adds_stats };
         };
         let frontends = frontends.split(',').map(str::to_owned).collect();
-        Self { program, http, backend: (!name.is_empty()).then(|| name.to_owned()), frontends }
+        Self {
+            program,
+            http,
+            backend: (!name.is_empty()).then(|| name.to_owned()),
+            frontends,
+            adds_stats,
+        }
     }
 }

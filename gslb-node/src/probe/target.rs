@@ -112,6 +112,11 @@ impl Target {
         let port = monitor.port().map_or(0, |port| own.unwrap_or(port));
         let address = SocketAddr::new(address, port);
         let legacy = LegacyFigures::new(state, endpoint, &monitor);
+        let purpose = Purpose::of(state, endpoint);
+        // Only the leader can serve clients, however slow it is.
+        if purpose == Purpose::Election && monitor.degrade.is_implied {
+            Arc::make_mut(&mut monitor).degrade = monitor.degrade.without_implied_auto();
+        }
         Some(Self {
             endpoint: endpoint.id.clone(),
             address,
@@ -120,7 +125,7 @@ impl Target {
             is_paused: false,
             legacy,
             relearned_ms: state.relearned_ms(endpoint),
-            purpose: Purpose::of(state, endpoint),
+            purpose,
         })
     }
 
@@ -277,6 +282,22 @@ mod tests {
             let expected = LegacyFigures { counts_rows: is_old, backend_connections: is_old };
             assert_eq!(target.legacy, expected);
         }
+    }
+
+    #[test]
+    fn only_a_pool_with_an_elected_leader_ignores_the_default_of_degrade() {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.monitor("m", "http");
+        file.pool("db").monitor("m").string("expect", "one");
+        file.endpoint("a", "fra").address("192.0.2.1");
+        file.pool("web").monitor("m");
+        file.endpoint("b", "fra").address("192.0.2.1");
+        let state = State { config: parse_config(&file.finish()), ..State::default() };
+
+        let targets = targets(&state, &|_, _| true);
+        let is_auto = targets.values().map(|target| target.monitor.degrade.is_auto);
+        assert_eq!(Vec::from_iter(is_auto), [false, true]);
     }
 
     #[test]

@@ -308,7 +308,7 @@ impl Situation {
         })
     }
 
-    /// Returns the traffic file, either with `degrade = "auto"` or with a plain monitor.
+    /// Returns the traffic file, either with default monitors or with `degrade = "20%"`.
     pub(super) fn traffic_file(&self, is_auto: bool) -> String {
         let all = || 0..self.regions.len();
         let list = |items: Vec<String>| format!("[{}]", items.join(", "));
@@ -320,11 +320,11 @@ impl Situation {
             Policy::Weighted => "kind = 'weighted'".to_owned(),
         };
         let monitors = match (is_auto, self.has_balancers) {
-            (false, _) => "{ id = 'm', kind = 'http' }",
-            (true, false) => "{ id = 'm', kind = 'http', degrade = 'auto' }",
+            (false, _) => "{ id = 'm', kind = 'http', degrade = '20%' }",
+            (true, false) => "{ id = 'm', kind = 'http' }",
             (true, true) => {
-                "{ id = 'page', kind = 'http', degrade = 'auto' }, \
-                 { id = 'requests', kind = 'haproxy', degrade = 'auto' }, \
+                "{ id = 'page', kind = 'http' }, \
+                 { id = 'requests', kind = 'haproxy' }, \
                  { id = 'm', kind = 'calculated', of = ['page', 'requests'] }"
             }
         };

@@ -48,7 +48,7 @@ const PACKAGES: &str =
 
 /// Counts the client requests that fail during incidents, with gslb, gdnsd and PowerDNS.
 ///
-/// Each column has one configuration for all incidents. gslb probes `/health` with `degrade = "auto"`, with and without
+/// Each column has one configuration for all incidents. gslb probes `/health` with default settings, with and without
 /// the statistics of HAProxy. gdnsd, PowerDNS and a third column of gslb probe the clients' page with a timeout
 /// of 1 s.
 ///
@@ -67,9 +67,10 @@ struct Options {
     /// Use the gslb-node and gslbctl in this directory, instead of building them.
     #[arg(long, value_name = "DIRECTORY")]
     binaries: Option<PathBuf>,
-    /// Number of failed probes after which gdnsd takes an endpoint down, 1 to 3. The default equals `fall` in gslb.
+    /// Number of failed probes after which gdnsd takes an endpoint down, from 1 to its own default of 10. The default
+    /// here equals `fall` in gslb.
     #[arg(long, value_name = "PROBES", default_value_t = peers::FALL)]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=3))]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=10))]
     gdnsd_down_thresh: u32,
     /// Save the nodes' logs, the health history and the audit trail of each run in this directory.
     #[arg(long, value_name = "DIRECTORY")]

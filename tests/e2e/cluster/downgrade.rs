@@ -21,6 +21,8 @@ use std::process::Command;
 
 const FINISH: &str = "cluster finish-upgrade --reason CHG-7 --json";
 
+const PREVIOUS_DEFAULTS: [&str; 2] = ["degrade = \"20%\"", "redirects = 0"];
+
 /// The entries of a data directory that 0.4 knows. A new entry needs a check that a downgrade loses nothing with it.
 /// 0.4 ignores `events` and `cache`, which hold nothing that it serves.
 const RELEASED_FILES: &str = "LOCK audit backups builds cache data.toml emergency events feed-deaths load \
@@ -121,11 +123,13 @@ impl Lab {
         let read = |command| self.old_ctl.json(&format!("{command} --consistency linearizable"));
         let (overrides, takeovers) = (read("overrides"), self.old_ctl.json("cluster takeovers"));
         let expiry = find(&overrides, "target", "sin")["expires_ms"].clone();
+        // Only the new release writes the previous defaults out.
+        let is_setting = |line: &&str| !line.starts_with('#') && !PREVIOUS_DEFAULTS.contains(line);
         [
             expiry,
             read("weights")["weights"].take(),
             takeovers["takeovers"].clone(),
-            self.old_ctl.export().lines().filter(|line| !line.starts_with('#')).collect(),
+            self.old_ctl.export().lines().filter(is_setting).collect(),
         ]
     }
 
@@ -182,6 +186,7 @@ impl Lab {
             let first = &plan["left_behind"][0];
             let is_listed = first["name"] == "edge" && first["version"].is_string();
             if output.code == 1 && is_listed && plan["answers"].is_null() {
+                assert!(output.out.contains("From their next apply on"), "{output:?}");
                 Ok(())
             } else {
                 Err(output)
@@ -197,6 +202,19 @@ impl Lab {
         let warning = find(&status["findings"], "code", "observer")["text"].to_string();
         assert!(warning.contains("too old") && !warning.contains("unreachable"), "{warning}");
         www().until(self.edge.dns(), steers_to(0));
+    }
+
+    /// Asserts that the monitor keeps its previous defaults through an export, and gets the new ones from its file.
+    fn assert_next_apply_changes_the_defaults(&self) {
+        let path = self.cluster.directory().join("defaults.toml");
+        let previous_lines_after = |text: &str| {
+            std::fs::write(&path, text).unwrap();
+            self.new_ctl.run("apply --wait -f", &[&path.display().to_string()]);
+            let export = self.new_ctl.export();
+            PREVIOUS_DEFAULTS.map(|line| export.contains(line))
+        };
+        assert_eq!(previous_lines_after(&self.new_ctl.export()), [true; 2]);
+        assert_eq!(previous_lines_after(&traffic::file(&self.servers)), [false; 2]);
     }
 }
 
@@ -270,6 +288,7 @@ fn upgrade_and_downgrade(commits: [&str; 2], release: &str) {
     restart(&mut lab.edge, &new);
     lab.assert_works(Generation::NEWEST);
     assert_eq!(lab.settings(), settings);
+    lab.assert_next_apply_changes_the_defaults();
     lab.assert_backups_open_with(&lab.new_ctl);
     assert_eq!(lab.new_ctl.run(FINISH, &[]).json()["from"], Generation::NEWEST.number());
     lab.new_ctl.retry("audit verify", &[]);

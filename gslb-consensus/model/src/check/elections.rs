@@ -65,7 +65,7 @@ fn pool_problem(config: &Config, pool: &Pool) -> Option<String> {
             _ if monitor
                 .into_iter()
                 .flat_map(|it| config.leaves(it))
-                .any(|it| it.degrade.is_auto || it.invert) =>
+                .any(|it| it.degrade.declares_auto() || it.invert) =>
             {
                 "needs a monitor without `invert` and without degrade = \"auto\""
             }

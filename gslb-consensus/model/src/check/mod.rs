@@ -17,9 +17,10 @@ mod region_records;
 mod risks;
 mod same_endpoints;
 mod single_site;
+mod unmonitored_failover;
 mod unmonitored_limits;
-mod unseen_overload;
 mod whole;
 
 pub use risks::{aliases_to_sources, opened_pools, risks};
+pub use unmonitored_failover::{forgotten_monitors, unmonitored_failovers};
 pub use whole::{check, check_new, check_next, notes, warnings};

@@ -132,7 +132,6 @@ pub fn notes(config: &Config) -> Vec<Fault> {
     [
         families::standbys_with_ipv6(config),
         host_names::fenced_fallbacks(config),
-        super::unseen_overload::notes(config),
         super::probing_sites::notes(config),
     ]
     .concat()

@@ -62,7 +62,7 @@ pub(super) fn monitor(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<M
         (fields.flag("invert", false), fields.list("allow").into_iter().collect());
     let quorum = quorum(fields, vantages);
     let apps = fields.list("apps").into_iter().collect();
-    let degrade = DegradeLimits::read(fields, check.as_ref(), timeout_ms);
+    let degrade = DegradeLimits::read(fields, check.as_ref(), invert, timeout_ms);
     let sites = sites(fields, quorum);
     Some(Monitor {
         id: id?,

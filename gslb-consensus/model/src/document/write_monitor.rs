@@ -2,7 +2,7 @@
 
 use super::units::format_ms;
 use crate::monitor::fields::{field, list};
-use crate::monitor::{Check, Monitor, Quorum};
+use crate::monitor::{Check, DegradeLimits, Monitor, Quorum};
 use std::fmt::Write as _;
 
 pub(super) fn monitor(out: &mut String, monitor: &Monitor) {
@@ -45,7 +45,7 @@ fn thresholds(out: &mut String, monitor: &Monitor) {
     let _ = writeln!(out, "rise = {}\nfall = {}", monitor.rise, monitor.fall);
     field(out, "cooldown", &format_ms(monitor.cooldown_ms));
     field(out, "hold", &format_ms(monitor.hold_ms));
-    monitor.degrade.write(out);
+    DegradeLimits::write(monitor, out);
     if !monitor.allow.is_empty() {
         list(out, "allow", monitor.allow.iter());
     }

@@ -20,6 +20,8 @@ pub struct BalancerCheck {
     pub backend: Option<String>,
     /// The frontends of HAProxy that the monitor names.
     pub frontends: Vec<String>,
+    /// Whether Envoy's `/stats` is read beside `/ready`, as it is if the file omits `path`.
+    pub adds_stats: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -63,6 +65,11 @@ impl BalancerCheck {
     pub(super) fn reads_default_page(&self) -> bool {
         self.http.path == self.program.default_location().1
     }
+
+    /// Returns whether the pages of this check may have error counters.
+    pub(super) fn can_count_errors(&self) -> bool {
+        self.program == BalancerKind::Haproxy || self.adds_stats || !self.reads_default_page()
+    }
 }
 
 pub(super) const FIELDS: &[&str] =
@@ -94,7 +101,8 @@ pub(super) fn read(
         BalancerKind::Nginx | BalancerKind::Envoy => Vec::new(),
     };
     let backend = backend.filter(|name| frontends.is_empty() || !name.is_empty());
-    Some(BalancerCheck { program, http, backend, frontends })
+    let adds_stats = program == BalancerKind::Envoy && !fields.has("path");
+    Some(BalancerCheck { program, http, backend, frontends, adds_stats })
 }
 
 fn read_frontends(fields: &Fields<'_, '_>, backend: Option<&str>) -> Vec<String> {
@@ -126,7 +134,7 @@ impl Kind for BalancerCheck {
     }
 
     fn write(&self, out: &mut String) {
-        self.http.write(out);
+        self.http.write_request(out, (!self.adds_stats).then_some(&self.http.path));
         if self.http.tls.is_some() {
             out.push_str("tls = true\n");
         }

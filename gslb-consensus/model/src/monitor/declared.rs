@@ -113,7 +113,7 @@ impl Monitor {
     /// Default maximum hold-down time of a monitor, in ms.
     pub const HOLD_MS: u64 = 600_000;
 
-    /// Creates a monitor with default settings.
+    /// Creates a monitor with the default timing and quorum, and with `degrade = "20%"`.
     pub fn new(id: MonitorId, check: Check) -> Self {
         Self {
             id,

@@ -22,8 +22,12 @@ pub struct DegradeLimits {
     /// Whether rare errors count, and the limits that are not set are automatic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_auto: bool,
+    /// Whether `is_auto` is set only because the file omits `degrade`. A pool with an elected leader then ignores it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_implied: bool,
 }
 
+/// The limits of `degrade = "20%"`, which the stored form omits.
 impl Default for DegradeLimits {
     fn default() -> Self {
         Self {
@@ -31,6 +35,7 @@ impl Default for DegradeLimits {
             response_time_ms: None,
             errors_per_mille: None,
             is_auto: false,
+            is_implied: false,
         }
     }
 }
@@ -40,12 +45,22 @@ impl Monitor {
         self.degrade.is_auto && self.degrade.response_time_ms.is_none()
     }
 
+    /// Returns whether `degrade` is `"auto"` if the file omits it.
+    pub(super) fn is_auto_by_default(&self) -> bool {
+        is_auto_by_default(&self.check, self.invert)
+    }
+
     /// Returns whether pools shed the share of requests that this monitor's load balancer fails.
     pub fn sheds_errors(&self) -> bool {
         self.degrade.is_auto
             && self.degrade.errors_per_mille.is_none()
-            && matches!(&self.check, Check::Balancer(it) if it.program == BalancerKind::Haproxy || !it.reads_default_page())
+            && matches!(&self.check, Check::Balancer(it) if it.can_count_errors())
     }
+}
+
+/// The probes of an inverted check pass by failing, so their times and errors do not describe the endpoint.
+fn is_auto_by_default(check: &Check, invert: bool) -> bool {
+    check.sends_probes() && !invert
 }
 
 impl DegradeLimits {
@@ -56,8 +71,24 @@ impl DegradeLimits {
         *self == Self::default()
     }
 
-    pub(crate) fn read(fields: &Fields<'_, '_>, check: Option<&Check>, timeout_ms: u64) -> Self {
-        let mut is_auto = false;
+    pub fn declares_auto(&self) -> bool {
+        self.is_auto && !self.is_implied
+    }
+
+    /// Returns these limits without an `"auto"` that is only the default.
+    pub fn without_implied_auto(self) -> Self {
+        Self { is_auto: self.declares_auto(), is_implied: false, ..self }
+    }
+
+    pub(crate) fn read(
+        fields: &Fields<'_, '_>,
+        check: Option<&Check>,
+        invert: bool,
+        timeout_ms: u64,
+    ) -> Self {
+        let is_implied =
+            !fields.has("degrade") && check.is_some_and(|it| is_auto_by_default(it, invert));
+        let mut is_auto = is_implied;
         let bad_probes = match fields.text("degrade") {
             Some(text) if text.trim().eq_ignore_ascii_case("auto") => {
                 is_auto = true;
@@ -86,20 +117,22 @@ impl DegradeLimits {
         if let Some(check) = check {
             check_kind(fields, check);
         }
-        Self { bad_probes, response_time_ms, errors_per_mille, is_auto }
+        Self { bad_probes, response_time_ms, errors_per_mille, is_auto, is_implied }
     }
 
-    pub(crate) fn write(&self, out: &mut String) {
-        match self.bad_probes {
-            _ if self.is_auto => field(out, "degrade", &"auto"),
-            Some(Share::FIFTH) => {}
+    pub(crate) fn write(monitor: &Monitor, out: &mut String) {
+        let limits = &monitor.degrade;
+        match limits.bad_probes {
+            _ if limits.is_implied => {}
+            _ if limits.is_auto => field(out, "degrade", &"auto"),
+            Some(Share::FIFTH) if !monitor.is_auto_by_default() => {}
             Some(share) => field(out, "degrade", &share),
             None => field(out, "degrade", &"off"),
         }
-        if let Some(ms) = self.response_time_ms {
+        if let Some(ms) = limits.response_time_ms {
             field(out, "max_response_time", &format_ms(ms.into()));
         }
-        if let Some(per_mille) = self.errors_per_mille {
+        if let Some(per_mille) = limits.errors_per_mille {
             field(out, "max_errors", &share::write_per_mille(per_mille));
         }
     }

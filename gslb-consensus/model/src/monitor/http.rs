@@ -33,6 +33,47 @@ pub struct HttpCheck {
     /// The body of a POST request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub send: Option<String>,
+    /// Whether a redirect to HTTPS that [passes](Self::accepts_upgrade) is followed, to see that the site replies.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_upgrade: bool,
+}
+
+impl HttpCheck {
+    /// Returns whether a redirect to HTTPS on the same host can pass. Most healthy sites redirect in this way.
+    pub fn accepts_upgrade(&self) -> bool {
+        self.tls.is_none() && self.status == [StatusRange::SUCCESS] && self.body.is_none()
+    }
+
+    /// Writes the settings of the request and of the expected response.
+    pub(super) fn write_request(&self, out: &mut String, path: Option<&String>) {
+        number(out, "port", self.port);
+        field(out, "method", &self.method.keyword());
+        optional(out, "send", self.send.as_ref());
+        optional(out, "path", path);
+        optional(out, "host", self.host.as_ref());
+        if !self.headers.is_empty() {
+            list(
+                out,
+                "headers",
+                self.headers.iter().map(|(name, value)| format!("{name}: {value}")),
+            );
+        }
+        list(out, "status", self.status.iter());
+        match &self.body {
+            Some(BodyMatch::Text(text)) => field(out, "body", text),
+            Some(BodyMatch::Regex(source)) => field(out, "body_regex", source),
+            None => {}
+        }
+        if self.version == HttpVersion::Http2 {
+            field(out, "http", &"2");
+        }
+        if self.redirects > 0 {
+            number(out, "redirects", self.redirects);
+        }
+        if let Some(tls) = &self.tls {
+            tls.write(out);
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,6 +113,10 @@ pub enum BodyMatch {
 pub struct StatusRange {
     pub first: u16,
     pub last: u16,
+}
+
+impl StatusRange {
+    const SUCCESS: Self = Self { first: 200, last: 299 };
 }
 
 impl BodyMatch {
@@ -153,7 +198,7 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<H
     let version = fields.choice("http", &versions, HttpVersion::Http1);
     let mut status: Vec<StatusRange> = fields.list("status");
     if status.is_empty() {
-        status.push(StatusRange { first: 200, last: 299 });
+        status.push(StatusRange::SUCCESS);
     }
     let body = body(fields);
     if body.is_some() && method == HttpMethod::Head {
@@ -173,7 +218,15 @@ pub(super) fn read(fields: &Fields<'_, '_>, tls: Option<TlsOptions>) -> Option<H
         version,
         redirects,
         send,
+        follows_upgrade: false,
     })
+}
+
+/// Reads a check of the kind `http`.
+pub(super) fn read_cleartext(fields: &Fields<'_, '_>) -> Option<HttpCheck> {
+    let check = read(fields, None)?;
+    let follows_upgrade = check.accepts_upgrade() && !fields.has("redirects");
+    Some(HttpCheck { follows_upgrade, ..check })
 }
 
 /// Reads the request headers, each written as `"name: value"`.
@@ -226,32 +279,9 @@ impl Kind for HttpCheck {
     }
 
     fn write(&self, out: &mut String) {
-        number(out, "port", self.port);
-        field(out, "method", &self.method.keyword());
-        optional(out, "send", self.send.as_ref());
-        field(out, "path", &self.path);
-        optional(out, "host", self.host.as_ref());
-        if !self.headers.is_empty() {
-            list(
-                out,
-                "headers",
-                self.headers.iter().map(|(name, value)| format!("{name}: {value}")),
-            );
-        }
-        list(out, "status", self.status.iter());
-        match &self.body {
-            Some(BodyMatch::Text(text)) => field(out, "body", text),
-            Some(BodyMatch::Regex(source)) => field(out, "body_regex", source),
-            None => {}
-        }
-        if self.version == HttpVersion::Http2 {
-            field(out, "http", &"2");
-        }
-        if self.redirects > 0 {
+        self.write_request(out, Some(&self.path));
+        if self.accepts_upgrade() && self.redirects == 0 && !self.follows_upgrade {
             number(out, "redirects", self.redirects);
-        }
-        if let Some(tls) = &self.tls {
-            tls.write(out);
         }
     }
 }

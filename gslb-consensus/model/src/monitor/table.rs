@@ -36,7 +36,7 @@ type Reader = fn(&Fields<'_, '_>, Sources<'_>) -> Option<Check>;
 
 /// For each check kind: its keyword, its fields, and its parser.
 const READERS: [(&str, &[&str], Reader); 14] = [
-    ("http", http::FIELDS, |fields, _| http::read(fields, None).map(Check::Http)),
+    ("http", http::FIELDS, |fields, _| http::read_cleartext(fields).map(Check::Http)),
     ("https", tls::FIELDS, |fields, sources| {
         http::read(fields, Some(tls::read(fields, sources))).map(Check::Http)
     }),

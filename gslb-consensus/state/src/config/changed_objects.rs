@@ -1,9 +1,10 @@
 //! Lists the objects that differ between two configurations, for authorization and the audit trail.
 
 use crate::command::change::or_none;
+use crate::old_logs::monitor_texts::omit_previous_defaults;
 use crate::{OldFeature, State};
 use gslb_model::limits::AUDIT_TEXT_MAX;
-use gslb_model::{AppId, Config, DnsName, Endpoint, Pool, RegionId, differing, document};
+use gslb_model::{AppId, Config, DnsName, Endpoint, Feature, Pool, RegionId, differing, document};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -80,11 +81,8 @@ pub(crate) fn changed_objects(old: &Config, new: &Config) -> Vec<ChangedObject> 
 /// Describes each of `objects` that exists in `state`. Stops at the length limit for audit texts.
 pub(super) fn describe_objects(state: &State, objects: &[ChangedObject]) -> String {
     let mut text = String::new();
-    // Redact secrets only from format generation 13 on. Older members do not redact them, and all members must produce
-    // the same audit trail.
-    let redact = state.has(OldFeature::RedactedAudit);
     for object in objects {
-        if let Some(one) = describe_object(&state.config, object, redact) {
+        if let Some(one) = describe_object(state, object) {
             if !text.is_empty() {
                 text.push_str(" | ");
             }
@@ -119,9 +117,8 @@ fn changed_endpoint_regions(old: &[Endpoint], new: &[Endpoint]) -> BTreeSet<Regi
 const LISTED_ENDPOINTS_MAX: usize = 50;
 
 /// Describes an object of the configuration in one line. A zone is described by its record count.
-///
-/// If `redact` is set, the secrets that probes send are hidden.
-fn describe_object(config: &Config, object: &ChangedObject, redact: bool) -> Option<String> {
+fn describe_object(state: &State, object: &ChangedObject) -> Option<String> {
+    let config = &state.config;
     let (mut alone, path) = (Config::default(), object.path());
     /// Copies the object at `path` into an otherwise empty configuration.
     macro_rules! keep {
@@ -164,8 +161,12 @@ fn describe_object(config: &Config, object: &ChangedObject, redact: bool) -> Opt
     {
         return Some(format!("{}: {} endpoints", object.path(), pool.endpoints.len()));
     }
-    if redact {
+    // All members must produce the same audit trail, whichever release they run.
+    if state.has(OldFeature::RedactedAudit) {
         document::hide(&mut alone);
+    }
+    if !state.has(Feature::SafeDefaults) {
+        omit_previous_defaults(&mut alone);
     }
     let text = document::write(&alone);
     // Omit the table header, which would repeat the path.

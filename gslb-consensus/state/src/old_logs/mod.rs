@@ -15,6 +15,7 @@ mod dropped_overrides;
 mod failback_by_order;
 mod features;
 pub(crate) mod load_shedding_texts;
+pub(crate) mod monitor_texts;
 mod undone_moves;
 
 pub(crate) use features::OldFeature;

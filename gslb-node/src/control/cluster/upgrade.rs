@@ -10,8 +10,9 @@ use crate::members::upgrade::is_older;
 use axum::Json;
 use gslb_api::{ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind};
 use gslb_data_path::outlook::names_moving;
-use gslb_model::UPGRADE_EFFECTS;
+use gslb_model::monitor::NewDefault;
 use gslb_model::text::abbreviated_list;
+use gslb_model::{Config, UPGRADE_EFFECTS};
 use gslb_state::command::{FinishUpgrade, SetGeneration};
 use gslb_state::{Command, Generation, RefusalCode, Reply, ServedState, State};
 use std::sync::Arc;
@@ -102,6 +103,25 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
+/// Lists the secondary servers that start to follow health. Returns `None` if there are none.
+fn new_followers(before: &State, after: &State) -> Option<String> {
+    let mut names = Vec::new();
+    for (name, secondary) in before.secondaries.iter() {
+        let will_follow = after.secondaries.get(name).is_some_and(|next| next.follows_health);
+        if will_follow && !secondary.follows_health {
+            names.push(name.as_str());
+        }
+    }
+    if names.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "These secondary servers start to follow health: {}. To opt out, repeat `secondary add` with \
+         --follow-health=false afterwards.",
+        names.join(", ")
+    ))
+}
+
 /// Describes the rules that change, and the objects that these rules affect now.
 async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<String>> {
     let work = move || {
@@ -109,7 +129,10 @@ async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<St
         let switched = new_meaning_notes(&state.old_settings(), &state.config, LISTED_MAX);
         lines.extend(switched.into_iter().map(|note| format!("{note}.")));
 
+        lines.extend(next_apply_notes(&state.config));
+
         let after = state.try_derive(|state| state.dry_run(command))?;
+        lines.extend(new_followers(&state, &after));
         let names = abbreviated_list(names_moving(&state, &after), LISTED_MAX);
         if !names.is_empty() {
             lines.push(format!("Some clients of {names} will move to other endpoints."));
@@ -117,4 +140,20 @@ async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<St
         Ok(lines)
     };
     run_low_priority("cannot compare the answers: see the node's log", work).await?
+}
+
+/// Describes the defaults that monitors get with their next apply. The cluster cannot know whether a file omits them.
+fn next_apply_notes(config: &Config) -> Vec<String> {
+    let mut notes = Vec::new();
+    for default in NewDefault::ALL {
+        let monitors = config.monitors.values().filter(|it| it.has_previous_value(default));
+        let ids = abbreviated_list(monitors.map(|it| &it.id), LISTED_MAX);
+        if !ids.is_empty() {
+            let (effect, line) = (default.effect(), default.previous_line());
+            notes.push(format!(
+                "From their next apply on, these monitors {effect}, unless they set {line}: {ids}."
+            ));
+        }
+    }
+    notes
 }

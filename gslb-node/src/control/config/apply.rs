@@ -4,18 +4,26 @@ use super::apps::check_contested;
 use super::notes::existing_problem_notes;
 use super::replace::{Source, replace};
 use crate::context::budget::run_low_priority;
+use crate::context::consistency::has_lost_quorum;
 use crate::context::{ApiError, Operator, Params, Result, Text};
 use crate::control::changes::Changes;
 use crate::geoip::rule_check::unknown_location_notes;
 use axum::Json;
 use gslb_api::{ConfigApplied, ConfigParams, ConfigSums};
+use gslb_consensus::raft::Cluster;
+use gslb_model::check::forgotten_monitors;
 use gslb_model::document::parts::Part;
 use gslb_model::document::{self, Base, Document, Extent};
 use gslb_model::error::lines;
-use gslb_model::{Config, DnsName, Fault, Faults};
+use gslb_model::{Config, DnsName, Fault, Faults, Feature};
 use gslb_state::State;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Maximum time for which a traffic file waits until a new cluster has chosen its format generation.
+const FIRST_RAISE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Handles the operation `PutConfig`.
 pub(crate) async fn apply(
@@ -32,6 +40,16 @@ pub(crate) async fn apply(
         let _ = changes.context.cluster.linearizable().await;
     }
     replace(&changes, operator, Source::File(Arc::new(text)), &params).await
+}
+
+/// Waits until this node has any raise of the format generation that precedes its next command, because the defaults
+/// of a traffic file depend on the generation.
+pub(super) async fn await_generation(cluster: &Cluster) {
+    let mut states = cluster.watch();
+    let _ = timeout(FIRST_RAISE_TIMEOUT, states.wait_for(|state| !state.stored().is_new())).await;
+    if !(cluster.state().has(Feature::SafeDefaults) || has_lost_quorum(&cluster.status())) {
+        let _ = cluster.linearizable().await;
+    }
 }
 
 /// Returns the objects that a request puts in place of its owner's objects in `before`, and the warnings about them.
@@ -74,12 +92,17 @@ pub(super) async fn read(
         let parsed = document::read_into(&text, None, &no_files, base);
         let Document { mut config, strict_errors: diagnostics, warnings, notes: advice, contested } =
             parsed?;
+        if !(current.has(Feature::SafeDefaults) || current.stored().is_new()) {
+            config.use_previous_defaults();
+        }
         document::reveal(&mut config, &current.config)?;
         let mut notes = existing_problem_notes(diagnostics, &current.config, app.is_some())?;
         if app.is_some() && config == Config::default() {
             let message = "the file declares nothing; to remove the app: gslbctl app remove";
             return Err(Faults(vec![Fault::new("", message)]));
         }
+        let whole = current.apps.owners.overlay(&current.config, app.as_ref(), &config);
+        Faults(forgotten_monitors(&current.config, &whole, &config)).or(())?;
         notes.extend(check_contested(&current, &contested, app.is_some(), adopts)?);
         notes.extend(lines(&[warnings, advice].concat()));
         notes.extend(unknown_location_notes(&config, &geoip_table));

@@ -32,7 +32,7 @@ use crate::zones::HiddenReport;
 use axum::Json;
 use gslb_api::{ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine};
 use gslb_model::Config;
-use gslb_model::check::{aliases_to_sources, risks};
+use gslb_model::check::{aliases_to_sources, risks, unmonitored_failovers};
 use gslb_model::document::units::format_ms;
 use gslb_model::error::lines;
 use gslb_state::command::PutConfig;
@@ -60,6 +60,10 @@ pub(super) async fn replace(
     params: &ConfigParams,
 ) -> Result<Json<ConfigApplied>> {
     let (context, mut queued) = (&changes.context, None);
+    if matches!(source, Source::File(_)) {
+        apply::await_generation(&context.cluster).await;
+    }
+
     let is_preview = params.dry_run || params.plan;
     // On a terminal, a dry run precedes every revert, which may end an incident.
     let gives_way = params.plan || (params.dry_run && !matches!(source, Source::Revert(_)));
@@ -236,7 +240,8 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
         Some(put) => {
-            reply.notes.extend(remaining_note(before, &put.config).filter(|_| put.app().is_none()))
+            reply.notes.extend(remaining_note(before, &put.config).filter(|_| put.app().is_none()));
+            reply.notes.extend(lines(&unmonitored_failovers(&before.config, &put.config)));
         }
         None => case.refuse_if(|finding| finding.fails_plan())?,
     }

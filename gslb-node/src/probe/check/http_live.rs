@@ -48,6 +48,7 @@ pub(super) fn get(host: Option<&str>) -> HttpCheck {
         version: HttpVersion::Http1,
         redirects: 0,
         send: None,
+        follows_upgrade: false,
     }
 }
 
@@ -118,7 +119,13 @@ async fn incomplete_statistics_page_fails() {
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (program, http) = (BalancerKind::Nginx, get(None));
-        let check = BalancerCheck { program, http, backend: None, frontends: Vec::new() };
+        let check = BalancerCheck {
+            program,
+            http,
+            backend: None,
+            frontends: Vec::new(),
+            adds_stats: false,
+        };
         let prober = prober(listener.local_addr().unwrap(), Check::Balancer(check));
         let answers = [format!("HTTP/1.1 200 OK\r\n{rest}").into_bytes()];
         let (observation, _) = tokio::join!(prober.probe(), serve(&listener, &answers));

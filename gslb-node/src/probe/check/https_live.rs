@@ -202,6 +202,58 @@ async fn redirect_to_https_is_followed_on_the_same_address() {
     }
 }
 
+/// The behaviour of the HTTPS server behind a redirect.
+#[derive(Clone, Copy, Debug)]
+enum Secure {
+    Status(u16),
+    /// Rejects the server name with a fatal alert (RFC 6066 3).
+    Alert,
+    Close,
+}
+
+#[tokio::test]
+async fn accepted_redirect_to_https_fails_only_on_a_server_error_or_no_reply() {
+    let (_, server) = ca_and_server(None);
+    let plain = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let secure = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let port = secure.local_addr().unwrap().port();
+    let check = HttpCheck { follows_upgrade: true, ..get(Some(NAME)) };
+    let prober = prober(plain.local_addr().unwrap(), Check::Http(check));
+    for (behaviour, passes) in [
+        (Secure::Status(200), true),
+        (Secure::Status(302), true),
+        (Secure::Status(404), true),
+        (Secure::Alert, true),
+        (Secure::Status(502), false),
+        (Secure::Close, false),
+    ] {
+        let serve = async {
+            let mut request = [0; 4096];
+            let (mut stream, _) = plain.accept().await.unwrap();
+            assert!(stream.read(&mut request).await.unwrap() > 0);
+            let moved = format!("HTTP/1.1 301 Moved\r\nlocation: https://{NAME}:{port}/b\r\n\r\n");
+            stream.write_all(moved.as_bytes()).await.unwrap();
+
+            let (mut stream, _) = secure.accept().await.unwrap();
+            if let Secure::Status(status) = behaviour {
+                let acceptor = TlsAcceptor::from(Arc::clone(&server));
+                let mut stream = acceptor.accept(stream).await.unwrap();
+                assert!(stream.read(&mut request).await.unwrap() > 0);
+                stream.write_all(format!("HTTP/1.1 {status} X\r\n\r\n").as_bytes()).await.unwrap();
+                let _ = stream.shutdown().await;
+                return;
+            }
+            assert!(stream.read(&mut request).await.unwrap() > 0);
+            if let Secure::Alert = behaviour {
+                stream.write_all(&[21, 3, 3, 0, 2, 2, 112]).await.unwrap();
+            }
+        };
+        let (observation, ()) = tokio::join!(prober.probe(), serve);
+        assert_eq!(observation.ok, passes, "{behaviour:?}: {}", observation.reason);
+        assert!(passes || observation.reason.starts_with("HTTP 301 to HTTPS at port"));
+    }
+}
+
 #[tokio::test]
 async fn pinned_certificate_needs_its_private_key() {
     let key = KeyPair::generate().unwrap();

@@ -53,7 +53,7 @@ impl CheckKey {
             sender,
             is_paused,
             legacy,
-            matches!(check, Check::Balancer(_)) && monitor.degrade.is_auto,
+            matches!(check, Check::Balancer(_)) && monitor.degrade.declares_auto(),
             check,
             invert,
             allow,

@@ -1,4 +1,4 @@
-//! A pool with `degrade = "auto"` sheds the requests that a real HAProxy fails.
+//! By default, a pool sheds the requests that a real HAProxy fails.
 
 use super::instance::{HEALTHY_PORT, Haproxy};
 use crate::health::checks::base_file;
@@ -20,10 +20,7 @@ fn half_broken(at: IpAddr) -> String {
 fn start_cluster(fra: &Haproxy, iad: &Haproxy, interval: &str, recheck: &str) -> Cluster {
     let mut file = base_file();
     file.region("iad");
-    file.monitor("m", "haproxy")
-        .interval(interval)
-        .recheck(recheck)
-        .raw("backend = 'web'\ndegrade = 'auto'");
+    file.monitor("m", "haproxy").interval(interval).recheck(recheck).raw("backend = 'web'");
     file.pool("web").monitor("m");
     file.endpoint("web-fra", "fra").address(fra.address);
     file.endpoint("web-iad", "iad").address(iad.address);

@@ -229,6 +229,7 @@ impl From<CheckV1> for Check {
                 version: HttpVersion::Http1,
                 redirects: 0,
                 send: None,
+                follows_upgrade: false,
             }),
         }
     }

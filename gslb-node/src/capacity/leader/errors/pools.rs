@@ -175,7 +175,7 @@ impl Shedder {
 
 /// Returns the load balancers whose errors count, by site. A site in which they are all down has an empty list. Skips
 /// the endpoints whose state does not come from probes, that are already avoided for failed requests, that are under
-/// manual failback, or that are aliases to steered names.
+/// manual failback or an election, or that are aliases to steered names.
 fn judged_balancers(state: &State) -> BTreeMap<Key, Vec<(EndpointId, MonitorId)>> {
     let config = &state.config;
     let mut balancers = BTreeMap::<Key, Vec<_>>::new();
@@ -184,7 +184,7 @@ fn judged_balancers(state: &State) -> BTreeMap<Key, Vec<(EndpointId, MonitorId)>
     }
 
     let under_manual_failback = state.manual_sites();
-    for pool in config.pools.values() {
+    for pool in config.pools.values().filter(|pool| !pool.expects_one()) {
         let avoided = state.avoided(pool);
         for endpoint in &pool.endpoints {
             // Overrides, degradation, manual failback and nested names have their own rules.

@@ -210,7 +210,7 @@ fn bursts_low_rates_manual_failback_and_explicit_limits_shed_nothing() {
         ("", "", 100, 102),
         ("", "", 2, 300),
         ("resume = 'auto'", "resume = 'manual'", 50, 300),
-        ("degrade = 'auto'", "", 50, 300),
+        ("degrade = 'auto'", "degrade = '20%'", 50, 300),
         ("degrade = 'auto'", "degrade = 'auto'\nmax_errors = '60%'", 50, 300),
         ("weight = 100", "limits = { errors = '60%' }", 50, 300),
     ] {

@@ -74,6 +74,7 @@ async fn errors_after_reload(pages: &Pages, allows_age_page: bool) -> u64 {
         http: HttpCheck { path: pages.path.to_owned(), ..get(None) },
         backend: None,
         frontends: Vec::new(),
+        adds_stats: false,
     };
     let prober = prober(listener.local_addr().unwrap(), Check::Balancer(check));
 
@@ -99,5 +100,39 @@ async fn errors_count_after_a_reload_and_the_page_with_the_age_is_optional() {
     for pages in [nginx_plus(), envoy()] {
         assert_eq!(errors_after_reload(&pages, true).await, 7, "{}", pages.path);
         assert_eq!(errors_after_reload(&pages, false).await, 0, "{}", pages.path);
+    }
+}
+
+#[tokio::test]
+async fn envoy_without_a_path_needs_a_working_server_where_it_offers_its_statistics() {
+    let hosts = |healthy: u8| {
+        format!("cluster.web.membership_total: 2\ncluster.web.membership_healthy: {healthy}\n")
+    };
+    let (working, failed) = (hosts(1), hosts(0));
+    for (adds_stats, stats, passes) in [
+        (true, Some(working.as_str()), true),
+        (true, Some(failed.as_str()), false),
+        (true, Some("server.state: 0\n"), true),
+        (true, Some("<html>Sign in</html>"), true),
+        (true, None, true),
+        (false, Some(failed.as_str()), true),
+    ] {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let check = BalancerCheck {
+            program: BalancerKind::Envoy,
+            http: HttpCheck { path: "/ready".to_owned(), ..get(None) },
+            backend: None,
+            frontends: Vec::new(),
+            adds_stats,
+        };
+        let prober = prober(listener.local_addr().unwrap(), Check::Balancer(check));
+        let mut served = vec![("/ready", "LIVE\n")];
+        served.extend(stats.map(|page| ("/stats", page)));
+
+        let observation = tokio::select! {
+            observation = prober.probe() => observation,
+            () = serve(&listener, &served) => unreachable!(),
+        };
+        assert_eq!(observation.ok, passes, "{stats:?}: {}", observation.reason);
     }
 }

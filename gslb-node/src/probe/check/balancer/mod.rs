@@ -40,7 +40,9 @@ pub(super) struct BalancerProbe {
     backend: Option<String>,
     frontends: Vec<String>,
     legacy: LegacyFigures,
-    is_auto: bool,
+    declares_auto: bool,
+    /// Whether the only supplement is Envoy's `/stats`, which has the servers and the load.
+    adds_stats: bool,
     history: Mutex<CounterHistory>,
     failed_servers: FailedServers,
     path: String,
@@ -61,6 +63,9 @@ impl BalancerProbe {
         let frontends = check.frontends.clone();
         let (history, failed_servers) = (Mutex::default(), FailedServers::default());
         let (path, supplements) = match program {
+            BalancerKind::Envoy if check.adds_stats => {
+                (http.path().to_owned(), vec![envoy::paths(envoy::STATS, None).0])
+            }
             BalancerKind::Envoy => envoy::paths(http.path(), backend.as_deref()),
             BalancerKind::Nginx => {
                 (http.path().to_owned(), nginx::supplements(http.path(), legacy))
@@ -74,7 +79,8 @@ impl BalancerProbe {
             backend,
             frontends,
             legacy,
-            is_auto: target.monitor.degrade.is_auto,
+            declares_auto: target.monitor.degrade.declares_auto(),
+            adds_stats: check.adds_stats,
             history,
             failed_servers,
             path,
@@ -90,7 +96,7 @@ impl BalancerProbe {
         let (fetched, supplements) = tokio::join!(self.fetch(&self.path), supplements);
         let Fetched { status, page, warning, .. } = fetched?;
         let page = String::from_utf8_lossy(&page);
-        let supplements = supplements.iter().flatten().map(String::as_str);
+        let mut supplements = supplements.iter().flatten().map(String::as_str);
         let backend = self.backend.as_deref();
         let mut stats = match self.program {
             BalancerKind::Haproxy => {
@@ -98,6 +104,9 @@ impl BalancerProbe {
             }
             BalancerKind::Nginx => nginx::parse(&page, supplements, backend, self.legacy),
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
+            BalancerKind::Envoy if self.adds_stats => {
+                envoy::parse_with_stats(&page, supplements.next(), self.legacy)
+            }
             BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
 
@@ -112,7 +121,7 @@ impl BalancerProbe {
         if stats.load.connections.is_some() {
             history.update_rates(now, stats.counters, stats.age, &mut stats.load);
         }
-        let is_blind = self.is_auto && !stats.counts_errors;
+        let is_blind = self.declares_auto && !stats.counts_errors;
         let notes = [
             history.shows_replicas(now).then_some(REPLICAS),
             is_blind.then_some(NO_ERROR_COUNTERS),
@@ -141,7 +150,8 @@ impl BalancerProbe {
                 nginx::parse_age(&self.fetch_supplement(&path, deadline).await?)
             }
             BalancerKind::Envoy => {
-                let path = envoy::age_path(&self.path)?;
+                let path =
+                    envoy::age_path(if self.adds_stats { envoy::STATS } else { &self.path })?;
                 envoy::parse_age(&self.fetch_supplement(&path, deadline).await?)
             }
         }

@@ -5,7 +5,7 @@ mod redirect;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use gslb_model::monitor::{HttpCheck, HttpMethod, HttpVersion, StatusRange, TlsOptions};
+use gslb_model::monitor::{HttpCheck, HttpMethod, HttpVersion, TlsOptions};
 use http_body_util::Full;
 use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
@@ -105,7 +105,7 @@ impl HttpProbe {
         let host = in_headers.map(|(_, host)| host).or(check.host.as_ref()).cloned().unwrap_or(own);
         // An `http` monitor has no TLS settings, so it does not judge the certificate behind a redirect.
         let unverified = TlsOptions { verify: false, expiry_days: 0, ..TlsOptions::default() };
-        let upgrade = (check.tls.is_none() && check.redirects > 0)
+        let upgrade = (check.tls.is_none() && (check.redirects > 0 || check.follows_upgrade))
             .then(|| Connector::new(address, Some((&unverified, Some(host.as_str()))), alpn, tls))
             .and_then(Result::ok);
         let origin = Origin { connector, host };
@@ -149,17 +149,23 @@ impl HttpProbe {
             match location.map(|to| redirect::resolve(&from, origin.connector.port(), to)) {
                 Some(Ok(Redirect { path: next, upgrade })) if redirects > 0 => {
                     if let Some((port, host)) = upgrade {
-                        let connector =
-                            self.upgrade.as_ref().ok_or("`host` is no TLS server name")?;
-                        origin = Cow::Owned(Origin { connector: connector.at_port(port), host });
-                        upgraded = Some(format!("HTTP {status} to HTTPS at port {port}"));
+                        origin = Cow::Owned(self.secure_origin(port, host)?);
+                        upgraded = Some(upgrade_step(status, port));
                     }
                     (path, redirects) = (next, redirects - 1);
                 }
                 Some(Err(place)) if redirects > 0 => {
                     break format!("HTTP {status}: the redirect to {place} is not followed").into();
                 }
-                Some(Ok(Redirect { upgrade: Some(_), .. })) if self.upgrade_passes(reading) => {
+                Some(Ok(Redirect { path, upgrade: Some((port, host)) }))
+                    if self.check.accepts_upgrade() && matches!(reading, Reading::Pattern(_)) =>
+                {
+                    if self.check.follows_upgrade {
+                        let secure = self.secure_origin(port, host)?;
+                        // Few probes come here, so the others should not have the size of a second request.
+                        let reply = self.expect_reply(&secure, &path, reading).boxed().await;
+                        reply.map_err(|failure| failure.after(&upgrade_step(status, port)))?;
+                    }
                     return Ok(fetched);
                 }
                 _ => break Failure::status(status, format!("HTTP {status}")),
@@ -176,12 +182,27 @@ impl HttpProbe {
             || matches!(reading, Reading::Page(others) if others.contains(&status))
     }
 
-    /// Returns whether a redirect to HTTPS on the same host passes without being followed. Most healthy sites redirect
-    /// in this way. This only applies to monitors that use the default status range and do not need the body.
-    fn upgrade_passes(&self, reading: Reading<'_>) -> bool {
-        self.check.status == [StatusRange { first: 200, last: 299 }]
-            && self.body.is_none()
-            && matches!(reading, Reading::Pattern(_))
+    /// Returns the HTTPS server at this probe's address, to which a redirect leads.
+    fn secure_origin(&self, port: u16, host: String) -> Result<Origin, Failure> {
+        let connector = self.upgrade.as_ref().ok_or("`host` is no TLS server name")?;
+        Ok(Origin { connector: connector.at_port(port), host })
+    }
+
+    /// Fails if a request gets a server error or no reply. The monitor does not describe this server, so a login page
+    /// passes, and so does a demand for a client certificate or another server name.
+    async fn expect_reply(
+        &self,
+        origin: &Origin,
+        path: &str,
+        reading: Reading<'_>,
+    ) -> Result<(), Failure> {
+        match self.send(origin, path, reading).await {
+            Ok(Fetched { status: status @ 500..600, .. }) => {
+                Err(Failure::status(status, format!("HTTP {status}")))
+            }
+            Ok(_) | Err(Failure { evidence: Evidence::TlsAlert | Evidence::Unable, .. }) => Ok(()),
+            Err(failure) => Err(failure),
+        }
     }
 
     fn request(&self, origin: &Origin, path: &str) -> Result<Request<Full<Bytes>>, String> {
@@ -280,6 +301,11 @@ impl HttpProbe {
         }
         Ok(fetched)
     }
+}
+
+/// Describes a followed redirect to HTTPS, for the reason of a later failure.
+fn upgrade_step(status: u16, port: u16) -> String {
+    format!("HTTP {status} to HTTPS at port {port}")
 }
 
 /// Polls an HTTP exchange together with its connection, until the exchange completes.

@@ -439,7 +439,7 @@ async fn node_abstains_on_rejected_handshakes() {
 #[tokio::test(start_paused = true)]
 async fn only_silence_of_some_targets_is_a_broken_path() {
     let is_unreachable = |it: &OwnVerdict| it.degraded == Some(Degradation::Unreachable);
-    for (setting, count) in [("degrade = 'auto'", 20), ("", 0)] {
+    for (setting, count) in [("", 20), ("degrade = '20%'", 0)] {
         let mut state = state(1, 20, Layout::OwnAddresses, ("http", setting));
         state.continents = Arc::new([(1, geo::Continent::Asia)].into());
         let lab = Lab::settled(state, Fra::Healthy).await;

@@ -29,6 +29,9 @@ pub(super) use requests::{age_path, paths};
 /// The status of `/ready` in every state but `LIVE`.
 pub(super) const NOT_READY: u16 = 503;
 
+/// The page that a monitor without a `path` reads beside `/ready`.
+pub(super) const STATS: &str = "/stats";
+
 /// The states of `ServerInfo.State`, in the order of their numbers in the gauge `server.state`.
 const STATES: [(&str, State); 4] = [
     ("LIVE", State::Live),
@@ -49,6 +52,8 @@ enum State {
 #[derive(Default)]
 struct Page {
     state: Option<State>,
+    /// Whether the page is `/ready` or `/server_info`, which never have clusters.
+    has_only_state: bool,
     /// Whether `/drain_listeners` has stopped all listeners. The state stays `LIVE` meanwhile.
     is_drained: bool,
     client_connections: Option<u64>,
@@ -95,24 +100,47 @@ pub(super) fn parse<'s>(
     backend: Option<&str>,
     legacy: LegacyFigures,
 ) -> Result<Stats, Failure> {
-    let (mut page, supplements) = (read(text), Vec::from_iter(supplements.into_iter().map(read)));
+    evaluate(read(text), &Vec::from_iter(supplements.into_iter().map(read)), backend, legacy)
+}
+
+/// Evaluates `/ready` together with [`STATS`]. Only the state counts if that page is missing or has no clusters, as
+/// behind a proxy that allows only `/ready`.
+pub(super) fn parse_with_stats(
+    ready: &str,
+    stats: Option<&str>,
+    legacy: LegacyFigures,
+) -> Result<Stats, Failure> {
+    match (read(ready), stats.map(read)) {
+        (ready, Some(stats)) if ready.has_only_state && !stats.clusters.is_empty() => {
+            evaluate(stats, &[ready], None, legacy)
+        }
+        (ready, stats) => evaluate(ready, stats.as_slice(), None, legacy),
+    }
+}
+
+fn evaluate(
+    mut page: Page,
+    supplements: &[Page],
+    backend: Option<&str>,
+    legacy: LegacyFigures,
+) -> Result<Stats, Failure> {
     // `/clusters` counts attempts, and only `/stats` has the final responses.
     let others = supplements.iter().flat_map(|it| &it.clusters);
     let responses = BTreeMap::from_iter(others.map(|(name, it)| (plain(name), it.counters)));
     for (name, cluster) in page.clusters.iter_mut().filter(|_| !responses.is_empty()) {
         cluster.counters = responses.get(&plain(name)).copied().unwrap_or(cluster.counters);
     }
-    let pages = || std::iter::once(&page).chain(&supplements);
+    let pages = || std::iter::once(&page).chain(supplements);
     if let Some(failure) = pages().find_map(|page| page.state).and_then(State::failure) {
         return Err(failure);
     }
     if pages().any(|page| page.is_drained) {
         return Err(out_of_service("Envoy has stopped its listeners", false));
     }
-    // Statistics without the wanted cluster are an error, but `/ready` and `/server_info` never have clusters.
+    // Statistics without the wanted cluster are an error.
     let has_no_clusters = page.clusters.is_empty() && backend.is_none();
     let mut stats = match page.state {
-        Some(_) if has_no_clusters || server_state(text).is_some() => {
+        Some(_) if has_no_clusters || page.has_only_state => {
             Stats { note: Some("LIVE".to_owned()), ..Stats::default() }
         }
         None if page.clusters.is_empty() => {
@@ -150,7 +178,7 @@ fn server_state(text: &str) -> Option<State> {
 /// Recognizes a page by its contents, because a proxy in front of the admin interface can change the paths.
 fn read(text: &str) -> Page {
     if let Some(state) = server_state(text) {
-        return Page { state: Some(state), ..Page::default() };
+        return Page { state: Some(state), has_only_state: true, ..Page::default() };
     }
     match serde_json::from_str::<Value>(text) {
         Ok(json) if json.get("stats").is_some() => metrics::from_json(&json),
