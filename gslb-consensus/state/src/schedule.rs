@@ -59,6 +59,8 @@ enum Pass {
     Degradations,
     /// Which failures the mass-failure brake holds back. Reads the votes and the brake.
     HeldFailures,
+    /// Which failed endpoints still reply. Reads the votes, the health and the held failures.
+    Replies,
     /// Which endpoint leads a pool with `expect = "one"`. Reads the votes, the health and `force down`.
     Election,
     /// Which new endpoints are needed before their first verdict. Changes their health to up.
@@ -89,7 +91,7 @@ impl Trigger {
     fn row(self) -> Row {
         use Pass::{
             Degradations, Election, FailbackByOrder, HeldFailures, NeededEndpoints,
-            PlannedFailures, SlowStart,
+            PlannedFailures, Replies, SlowStart,
         };
 
         let only_passes = |first| Row { first, active_sites: None, last: &[] };
@@ -100,6 +102,7 @@ impl Trigger {
             Self::HealthCommitted => only_passes(&[
                 Degradations,
                 HeldFailures,
+                Replies,
                 Election,
                 NeededEndpoints,
                 PlannedFailures,
@@ -109,7 +112,7 @@ impl Trigger {
             Self::FailuresKnown => only_sites(SwitchCause::Failure),
             // The committed health stays, so there is no new failure to classify, and no endpoint becomes needed.
             Self::VotesChanged => Row {
-                first: &[Degradations, HeldFailures, Election],
+                first: &[Degradations, HeldFailures, Replies, Election],
                 active_sites: Some(SwitchCause::Failure),
                 last: &[SlowStart],
             },
@@ -188,6 +191,7 @@ impl State {
         match pass {
             Pass::Degradations => self.update_degradations(scheduled, pool),
             Pass::HeldFailures => self.update_held(scheduled, pool),
+            Pass::Replies => self.update_replies(scheduled, pool),
             Pass::Election => self.update_election(scheduled, pool),
             Pass::NeededEndpoints => self.release_needed(scheduled, pool),
             Pass::PlannedFailures => self.update_planned_failures(scheduled, pool),

@@ -58,8 +58,7 @@ fn describe_held(state: &State, pool: &PoolId) -> String {
     let confirmed = failures.filter(|failure| failure.is_confirmed).count();
     if confirmed > 0 {
         text += &format!(
-            ". {confirmed} of these failures are confirmed, so names with a working endpoint or a fallback avoid \
-             them"
+            ". {confirmed} of these failures are confirmed, so names with an alternative avoid them"
         );
     }
     text

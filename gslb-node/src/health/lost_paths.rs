@@ -184,6 +184,7 @@ mod tests {
                     is_confirmed: false,
                     is_old: false,
                     degraded: None,
+                    has_reply: false,
                 };
 
                 let mut votes = health.votes.get(id).cloned().unwrap_or_default();

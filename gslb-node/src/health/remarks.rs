@@ -378,6 +378,7 @@ mod tests {
             is_confirmed: true,
             is_old: false,
             degraded: None,
+            has_reply: false,
         };
         Arc::make_mut(&mut state.health)
             .votes

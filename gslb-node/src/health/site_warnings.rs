@@ -123,16 +123,17 @@ fn monitor_notes(
 
 /// Returns a note if some `pools` rely on a fallback, but no node can confirm a timeout.
 fn fallback_note(state: &State, pools: &[&PoolId]) -> Option<Finding> {
-    if !state.uplinks.is_empty() || pools.is_empty() {
+    let has_two_sites = state.nodes.keys().any(|id| !state.members_at_other_sites(*id).is_empty());
+    if has_two_sites || !state.uplinks.is_empty() || pools.is_empty() {
         return None;
     }
 
     let problem = format!(
-        "no node has reached any `references`, so the clients of pool {} may get no fallback if all regions time out \
-         at once",
+        "the cluster has neither two sites nor working `references`, so the clients of pool {} may get no fallback if \
+         all regions time out at once",
         first_and_more(pools)
     );
-    Some(Finding::reply(problem).advice("Set `references` in each node.toml"))
+    Some(Finding::reply(problem).advice("Set `site` or `references` in each node.toml"))
 }
 
 /// Returns a note if the `uplink` of a region has no effect, or probably names the wrong site.
@@ -302,7 +303,7 @@ impl Split<'_> {
 mod tests {
     use super::*;
     use crate::control::live::test_node::{declared, traffic_file};
-    use gslb_state::Generation;
+    use gslb_state::{Generation, NodeRecord};
     use gslb_test_traffic::TrafficFile;
     use std::sync::Arc;
 
@@ -316,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn fallback_has_a_note_until_a_node_reaches_a_reference() {
+    fn fallback_has_a_note_until_a_node_can_confirm_a_timeout() {
         let note = |state: &State| {
             let pools = state.config.pools_with_brake_and_fallback();
             fallback_note(state, &pools).map(|note| note.text())
@@ -326,6 +327,14 @@ mod tests {
         let mut state = state_with("\"fallback\"\nfallback = [\"192.0.2.9\"]");
         let text = note(&state).unwrap();
         assert!(text.contains("the clients of pool web may get no fallback"), "{text}");
+
+        let mut with_sites = state.clone();
+        for (id, site, has_note) in [(1, "fra", true), (2, "fra", true), (3, "iad", false)] {
+            let node = NodeRecord { name: format!("n{id}"), raft: "r".into(), api: "a".into() };
+            Arc::make_mut(&mut with_sites.nodes).insert(id, node);
+            Arc::make_mut(&mut with_sites.sites).insert(id, site.to_owned());
+            assert_eq!(note(&with_sites).is_some(), has_note, "{id}");
+        }
 
         Arc::make_mut(&mut state.uplinks).insert(1, true);
         assert_eq!(note(&state), None);

@@ -249,6 +249,7 @@ mod tests {
                         is_confirmed,
                         is_old: false,
                         degraded: None,
+                        has_reply: false,
                     },
                 )
             };

@@ -114,8 +114,15 @@ impl Scene {
         for app in apps {
             let id: gslb_model::EndpointId = format!("a{app}-{site}").parse().unwrap();
             let reason = "HTTP 503".to_owned();
-            let vote =
-                Vote { up, since_ms, reason, is_confirmed: false, is_old: false, degraded: None };
+            let vote = Vote {
+                up,
+                since_ms,
+                reason,
+                is_confirmed: false,
+                is_old: false,
+                degraded: None,
+                has_reply: false,
+            };
             health.votes.insert(id.clone(), [(1, vote)].into_iter().collect());
             health.agreed.insert(id, Health::new(up, since_ms));
         }

@@ -21,7 +21,8 @@ pub struct OwnVerdict {
     pub up: bool,
     /// The reason reported by the probe that last changed the verdict.
     pub reason: String,
-    /// The strongest evidence among the failures since the endpoint went down. Only meaningful while it is down.
+    /// The strongest evidence among the failures since the endpoint went down, or last kept replying. Only meaningful
+    /// while it is down.
     pub evidence: Evidence,
     /// The cause, if the endpoint is up but degraded, or down because it is unreachable.
     pub degraded: Option<Degradation>,
@@ -83,6 +84,10 @@ impl Rule {
         let evidence = [Evidence::ServerError, Evidence::Refusal, Evidence::Silence]
             .into_iter()
             .find(is_down_by);
+        let has_only_rejections = !up
+            && !self.invert
+            && probes.values().all(|verdict| verdict.up || verdict.evidence.is_rejection());
+        let evidence = evidence.or(has_only_rejections.then_some(Evidence::Rejection));
         // The endpoint is degraded if it would be down without its degraded probes.
         let causes = probes.values().filter_map(|verdict| verdict.degraded.filter(|_| verdict.up));
         let needs_degraded =
@@ -239,13 +244,30 @@ impl Board {
     /// Records another failure of a probe that is already down. The new evidence replaces the recorded evidence only if
     /// it is stronger.
     pub fn confirm_failure(&self, endpoint: &EndpointId, monitor: &MonitorId, evidence: Evidence) {
-        let strengthened = self.with(|endpoints| {
+        self.replace_evidence(endpoint, monitor, evidence, |known| known < evidence);
+    }
+
+    /// Records that a probe that is down keeps getting replies, which outdates any stronger evidence.
+    pub(super) fn note_replies(&self, endpoint: &EndpointId, monitor: &MonitorId) {
+        self.replace_evidence(endpoint, monitor, Evidence::Rejection, |known| {
+            !known.is_rejection()
+        });
+    }
+
+    fn replace_evidence(
+        &self,
+        endpoint: &EndpointId,
+        monitor: &MonitorId,
+        evidence: Evidence,
+        is_outdated: impl Fn(Evidence) -> bool,
+    ) {
+        let replaced = self.with(|endpoints| {
             endpoints.get_mut(endpoint)?.update(|entry| {
                 let probe = entry.probes.get_mut(monitor)?;
-                (!probe.up && probe.evidence < evidence).then(|| probe.evidence = evidence)
+                (!probe.up && is_outdated(probe.evidence)).then(|| probe.evidence = evidence)
             })
         });
-        if strengthened.is_some() {
+        if replaced.is_some() {
             self.mark(endpoint);
             self.changes.send_modify(|count| *count += 1);
         }
@@ -311,6 +333,7 @@ impl Board {
                 Evidence::ServerError => Failure::ServerError,
                 Evidence::Refusal => Failure::Refusal,
                 Evidence::Silence => Failure::Timeout,
+                _ if evidence.is_rejection() => Failure::Rejection,
                 _ => Failure::Doubtful,
             };
             let outcome = if up {
@@ -487,6 +510,20 @@ mod tests {
         board.set(&id, &monitor, true, "connected");
         board.confirm_failure(&id, &monitor, Evidence::Refusal);
         assert_eq!(evidence(), Evidence::Doubtful, "one failure changes nothing");
+    }
+
+    #[test]
+    fn calculated_failure_is_a_rejection_only_if_all_failed_checks_reply() {
+        let (board, id) = board(Need::Any, false, 2);
+        let [a, b]: [MonitorId; 2] = ["a", "b"].map(|monitor| monitor.parse().unwrap());
+        for monitor in [&a, &b] {
+            board.set(&id, monitor, false, "refused");
+            board.confirm_failure(&id, monitor, Evidence::Refusal);
+        }
+        board.note_replies(&id, &a);
+        assert_eq!(board.all()[&id].evidence, Evidence::Doubtful);
+        board.note_replies(&id, &b);
+        assert_eq!(board.all()[&id].evidence, Evidence::Rejection);
     }
 
     #[test]

@@ -26,7 +26,11 @@ pub enum Evidence {
     TooSoon,
     /// A route of this node declares the endpoint unreachable.
     HostUnreachable,
-    /// The endpoint may still serve its clients, and reject only this node.
+    /// The endpoint ended the TLS handshake with an alert. It may still serve its clients.
+    TlsAlert,
+    /// The endpoint replies, for example with HTTP 404 or a wrong certificate. It may still serve its clients.
+    Rejection,
+    /// The failure shows neither an outage nor a working server. A planned stop is an example.
     #[default]
     Doubtful,
     /// The check timed out, or a router cannot reach the endpoint. The endpoint is down if this node's own network works.
@@ -49,9 +53,14 @@ impl Failure {
         let evidence = match status {
             429 => Evidence::TooSoon,
             500..600 => Evidence::ServerError,
-            _ => Evidence::Doubtful,
+            _ => Evidence::Rejection,
         };
         Self { reason, evidence }
+    }
+
+    /// Builds the failure for a reply that a broken check could explain.
+    pub(super) fn rejection(reason: impl Into<String>) -> Self {
+        Self { reason: reason.into(), evidence: Evidence::Rejection }
     }
 
     /// Builds a failure from an error. The reason is the message of its root cause, usually from the operating system.
@@ -98,7 +107,12 @@ impl Failure {
 impl Evidence {
     /// Returns whether the server itself has replied.
     pub(super) fn is_reply(self) -> bool {
-        matches!(self, Self::TooSoon | Self::Doubtful | Self::ServerError)
+        matches!(self, Self::Doubtful | Self::ServerError) || self.is_rejection()
+    }
+
+    /// Returns whether the server has replied in a way that a broken check could explain.
+    pub(super) fn is_rejection(self) -> bool {
+        matches!(self, Self::TooSoon | Self::TlsAlert | Self::Rejection)
     }
 
     pub(super) fn shortage(self) -> Option<Shortage> {
@@ -171,12 +185,12 @@ mod tests {
             assert!(!failed.inverted().ok, "{errno} passes an inverted check");
         }
         for (status, evidence) in [
-            (403, Evidence::Doubtful),
+            (403, Evidence::Rejection),
             (429, Evidence::TooSoon),
-            (499, Evidence::Doubtful),
+            (499, Evidence::Rejection),
             (500, Evidence::ServerError),
             (599, Evidence::ServerError),
-            (600, Evidence::Doubtful),
+            (600, Evidence::Rejection),
         ] {
             assert_eq!(Failure::status(status, String::new()).evidence, evidence, "{status}");
         }

@@ -32,6 +32,7 @@ mod measured;
 mod network;
 mod observation;
 mod once;
+mod other_sites;
 mod pace;
 mod path_watch;
 mod references;

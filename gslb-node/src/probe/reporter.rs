@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use gslb_model::EndpointId;
 use gslb_state::addresses::AddressReport;
 use gslb_state::command::{ExpireProbingNode, ReportProbes};
-use gslb_state::{Command, ProbingNode, Report, Revision, State};
+use gslb_state::{Command, Feature, ProbingNode, Report, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::board::{Board, OwnVerdict};
 use super::failure::Evidence;
+use super::other_sites::OtherSites;
 use super::references::ReferenceCheck;
 use super::unreported::Unreported;
 
@@ -29,7 +30,7 @@ const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of verdicts on addresses in one report. The others follow in the next report.
 const ADDRESS_BATCH: usize = 4_096;
 
-/// Interval for checking the references while none of them is reachable.
+/// Interval for checking the references, or the members at other sites, while none of them is reachable.
 const REFERENCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A callback that proposes a probing node's command under the given sequence number. Returns the revision at which the
@@ -63,6 +64,7 @@ pub struct Reporter {
     sink: Sink,
     references: ReferenceCheck,
     peer_check: PeerCheck,
+    other_sites: OtherSites,
 }
 
 impl Reporter {
@@ -87,6 +89,7 @@ impl Reporter {
             states,
             sink,
             references,
+            other_sites: OtherSites::new(node, Arc::clone(&peer_check)),
             peer_check,
         }
     }
@@ -105,8 +108,6 @@ impl Reporter {
             let unconfirmed = unconfirmed_failures(&state, self.node, &own, changes.as_deref());
             let reports_down = changes.iter().flatten().any(|(_, up, _)| !up)
                 || addresses.iter().any(|address| !address.up);
-            let is_silent =
-                |(_, verdict): &(&EndpointId, &OwnVerdict)| verdict.evidence == Evidence::Silence;
             // If there are new verdicts to send, check the reference hosts only if one verdict is down and this node
             // may abstain.
             //
@@ -114,28 +115,36 @@ impl Reporter {
             // report, because it only matters once the mass-failure brake has frozen a pool.
             let checks_references = match &changes {
                 Some(_) => reports_down && self.may_abstain(),
-                None => unconfirmed.iter().any(is_silent),
+                None => unconfirmed.iter().any(is_timeout),
             };
             let reached = if checks_references { (self.references)().await } else { None };
             if reports_down && reached == Some(false) && self.is_isolated().await {
                 self.abstain().await;
                 continue;
             }
-            // Only a node without references can never confirm a timeout.
-            if reached.is_some() || !checks_references {
+            let uses_sites = checks_references
+                && reached.is_none()
+                && self.other_sites.replace_references(&state);
+            // Only a node without references and other sites can never confirm a timeout.
+            if reached.is_some() || uses_sites || !checks_references {
                 self.open.extend(unconfirmed.iter().map(|(id, _)| (*id).clone()));
             }
-            let min_evidence =
-                if reached == Some(true) { Evidence::Silence } else { Evidence::Refusal };
-            let confirmed: Vec<_> = unconfirmed
-                .into_iter()
-                .filter(|(_, verdict)| verdict.evidence >= min_evidence)
-                .collect();
+            let confirmed = if uses_sites && changes.is_none() && unconfirmed.iter().all(is_timeout)
+            {
+                // A dead site responds only with a timeout, for which no new verdict may wait.
+                tokio::select! {
+                    confirmed = self.confirmed_by_sites(&state, unconfirmed) => confirmed,
+                    _ = verdicts_changed.changed() => continue,
+                }
+            } else {
+                confirmed_by_evidence(unconfirmed, reached == Some(true))
+            };
             if changes.is_none() && confirmed.is_empty() {
+                let polls = uses_sites || reached == Some(false);
                 tokio::select! {
                     _ = verdicts_changed.changed() => {}
                     changed = self.states.changed() => if changed.is_err() { return },
-                    () = sleep_until(Instant::now() + REFERENCE_POLL_INTERVAL), if reached == Some(false) => {}
+                    () = sleep_until(Instant::now() + REFERENCE_POLL_INTERVAL), if polls => {}
                 }
                 continue;
             }
@@ -151,15 +160,34 @@ impl Reporter {
                     }
                     sleep_until(sent + BATCH).await;
                 }
-                Err(error) => {
-                    if pause == RETRY_FIRST {
-                        tracing::warn!(seq = self.seq, "health report rejected: {error}; retrying");
-                    }
-                    sleep_until(Instant::now() + pause).await;
-                    pause = (pause * 2).min(RETRY_MAX);
-                }
+                Err(error) => pause = self.wait_for_retry(&error, pause).await,
             }
         }
+    }
+
+    /// Waits for `pause` after a rejected report, and returns the next pause.
+    async fn wait_for_retry(&mut self, error: &str, pause: Duration) -> Duration {
+        if pause == RETRY_FIRST {
+            tracing::warn!(seq = self.seq, "health report rejected: {error}; retrying");
+        } else if pause == RETRY_MAX {
+            // An election causes only a few rejections.
+            self.other_sites.note_lost_contact();
+        }
+        sleep_until(Instant::now() + pause).await;
+        (pause * 2).min(RETRY_MAX)
+    }
+
+    /// Returns the `timeouts` that contact with another site confirms.
+    async fn confirmed_by_sites<'o>(
+        &mut self,
+        state: &State,
+        mut timeouts: Vec<OwnFailure<'o>>,
+    ) -> Vec<OwnFailure<'o>> {
+        if !self.other_sites.reach(state).await {
+            return Vec::new();
+        }
+        timeouts.retain(|(id, _)| self.other_sites.has_outlasted_loss(state, id));
+        timeouts
     }
 
     /// Returns this node's verdicts that may differ from its committed votes, on endpoints and on addresses. The former
@@ -213,7 +241,7 @@ impl Reporter {
         state: &State,
         own: &BTreeMap<EndpointId, OwnVerdict>,
         mut changes: Vec<Verdict>,
-        confirmed: &[(&EndpointId, &OwnVerdict)],
+        confirmed: &[OwnFailure<'_>],
         addresses: Vec<AddressReport>,
     ) -> Command {
         let known: BTreeSet<EndpointId> = changes.iter().map(|(id, _, _)| id.clone()).collect();
@@ -225,8 +253,10 @@ impl Reporter {
         let confirmed: BTreeSet<_> = confirmed.iter().map(|(id, _)| (*id).clone()).collect();
         let cause = |id: &EndpointId| Some((id.clone(), own.get(id)?.degraded?));
         let degraded: BTreeMap<_, _> = known.union(&confirmed).filter_map(cause).collect();
+        let mut replied = known;
+        replied.retain(|id| own.get(id).is_some_and(|verdict| has_reply(state, verdict)));
         let report = ReportProbes::new(state, report, confirmed, addresses);
-        Command::ReportProbes(ReportProbes { degraded, ..report })
+        Command::ReportProbes(ReportProbes { degraded, replied, ..report })
     }
 
     /// Withdraws this node's votes while its own network appears to be broken, normally until a reference host is
@@ -338,6 +368,27 @@ impl Reporter {
 /// A verdict as it is reported: the endpoint, whether it is up, and the reason.
 type Verdict = (EndpointId, bool, String);
 
+/// An endpoint that this node finds down, with its verdict.
+type OwnFailure<'o> = (&'o EndpointId, &'o OwnVerdict);
+
+fn is_timeout((_, verdict): &OwnFailure<'_>) -> bool {
+    verdict.evidence == Evidence::Silence
+}
+
+/// Returns the failures whose evidence confirms them. A timeout does so only if the node `reaches_reference`.
+fn confirmed_by_evidence(
+    mut failures: Vec<OwnFailure<'_>>,
+    reaches_reference: bool,
+) -> Vec<OwnFailure<'_>> {
+    failures.retain(|failure| reaches_reference || !is_timeout(failure));
+    failures
+}
+
+/// Returns whether the vote for a verdict records a reply. Members of the previous release cannot store that.
+fn has_reply(state: &State, verdict: &OwnVerdict) -> bool {
+    !verdict.up && verdict.evidence.is_rejection() && state.has(Feature::RepliesFirst)
+}
+
 /// Returns the failures that this node could still report as confirmed. These are the endpoints that it finds down with
 /// strong evidence, such as a timeout or a refused connection. Failures that are already committed as confirmed are
 /// left out.
@@ -348,7 +399,7 @@ fn unconfirmed_failures<'o>(
     node: u64,
     own: &'o BTreeMap<EndpointId, OwnVerdict>,
     changes: Option<&[Verdict]>,
-) -> Vec<(&'o EndpointId, &'o OwnVerdict)> {
+) -> Vec<OwnFailure<'o>> {
     let changes: BTreeSet<&EndpointId> =
         changes.into_iter().flatten().map(|change| &change.0).collect();
     let may_be_held = |id: &EndpointId| {
@@ -373,8 +424,11 @@ fn is_committed(
     let counts = probing_node.is_some_and(|it| it.live && it.incarnation >= incarnation);
     move |id, verdict| {
         let vote = state.health.votes.get(id).and_then(|votes| votes.get(&node));
-        vote.filter(|vote| counts && !vote.is_old)
-            .is_some_and(|vote| (vote.up, vote.degraded) == (verdict.up, verdict.degraded))
+        vote.filter(|vote| counts && !vote.is_old).is_some_and(|vote| {
+            vote.up == verdict.up
+                && vote.degraded == verdict.degraded
+                && vote.has_reply == has_reply(state, verdict)
+        })
     }
 }
 

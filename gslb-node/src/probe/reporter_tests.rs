@@ -7,9 +7,10 @@ use super::reporter::{BATCH, PeerCheck, Reporter, Sink};
 use super::target::{parse_config, rules};
 use gslb_model::{EndpointId, MonitorId};
 use gslb_state::command::{ExpireProbingNode, PutConfig, SetGeneration, SetSite};
-use gslb_state::{Command, Envelope, Generation, NodeRecord, Reply, Report, State, Subject};
+use gslb_state::{Command, Envelope, Generation, NodeRecord, Reply, Report, State, Subject, Vote};
 use gslb_test_traffic::TrafficFile;
 use parking_lot::Mutex;
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -296,6 +297,88 @@ async fn later_failures_are_confirmed_in_frozen_pool() {
     assert!(timeout(hour, states.wait_for(|state| confirmed(state).len() > 1)).await.is_err());
     reached.store(true, Ordering::SeqCst);
     states.wait_for(|state| confirmed(state) == ["a", "b"]).await.unwrap();
+}
+
+/// Starts the reporter of a node without references, at the first of two `sites`. The other member responds while
+/// `hears` is set. Returns once the node has reported a timeout of endpoint `a`.
+async fn time_out_at(sites: [&str; 2], hears: &Arc<AtomicBool>) -> Arc<MockCluster> {
+    let cluster = MockCluster::new();
+    cluster.change(Command::SetSite(SetSite { node: 1, site: sites[0].to_owned() }));
+    cluster.add_node(sites[1]);
+
+    let hears = Arc::clone(hears);
+    let hears: PeerCheck = Arc::new(move |_| Box::pin(ready(hears.load(Ordering::SeqCst))));
+    let references: ReferenceCheck = Arc::new(|| Box::pin(ready(None)));
+    let board = Arc::new(Board::default());
+    board.set_rules(rules(&cluster.state.borrow().config, &|_, _| true));
+    let states = cluster.state.subscribe();
+    let reporter =
+        Reporter::new(1, 77, Arc::clone(&board), states, cluster.sink(), references, hears);
+    tokio::spawn(reporter.run());
+
+    for up in [true, false] {
+        board.set(&id("a"), &m(), up, "x");
+        board.confirm_failure(&id("a"), &m(), Evidence::Silence);
+        cluster.vote_is("a", up).await;
+    }
+    cluster
+}
+
+async fn is_confirmed_within(cluster: &MockCluster, seconds: u64) -> bool {
+    let mut states = cluster.state.subscribe();
+    let confirmed = states.wait_for(|state| own_vote(state).is_confirmed);
+    timeout(Duration::from_secs(seconds), confirmed).await.is_ok()
+}
+
+/// Returns the vote of the reporting node on endpoint `a`.
+fn own_vote(state: &State) -> &Vote {
+    &state.health.votes.get("a").unwrap()[&1]
+}
+
+#[tokio::test(start_paused = true)]
+async fn member_at_another_declared_site_confirms_a_timeout() {
+    for (sites, hears, is_confirmed) in [
+        (["fra", "iad"], true, true),
+        (["fra", "iad"], false, false),
+        (["fra", "fra"], true, false),
+        (["fra", ""], true, false),
+        (["", "iad"], true, false),
+    ] {
+        let cluster = time_out_at(sites, &Arc::new(AtomicBool::new(hears))).await;
+        assert_eq!(is_confirmed_within(&cluster, 600).await, is_confirmed, "{sites:?} {hears}");
+        assert!(!cluster.state.borrow().health.is_up(&id("a")), "the failure counts in any case");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeout_from_a_partition_is_confirmed_only_if_it_lasts() {
+    let hears = Arc::new(AtomicBool::new(false));
+    let cluster = time_out_at(["fra", "iad"], &hears).await;
+    assert!(!is_confirmed_within(&cluster, 60).await);
+
+    hears.store(true, Ordering::SeqCst);
+    assert!(!is_confirmed_within(&cluster, 5).await, "the endpoint may still recover");
+    assert!(is_confirmed_within(&cluster, 120).await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn vote_follows_the_change_between_replies_and_refusals() {
+    let cluster = MockCluster::new();
+    let board = start(&cluster);
+    board.set(&id("a"), &m(), false, "planned stop");
+    cluster.vote_is("a", false).await;
+    assert!(!own_vote(&cluster.state.borrow()).has_reply);
+
+    let mut states = cluster.state.subscribe();
+    for _ in 0..2 {
+        board.note_replies(&id("a"), &m());
+        states.wait_for(|state| own_vote(state).has_reply).await.unwrap();
+        assert!(!own_vote(&states.borrow()).is_confirmed);
+
+        board.confirm_failure(&id("a"), &m(), Evidence::Refusal);
+        states.wait_for(|state| own_vote(state).is_confirmed).await.unwrap();
+        assert!(!own_vote(&states.borrow()).has_reply);
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -392,7 +392,11 @@ impl RareErrors {
             && !follows_failure
             && matches!(
                 probe.evidence,
-                Evidence::Refusal | Evidence::ServerError | Evidence::Doubtful
+                Evidence::Refusal
+                    | Evidence::ServerError
+                    | Evidence::TlsAlert
+                    | Evidence::Rejection
+                    | Evidence::Doubtful
             );
         if is_error && self.reason.is_some() {
             let was_checking =

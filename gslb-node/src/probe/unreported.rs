@@ -29,7 +29,8 @@ impl Unreported {
         let standing = |state: &State| {
             let start =
                 state.health.probing_nodes.get(&self.node).map(|it| (it.incarnation, it.live));
-            (start, state.nodes.contains_key(&self.node), Arc::as_ptr(&state.config))
+            let is_member = state.nodes.contains_key(&self.node);
+            (start, is_member, state.generation, Arc::as_ptr(&state.config))
         };
         let known =
             self.known.replace(Arc::clone(state)).filter(|old| standing(old) == standing(state));

@@ -310,6 +310,7 @@ fn missing_route_fails_a_new_address_of_a_reached_family() {
         is_confirmed: false,
         is_old: false,
         degraded: None,
+        has_reply: false,
     };
     health.votes.insert("fra-4".parse().unwrap(), [(1, vote)].into_iter().collect());
     let no_route = || Outcome::NoRoute("Network is unreachable".to_owned());

@@ -6,10 +6,9 @@ use crate::error::Fault;
 /// Returns a warning for each pool where the mass-failure brake can keep clients from getting the fallback when all
 /// regions fail at once. The warning lists the kinds of failure for which that happens.
 pub(super) fn warnings(config: &Config) -> Vec<Fault> {
-    let message = "if every region fails at once, clients get the fallback after refused or reset connections and \
-                   HTTP 5xx replies. A timeout counts only if node.toml has `references`. After other failures, such \
-                   as HTTP 403 or a bad certificate, the brake holds until gslbctl unfreeze, unless the pool has \
-                   brake = \"off\"";
+    let message = "if every region fails at once, clients get the fallback after refused or reset connections, \
+                   timeouts and HTTP 5xx replies. After other failures, such as HTTP 403 or a bad certificate, the \
+                   brake holds until gslbctl unfreeze, unless the pool has brake = \"off\"";
     let pools = config.pools_with_brake_and_fallback().into_iter();
     pools.map(|pool| Fault::new(format!("pools[{pool}]"), message)).collect()
 }

@@ -97,6 +97,7 @@ impl State {
                 is_confirmed: false,
                 is_old: false,
                 degraded: degraded.filter(|it| it.fits(*up)),
+                has_reply: false,
             };
             health.votes.insert(node, vote);
         }

@@ -252,6 +252,7 @@ impl State {
             is_confirmed: false,
             is_old: false,
             degraded: None,
+            has_reply: false,
         };
 
         if let Some(earlier) = self.vote_on(&id.into(), node)

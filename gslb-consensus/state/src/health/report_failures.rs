@@ -1,6 +1,7 @@
 //! A node reports changed probe results, and confirms the failures that its own network cannot have caused.
 
 use super::Report;
+use super::report_health::Details;
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::EndpointId;
@@ -27,7 +28,8 @@ impl Change for ReportFailures {
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        state.report_health(&self.report, &self.confirmed, &Default::default())?;
+        let details = Details { confirmed: &self.confirmed, ..Details::NONE };
+        state.report_health(&self.report, details)?;
         Ok(None)
     }
 }

@@ -20,13 +20,29 @@ pub struct Report {
     pub changes: Vec<(EndpointId, bool, String)>,
 }
 
+/// What a node reports about its verdicts beyond up and down.
+#[derive(Clone, Copy)]
+pub(super) struct Details<'r> {
+    /// The failures that the node's own network cannot have caused.
+    pub(super) confirmed: &'r BTreeSet<EndpointId>,
+    /// The causes of degraded or unreachable endpoints.
+    pub(super) degraded: &'r BTreeMap<EndpointId, Degradation>,
+    /// The failures with a reply that a broken check could explain.
+    pub(super) replied: &'r BTreeSet<EndpointId>,
+}
+
+impl Details<'_> {
+    pub(super) const NONE: Self =
+        Self { confirmed: &BTreeSet::new(), degraded: &BTreeMap::new(), replied: &BTreeSet::new() };
+}
+
 impl Change for Report {
     fn summary(&self, _: Generation) -> String {
         format!("vantage {} reports {} verdicts", self.node, self.changes.len())
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
-        state.report_health(self, &BTreeSet::new(), &BTreeMap::new())?;
+        state.report_health(self, Details::NONE)?;
         Ok(None)
     }
 }
@@ -35,13 +51,11 @@ impl State {
     /// Records the verdicts of a probing node, and recomputes the health of their endpoints. Ignores a report whose
     /// sequence number is not new.
     ///
-    /// `confirmed` lists the failures that the node's own network cannot have caused, and `degraded` has the causes of
-    /// degraded or unreachable endpoints. Refuses unknown nodes, witnesses and earlier incarnations.
+    /// Refuses unknown nodes, witnesses and earlier incarnations.
     pub(super) fn report_health(
         &mut self,
         report: &Report,
-        confirmed: &BTreeSet<EndpointId>,
-        degraded: &BTreeMap<EndpointId, Degradation>,
+        details: Details<'_>,
     ) -> Result<(), Reply> {
         if !self.nodes.contains_key(&report.node) {
             refuse!(NotFound, "there is no node {}", report.node);
@@ -69,7 +83,7 @@ impl State {
             is_silent: false,
         };
         table.probing_nodes.insert(report.node, probing_node);
-        let mut touched = self.store_reported_votes(report, confirmed, degraded);
+        let mut touched = self.store_reported_votes(report, details);
 
         // All votes of a node count once it is live, and it takes over endpoints from other nodes.
         if !was_live {
@@ -84,8 +98,7 @@ impl State {
     fn store_reported_votes(
         &mut self,
         report: &Report,
-        confirmed: &BTreeSet<EndpointId>,
-        degraded: &BTreeMap<EndpointId, Degradation>,
+        details: Details<'_>,
     ) -> BTreeSet<EndpointId> {
         let probing_nodes = ProbingNodes::from_state(self);
         let table = Arc::make_mut(&mut self.health);
@@ -101,9 +114,10 @@ impl State {
                 up: *up,
                 since_ms: self.time_ms,
                 reason: reason.clone(),
-                is_confirmed: !up && confirmed.contains(endpoint),
+                is_confirmed: !up && details.confirmed.contains(endpoint),
                 is_old: false,
-                degraded: degraded.get(endpoint).copied().filter(|cause| cause.fits(*up)),
+                degraded: details.degraded.get(endpoint).copied().filter(|cause| cause.fits(*up)),
+                has_reply: !up && details.replied.contains(endpoint),
             };
 
             // A vote keeps its start time while its verdict and its cause of degradation stay the same.

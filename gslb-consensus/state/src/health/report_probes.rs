@@ -1,5 +1,6 @@
 //! A node reports changed probe results on endpoints and their addresses, together with the targets that it probed.
 
+use super::report_health::Details;
 use super::{Degradation, Report};
 use crate::addresses::AddressReport;
 use crate::command::change::{Change, Sender};
@@ -29,6 +30,10 @@ pub struct ReportProbes {
     /// The endpoints in the report that are degraded or unreachable.
     #[serde(with = "optional")]
     pub degraded: BTreeMap<EndpointId, Degradation>,
+    /// The endpoints in the report that fail with a reply that a broken check could explain. It must be empty without
+    /// [`Feature::RepliesFirst`](crate::Feature::RepliesFirst).
+    #[serde(with = "optional")]
+    pub replied: BTreeSet<EndpointId>,
 }
 
 impl ReportProbes {
@@ -48,7 +53,14 @@ impl ReportProbes {
                 targets.insert(id.clone(), target);
             }
         }
-        Self { report, confirmed, addresses, targets, degraded: BTreeMap::new() }
+        Self {
+            report,
+            confirmed,
+            addresses,
+            targets,
+            degraded: BTreeMap::new(),
+            replied: BTreeSet::new(),
+        }
     }
 
     /// Returns whether the node has probed the target that an endpoint has in `state`.
@@ -75,7 +87,12 @@ impl Change for ReportProbes {
 
         // A repeated report leaves the node's entry unchanged. Its addresses must be ignored too.
         let node_before = state.health.probing_nodes.get(&report.node).cloned();
-        state.report_health(&report, &self.confirmed, &self.degraded)?;
+        let details = Details {
+            confirmed: &self.confirmed,
+            degraded: &self.degraded,
+            replied: &self.replied,
+        };
+        state.report_health(&report, details)?;
         let is_repeated = state.health.probing_nodes.get(&report.node) == node_before.as_ref();
         if !is_repeated {
             state.report_addresses(report.node, &addresses);

@@ -219,6 +219,7 @@ mod tests {
                 is_confirmed: false,
                 is_old: false,
                 degraded,
+                has_reply: false,
             };
             let state = State { generation, ..State::default() };
             state.transition_reason(&"db".parse().unwrap(), &vote)

@@ -37,6 +37,9 @@ pub struct Vote {
     /// The cause, if the node finds the endpoint up but degraded, or down because it is unreachable.
     #[serde(with = "optional")]
     pub degraded: Option<Degradation>,
+    /// Whether the vote is a failure with a reply that a broken check could explain, such as HTTP 404.
+    #[serde(with = "optional")]
+    pub has_reply: bool,
 }
 
 impl Vote {
@@ -101,6 +104,9 @@ pub struct Health {
     pub paths: Paths,
     #[serde(with = "optional")]
     pub election: Election,
+    /// Whether the endpoint is down or held by the brake, but replies in a way that a broken check could explain.
+    #[serde(with = "optional")]
+    pub has_reply: bool,
 }
 
 impl Health {
@@ -112,6 +118,7 @@ impl Health {
             unconfirmed_until_ms: None,
             paths: Paths::new(),
             election: Election::default(),
+            has_reply: false,
         }
     }
 

@@ -4,7 +4,7 @@ use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult, OwnResults};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
-use crate::{ProbingNode, State, Subject, Vote};
+use crate::{Feature, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -148,7 +148,7 @@ impl State {
         let is_confirmed = match result.failure() {
             Some(Failure::Refusal | Failure::ServerError) => true,
             Some(Failure::Timeout) => connectivity == Connectivity::ReachesReference,
-            Some(Failure::Doubtful) | None => false,
+            Some(Failure::Doubtful | Failure::Rejection) | None => false,
         };
         Vote {
             up: result.failure().is_none(),
@@ -157,6 +157,8 @@ impl State {
             is_confirmed,
             is_old: false,
             degraded: self.degradation_in_vote(id, result.outcome),
+            has_reply: result.failure() == Some(Failure::Rejection)
+                && self.has(Feature::RepliesFirst),
         }
     }
 
@@ -243,6 +245,7 @@ impl State {
             known.up == vote.up
                 && known.degraded == vote.degraded
                 && known.is_confirmed == vote.is_confirmed
+                && known.has_reply == vote.has_reply
                 && (is_own_and_current || any_voter_counts)
         });
         if is_nonempty_and_all(equivalent) {

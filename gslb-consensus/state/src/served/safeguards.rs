@@ -324,6 +324,7 @@ impl State {
                 base.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
             health.degraded = Some(Degraded { cause, since_ms });
             health.unconfirmed_until_ms = self.unconfirmed_until_ms(id);
+            health.has_reply = self.fails_with_reply(id);
             Arc::make_mut(&mut self.health).agreed.insert(id.clone(), health);
         }
         self.mark_guarded_slow_starts(guarded);

@@ -21,8 +21,10 @@ const HANDOVER_MS_MIN: u64 = 20_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Failure {
-    /// A failure that may concern only this node or its check, such as HTTP 404.
+    /// A failure that shows neither an outage nor a working server, such as a planned stop.
     Doubtful,
+    /// A reply that a broken check could explain, such as HTTP 404.
+    Rejection,
     Timeout,
     Refusal,
     /// A reply that reports a failure, such as HTTP 503.

@@ -37,6 +37,13 @@ impl State {
         self.sites.get(&node).map_or(Site::Node(node), |name| Site::Named(name))
     }
 
+    /// Returns the members whose declared site differs from that of `node`. There are none if `node` declares no site.
+    pub fn members_at_other_sites(&self, node: u64) -> Vec<u64> {
+        let Some(own_site) = self.sites.get(&node) else { return Vec::new() };
+        let members = self.nodes.keys().copied();
+        members.filter(|id| self.sites.get(id).is_some_and(|site| site != own_site)).collect()
+    }
+
     /// Returns `site fra`, or `node fra-1` for a node without a site.
     pub fn describe_site(&self, site: Site<'_>) -> String {
         match site {

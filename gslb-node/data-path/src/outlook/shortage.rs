@@ -81,7 +81,9 @@ fn all_down_group<'s>(
         if views.clone().all(|view| state.is_served_while_out(&view.pool)) {
             return None;
         }
-        if views.flat_map(|view| &view.status).any(|region| region.passes) {
+        if views.clone().any(|view| view.prefers_replies()) {
+            effect = "clients get the endpoints that still reply";
+        } else if views.flat_map(|view| &view.status).any(|region| region.passes) {
             effect = "clients get the endpoints that still work";
         }
     }

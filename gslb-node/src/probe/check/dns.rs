@@ -42,10 +42,10 @@ impl DnsProbe {
             let answer = self.over_udp(&bytes, &query).await?;
             // If the answer is truncated, retry over TCP, as a resolver does (RFC 7766 5).
             if !answer.metadata.truncation {
-                return Ok(self.evaluate(&answer)?);
+                return self.evaluate(&answer).map_err(Failure::rejection);
             }
         }
-        Ok(self.evaluate(&self.over_tcp(&bytes, &query).await?)?)
+        self.evaluate(&self.over_tcp(&bytes, &query).await?).map_err(Failure::rejection)
     }
 
     fn evaluate(&self, answer: &Message) -> Result<Passed, String> {

@@ -59,7 +59,7 @@ impl GrpcProbe {
         match drive(connection, exchange).await? {
             SERVING => Ok(Passed { warning, ..Passed::with_reason("SERVING") }),
             2 => Err("NOT_SERVING".into()),
-            3 => Err("SERVICE_UNKNOWN".into()),
+            3 => Err(Failure::rejection("SERVICE_UNKNOWN")),
             other => Err(format!("the health status is {other}, not SERVING").into()),
         }
     }
@@ -105,14 +105,14 @@ async fn read(response: Response<Incoming>) -> Result<u64, Failure> {
 }
 
 /// Returns an error if the `grpc-status` in the headers or trailers reports a failed call.
-fn grpc_status(fields: &HeaderMap) -> Result<(), String> {
+fn grpc_status(fields: &HeaderMap) -> Result<(), Failure> {
     let field = |name: &str| fields.get(name).and_then(|value| value.to_str().ok());
     match field("grpc-status") {
         None | Some("0") => Ok(()),
-        Some("5") => Err("the server does not know this service".to_owned()),
-        Some("12") => Err("the server has no gRPC health service".to_owned()),
+        Some("5") => Err(Failure::rejection("the server does not know this service")),
+        Some("12") => Err(Failure::rejection("the server has no gRPC health service")),
         Some(code) => {
-            Err(format!("gRPC status {code} {}", field("grpc-message").unwrap_or_default()))
+            Err(format!("gRPC status {code} {}", field("grpc-message").unwrap_or_default()).into())
         }
     }
 }

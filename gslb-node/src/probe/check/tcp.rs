@@ -103,7 +103,7 @@ async fn wait_for(
             Err(_) if read.is_empty() => return std::future::pending().await,
             Err(_) => {
                 let got = String::from_utf8_lossy(read);
-                return Err(format!("unexpected reply: {}", got.trim_end()).into());
+                return Err(Failure::rejection(format!("unexpected reply: {}", got.trim_end())));
             }
         }
     }

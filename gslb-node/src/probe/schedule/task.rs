@@ -18,6 +18,9 @@ use gslb_state::{Degradation, State};
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
+/// Replies in a row that outdate an earlier refusal, timeout or server error of an endpoint that stays down.
+const REPLIES_MIN: u8 = 3;
+
 /// The monitors that have passed on this node, each with the address family (`true` for IPv4).
 pub(super) type ProvenChecks = BTreeSet<(MonitorId, bool)>;
 
@@ -29,6 +32,8 @@ pub(super) struct Task {
     pub(super) has_passed: bool,
     /// Whether the verdict has been up, or a probe has failed with more than silence.
     has_reached: bool,
+    /// The failures in a row whose reply a broken check could explain.
+    replies: u8,
     /// The cause that the last down verdict had.
     down_cause: Option<Degradation>,
     /// Whether the first results continue a committed degradation. It does not after a change of the check.
@@ -86,6 +91,7 @@ impl Task {
             verdict,
             has_passed,
             has_reached: false,
+            replies: 0,
             down_cause: None,
             may_restore,
             rejections: 0,
@@ -140,6 +146,7 @@ impl Task {
         if self.may_restore {
             self.restore(reading);
         }
+        self.count_replies(reading);
         let cause = self.cause_if_down(reading);
         let has_new_cause = std::mem::replace(&mut self.down_cause, cause) != cause;
         let Self { id, target: Target { endpoint, monitor, purpose, .. }, verdict, .. } = self;
@@ -187,6 +194,15 @@ impl Task {
             outlets.histories.put(&self.id, self.verdict.learned().map(|it| (&self.target, it)));
         }
         Effect { has_counted: true, is_suspect: was_healthy && is_bad, is_first_failure }
+    }
+
+    /// Records a result. A server that returns from an outage with a broken check must not count as dead for ever.
+    fn count_replies(&mut self, &Reading { result, outlets, .. }: &Reading<'_>) {
+        let is_reply = !result.ok && result.evidence.is_rejection();
+        self.replies = if is_reply { self.replies.saturating_add(1) } else { 0 };
+        if self.replies >= REPLIES_MIN && self.id.0.address.is_none() {
+            outlets.board.note_replies(&self.target.endpoint, &self.target.monitor.id);
+        }
     }
 
     /// Records a result, and returns the cause that a down verdict has afterwards.

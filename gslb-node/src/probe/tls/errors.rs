@@ -34,17 +34,20 @@ pub(in crate::probe) fn describe(error: &(dyn Error + 'static)) -> Option<Failur
         TlsError::PeerMisbehaved(PeerMisbehaved::SignedKxWithWrongAlgorithm) => {
             unable("the key type of its certificate, such as RSA-PSS, needs TLS 1.3")
         }
-        TlsError::AlertReceived(alert) => alert_reason(*alert)?.into(),
-        TlsError::InvalidMessage(InvalidMessage::InvalidContentType) => {
-            "the server does not speak TLS at this port, or only after `starttls`".into()
-        }
+        TlsError::AlertReceived(alert) => Failure {
+            reason: alert_reason(*alert).map_or_else(|| error.to_string(), str::to_owned),
+            evidence: Evidence::TlsAlert,
+        },
+        TlsError::InvalidMessage(InvalidMessage::InvalidContentType) => Failure::rejection(
+            "the server does not speak TLS at this port, or only after `starttls`",
+        ),
         TlsError::InvalidCertificate(CertificateError::UnknownIssuer)
             if system_bundle().is_none() =>
         {
             unable("this node trusts no CAs: install ca-certificates")
         }
-        TlsError::InvalidCertificate(error) => certificate_reason(error).into(),
-        TlsError::NoCertificatesPresented => "the server sent no certificate".into(),
+        TlsError::InvalidCertificate(error) => Failure::rejection(certificate_reason(error)),
+        TlsError::NoCertificatesPresented => Failure::rejection("the server sent no certificate"),
         _ => return None,
     })
 }
@@ -202,6 +205,8 @@ mod tests {
         );
         let old_version = TlsError::from(PeerMisbehaved::SignedKxWithWrongAlgorithm);
         assert_eq!(Failure::from(io::Error::other(old_version)).evidence, Evidence::Unable);
+        let wrong_name = TlsError::InvalidCertificate(CertificateError::NotValidForName);
+        assert_eq!(Failure::from(io::Error::other(wrong_name)).evidence, Evidence::Rejection);
         let required = reason(TlsError::AlertReceived(AlertDescription::CertificateRequired));
         assert!(required.contains("requires a client certificate"), "{required}");
     }

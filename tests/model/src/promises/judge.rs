@@ -2,13 +2,13 @@
 
 use super::plan::Mode;
 use super::servers::{Client, Server, Step, Truth};
-use gslb_model::{Filter, Policy};
+use gslb_model::{Filter, Policy, Target};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Promise {
-    /// No client gets a failed endpoint while a permitted one works.
+    /// No client gets a failed endpoint while a permitted one works. If none does, a reply ranks above an outage.
     Working,
     /// No client gets a degraded endpoint while a healthy one can take the traffic.
     Healthy,
@@ -68,6 +68,9 @@ impl<'c> Case<'c> {
                 found.push((if is_gone { Promise::Working } else { Promise::Boundaries }, None));
             }
             found.extend(served.filter(|it| it.is_other_site).map(|_| (Promise::SingleSite, None)));
+            if served.is_some_and(|it| it.mode > Mode::Missing) && self.must_prefer_reply() {
+                found.push((Promise::Working, None));
+            }
             for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
                     found.push((Promise::Answered, self.alias(other).or(self.inner_brake(other))));
@@ -83,6 +86,33 @@ impl<'c> Case<'c> {
         });
         open.for_each(|(_, exception)| *exception = self.outdated());
         found
+    }
+
+    /// Returns whether every check of a name fails, and a server that replies can take all its IPv4 clients. It judges
+    /// only names that fail open to plain addresses. The examples cover the others.
+    fn must_prefer_reply(&self) -> bool {
+        let config = &self.truth.world.config;
+        let is_plain = |step: &Step<'_>| {
+            step.fails_open()
+                && !step.is_manual()
+                && !step.policy.is_some_and(Policy::has_fence)
+                && !step.pool.expects_one()
+                && matches!(step.endpoint.target, Target::Address(_))
+                && config.monitor_of(step.pool, step.endpoint).is_some_and(|it| it.sites.is_empty())
+        };
+        let fails_its_check = |server: &Server<'c>| {
+            server.is_dead()
+                && !server.is_offline
+                && matches!(&*server.path, [step] if is_plain(step))
+        };
+        let takes_clients = |server: &Server<'c>| {
+            server.mode == Mode::Missing
+                && server.kept == 1_000
+                && !(server.is_drained || server.is_turned_off || server.is_deleted)
+        };
+        self.is_ipv4
+            && self.permitted.iter().all(fails_its_check)
+            && self.family().any(takes_clients)
     }
 
     /// Returns whether the declared settings of a nested name keep a working server from the outer name.

@@ -18,8 +18,8 @@ use gslb_state::sites::{MarkSilent, ReportUplink};
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
 use gslb_state::traffic::{LocalFailover, RecordFailovers};
 use gslb_state::{
-    Caller, Command, Degradation, Envelope, Hosts, NodeRecord, ProbingNode, Proof, Proposal, Reply,
-    Report, Sender, State, Subject, decode_message, encode_message,
+    Caller, Command, Degradation, Envelope, Feature, Hosts, NodeRecord, ProbingNode, Proof,
+    Proposal, Reply, Report, Sender, State, Subject, decode_message, encode_message,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -76,7 +76,7 @@ impl Mode {
             Self::Flaky => (None, Some(Degradation::FailedProbes)),
             Self::Rejecting => (None, Some(Degradation::NoVerdict)),
             Self::Unreachable => (Some(Failure::Timeout), Some(Degradation::Unreachable)),
-            Self::Missing => (Some(Failure::Doubtful), None),
+            Self::Missing => (Some(Failure::Rejection), None),
             Self::Silent => (Some(Failure::Timeout), None),
             Self::Refusing => (Some(Failure::Refusal), None),
         };
@@ -311,10 +311,13 @@ impl Nodes {
     fn send_report(&mut self, node: u64, results: impl Iterator<Item = (Subject, OwnResult)>) {
         let (mut changes, mut addresses) = (Vec::new(), Vec::new());
         let (mut confirmed, mut degraded) = (BTreeSet::new(), BTreeMap::new());
+        let mut replied = BTreeSet::new();
         for (Subject { endpoint, address }, result) in results.take_while(|_| !self.is_alone()) {
             let up = result.failure().is_none();
             let cause = self.fixture.state.degradation_in_vote(&endpoint, result.outcome);
-            let is_confirmed = result.failure().is_some_and(|it| it != Failure::Doubtful);
+            let is_rejection = result.failure() == Some(Failure::Rejection);
+            let is_confirmed = !up && !is_rejection;
+            let has_reply = is_rejection && self.fixture.state.has(Feature::RepliesFirst);
             if let Some(address) = address {
                 addresses.push(AddressReport {
                     endpoint,
@@ -332,18 +335,23 @@ impl Nodes {
                 .votes_and_abstentions(&endpoint)
                 .find(|(id, it)| *id == node && !it.is_old);
             if vote.is_some_and(|(_, it)| {
-                (it.up, it.degraded, it.is_confirmed) == (up, cause, is_confirmed)
+                (it.up, it.degraded, it.is_confirmed, it.has_reply)
+                    == (up, cause, is_confirmed, has_reply)
             }) {
                 continue;
             }
             degraded.extend(cause.map(|cause| (endpoint.clone(), cause)));
             confirmed.extend(is_confirmed.then(|| endpoint.clone()));
+            replied.extend(has_reply.then(|| endpoint.clone()));
             changes.push((endpoint, up, reason()));
         }
         let state = &self.fixture.state;
         let report = Report { node, incarnation: 1, seq: state.index, changes };
-        let report =
-            ReportProbes { degraded, ..ReportProbes::new(state, report, confirmed, addresses) };
+        let report = ReportProbes {
+            degraded,
+            replied,
+            ..ReportProbes::new(state, report, confirmed, addresses)
+        };
         assert!(self.commit(Command::ReportProbes(report).into()) || self.is_alone());
     }
 

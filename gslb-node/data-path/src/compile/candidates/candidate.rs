@@ -14,6 +14,8 @@ pub(super) struct Treatment {
     pub(super) held: Option<HeldFailure>,
     /// Set if an unconfirmed failure counts, to the source of that failure.
     pub(super) removed: Option<StateSource>,
+    /// Whether the candidate precedes the other failed ones, because it still replies.
+    pub(super) is_first_of_failed: bool,
     /// Whether the brake keeps failed candidates of the same pool in the answers.
     pub(super) is_in_frozen_pool: bool,
     pub(super) planned_move: Option<PlannedMove>,

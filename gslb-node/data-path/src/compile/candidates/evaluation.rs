@@ -49,6 +49,8 @@ pub(super) struct Evaluation<'s, 'v> {
     pub(super) path: Vec<&'s DnsName>,
     /// The number of names that were decided behind the current outermost alias.
     pub(super) steps: usize,
+    /// Whether the name that is being decided, or an outer name, has manual failback.
+    serves_manual_failback: bool,
     /// Whether the facts include the settings that reports name as causes.
     pub(super) needs_causes: bool,
     /// The continent of the clients for which the name is decided.
@@ -71,6 +73,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             views,
             path: Vec::new(),
             steps: 0,
+            serves_manual_failback: false,
             needs_causes: false,
             continent: None,
             detours: BTreeSet::new(),
@@ -145,6 +148,10 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             return Vec::new();
         }
 
+        let outer_has_manual_failback = self.serves_manual_failback;
+        let serves_manual_failback = outer_has_manual_failback || has_manual_failback;
+        self.serves_manual_failback = serves_manual_failback;
+
         // The standbys of a single site are no alternative, so they are not judged.
         let mut eligible = Vec::new();
         let mut standbys = Vec::new();
@@ -161,10 +168,13 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             }
         }
 
+        self.serves_manual_failback = outer_has_manual_failback;
+
         let rules = NameRules {
             audiences: policy.map_or_else(|| [None].into(), Policy::audiences),
             all_down: policy.map_or(&AllDown::All, |policy| &policy.all_down),
             has_manual_failback,
+            prefers_replies: !serves_manual_failback,
             is_nested: !self.path.is_empty(),
         };
         let mut candidates = judge(eligible, &rules);

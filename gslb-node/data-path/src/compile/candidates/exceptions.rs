@@ -20,7 +20,8 @@ use gslb_state::{Degradation, State};
 /// Keeps a failed candidate that the mass-failure brake holds, because its check may be broken.
 ///
 /// The clients leave if the failure is confirmed and they have an alternative. They also leave a region in which
-/// nothing passes, if the same monitor passes elsewhere.
+/// nothing passes, if the same monitor passes elsewhere. If every check fails, a candidate that still replies is an
+/// alternative too: `compile/candidates/judge/replies.rs`.
 ///
 /// A frozen pool takes no clients from degraded endpoints: `Candidate::must_not_gain_clients` in
 /// `compile/candidates/candidate.rs`.

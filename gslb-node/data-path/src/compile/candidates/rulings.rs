@@ -109,7 +109,9 @@ fn final_grade(candidate: &Candidate<'_>) -> Grade {
     let grade = candidate.grade();
 
     // A nested name that is down may still return working addresses. They count as failed, but precede real failures.
-    let is_reserve = grade.is_reserve && grade.state == EndpointState::Up;
+    // The same holds for a failed candidate that the name prefers for its reply.
+    let is_reserve = (grade.is_reserve && grade.state == EndpointState::Up)
+        || candidate.treatment.is_first_of_failed;
     let state = if is_reserve { EndpointState::Sick } else { grade.state };
 
     let is_healthy =
@@ -124,11 +126,15 @@ fn service(candidate: &Candidate<'_>) -> Service {
     let facts = candidate.facts();
     let is_kept_despite_failure = matches!(
         candidate.unconfirmed(),
-        Some(UnconfirmedFailure::Brake(_) | UnconfirmedFailure::Guarded(_))
+        Some(
+            UnconfirmedFailure::Brake(_)
+                | UnconfirmedFailure::Guarded(_)
+                | UnconfirmedFailure::DeletedHost
+        )
     );
     let is_forced_alias = facts.hides_failure && matches!(facts.entry.target, Target::Alias(_));
 
-    if is_kept_despite_failure || is_forced_alias {
+    if is_kept_despite_failure || candidate.treatment.is_first_of_failed || is_forced_alias {
         Service::Failing
     } else if candidate.is_fallback() {
         Service::Fallback

@@ -3,7 +3,7 @@
 use super::addresses::{address_states, address_weights, endpoint_states, with_split_weights};
 use super::degraded::group_avoidance;
 use super::partial_weight::Capacity;
-use super::rulings::{Grade, Rulings};
+use super::rulings::{Grade, Rulings, Service};
 use crate::compile::candidates::rulings_of_pool;
 use crate::steer::blend::WHOLE;
 use crate::steer::classifier::regions_of;
@@ -183,6 +183,12 @@ impl PoolView {
 
     pub fn is_up(&self) -> bool {
         self.status.iter().any(|region| region.up) && !self.lacks_addresses()
+    }
+
+    /// Returns whether clients get failed endpoints that still reply, rather than the other failed ones.
+    pub(crate) fn prefers_replies(&self) -> bool {
+        let mut grades = self.rulings.0.values().map(|ruling| ruling.whole);
+        grades.any(|grade| grade.is_reserve && grade.service == Service::Failing)
     }
 
     /// Returns whether the pool has nothing to fail open to. Either its aliases must be resolved but no address is known

@@ -32,7 +32,8 @@ pub(crate) struct Grade {
     pub(crate) avoidance: Avoidance,
     /// Whether the endpoint may take the clients of a degraded one.
     pub(crate) is_refuge: bool,
-    /// Whether a nested name is down, but still returns working addresses such as its fallback.
+    /// Whether the endpoint counts as failed, but precedes other failures. Either it is a nested name that is down but
+    /// still returns working addresses such as its fallback, or it replies while every check fails.
     pub(crate) is_reserve: bool,
     /// The share of its traffic that the endpoint keeps in per mille, and its traffic dial.
     pub(crate) kept: u16,

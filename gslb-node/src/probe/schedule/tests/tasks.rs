@@ -315,6 +315,7 @@ mod live {
             is_confirmed: false,
             is_old: false,
             degraded: None,
+            has_reply: false,
         };
         let votes = &mut Arc::make_mut(&mut new.health).votes;
         votes.insert("e0".parse().unwrap(), [(1, vote)].into_iter().collect());

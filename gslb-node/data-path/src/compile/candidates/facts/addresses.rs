@@ -60,7 +60,10 @@ impl<'s> Evaluation<'s, '_> {
         // An endpoint that offers nothing is down, and needs a candidate that records this.
         if !found.iter().any(|facts| facts.is_offered) {
             let grade = Grade { state: own.entry_state.max(EndpointState::Sick), ..own.grade };
-            found.insert(0, Facts { is_nested, unbraked_failure: None, grade, ..own });
+            found.insert(
+                0,
+                Facts { is_nested, failure: None, unbraked_failure: None, grade, ..own },
+            );
         }
         found
     }

@@ -24,9 +24,10 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
             health.degraded.is_some() || health.avoided_paths().next().is_some()
         });
     is_impaired
+        || state.fails_with_reply(&endpoint.id)
         || state.steered_target(endpoint).is_some()
         || state.degraded_addresses.contains_key(&endpoint.id)
-        || unconfirmed_failure(state, endpoint, false).is_some()
+        || unconfirmed_failure(state, pool, endpoint, false).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
         || state.guarded_slow_start_share(&pool.id, &endpoint.region).is_some()
         || withdrawal(state, pool, endpoint, false).is_some()
@@ -72,10 +73,13 @@ impl<'s> PoolReader<'s> {
         let state = self.state;
         let pool = self.used.pool;
 
-        // The state has applied a site's weight 0 without regard to fences, so the name judges that weight again.
+        // The state has applied a site's weight 0 without regard to fences, and a deleted host name without regard to
+        // alternatives, so the name judges both again.
         let (own_state, source) = state.state_without_nesting(pool, entry);
         let withdrawal = withdrawal(state, pool, entry, self.has_manual_failback);
-        let entry_state = if source == StateSource::SiteWeight && withdrawal.is_some() {
+        let is_judged_again = source == StateSource::DeletedHost
+            || (source == StateSource::SiteWeight && withdrawal.is_some());
+        let entry_state = if is_judged_again {
             EndpointState::Up
         } else if own_state > EndpointState::Sick {
             last_resort_state
@@ -85,7 +89,7 @@ impl<'s> PoolReader<'s> {
 
         let region = self.regions.get(&entry.region);
         let is_region_up = region.is_some_and(RegionInPool::is_up);
-        let role = if is_region_up || source == StateSource::SiteWeight {
+        let role = if is_region_up || is_judged_again || source == StateSource::SiteWeight {
             self.used.role
         } else {
             self.used.role.max(Role::BelowMinHealthy)
@@ -100,7 +104,7 @@ impl<'s> PoolReader<'s> {
             let degraded = health.and_then(|health| health.degraded);
             (
                 degraded.map(|degraded| degraded.cause),
-                unconfirmed_failure(state, entry, self.heeds_guard),
+                unconfirmed_failure(state, pool, entry, self.heeds_guard),
             )
         };
         let degraded = degradation.map_or(Avoidance::None, |cause| avoidance(state, pool, cause));
@@ -124,6 +128,7 @@ impl<'s> PoolReader<'s> {
             check: pool.monitor_of(entry),
             passes: has_passed && !is_held,
             failed_ms,
+            failure: if is_forced_up { None } else { state.failure_kind(&entry.id) },
             hides_failure: is_forced_up && (failed_ms.is_some() || is_held),
             unbraked_failure: health.filter(|health| self.may_be_broken_check(health, source)),
             unconfirmed,
@@ -174,12 +179,16 @@ pub(super) fn avoidance(state: &State, pool: &Pool, cause: Degradation) -> Avoid
 /// precedence. A guard precedes the brake only in a name that `heeds_guard`.
 fn unconfirmed_failure(
     state: &State,
+    pool: &Pool,
     endpoint: &Endpoint,
     heeds_guard: bool,
 ) -> Option<UnconfirmedFailure> {
     let id = &endpoint.id;
     if state.is_offline(endpoint) {
         return Some(UnconfirmedFailure::Uplink);
+    }
+    if state.has_deleted_host(pool, endpoint) {
+        return Some(UnconfirmedFailure::DeletedHost);
     }
     if let Some(held) = state.held.get(id)
         && !(heeds_guard && state.is_guarded(id))
@@ -268,6 +277,7 @@ impl Facts<'_> {
         leader: Option<&Endpoint>,
     ) -> Self {
         let facts = Self {
+            failure: None,
             unconfirmed: None,
             role: Role::Regular,
             has_weight_0: false,

@@ -15,7 +15,7 @@ use super::Cause;
 use crate::compile::pool::rulings::Grade;
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
-use gslb_state::health::HeldFailure;
+use gslb_state::health::{FailureKind, HeldFailure};
 use gslb_state::sites::PathState;
 use gslb_state::{EndpointState, Health, Severity, StateSource};
 use std::net::IpAddr;
@@ -43,6 +43,8 @@ pub(super) enum Role {
 pub(super) enum UnconfirmedFailure {
     /// The node in the endpoint's site has lost its uplink.
     Uplink,
+    /// The members no longer find the host name of an endpoint without a monitor. The clients' resolvers still may.
+    DeletedHost,
     /// The candidate has failed, but removing it could switch a name or select `all_down` by mistake.
     Guarded(Guard),
     /// So many endpoints failed at once that the check may be broken.
@@ -108,6 +110,8 @@ pub(super) struct Facts<'s> {
     pub(super) passes: bool,
     /// The time of the failure, while the committed health is down.
     pub(super) failed_ms: Option<u64>,
+    /// The kind of the endpoint's committed, held or guarded failure. `force up` and elections overrule it.
+    pub(super) failure: Option<FailureKind>,
     /// Whether the endpoint is forced up although `check` fails.
     pub(super) hides_failure: bool,
     /// A failure that the brake of the pool does not hold, but that a broken check could explain.

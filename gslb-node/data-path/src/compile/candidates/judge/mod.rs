@@ -10,6 +10,7 @@ mod broken_check;
 mod degradations;
 mod failures;
 mod planned_moves;
+mod replies;
 
 pub(super) use degradations::Refuges;
 pub(super) use failures::{Alternatives, Remainder};
@@ -20,6 +21,7 @@ use super::facts::Facts;
 use broken_check::BrokenCheck;
 use degradations::BrokenPaths;
 use gslb_model::{AllDown, RegionId};
+use gslb_state::StateSource;
 use planned_moves::Destinations;
 use std::collections::BTreeSet;
 
@@ -36,6 +38,9 @@ pub(super) struct NameRules<'p> {
     pub(super) audiences: BTreeSet<Audience<'p>>,
     pub(super) all_down: &'p AllDown,
     pub(super) has_manual_failback: bool,
+    /// Whether replies may rank above confirmed failures. That could switch a name with manual failback without a
+    /// record, so it is not set for such a name, or for the names behind its aliases.
+    pub(super) prefers_replies: bool,
     /// Whether the name is decided for an alias of an outer name.
     pub(super) is_nested: bool,
 }
@@ -84,11 +89,13 @@ pub(super) fn judge<'s>(facts: Vec<Facts<'s>>, rules: &NameRules<'_>) -> Vec<Can
         }
     }
 
+    let ranks_replies = rules.prefers_replies && !candidates.iter().any(Candidate::is_available);
+
     // Each address family is judged on its own. A CNAME counts as IPv4.
     let (mut ipv6, mut ipv4): (Vec<_>, Vec<_>) =
         candidates.iter_mut().partition(|candidate| candidate.facts().is_ipv6());
-    judge_family(&mut ipv4, rules, Ipv4Result::default());
-    judge_family(&mut ipv6, rules, Ipv4Result::new(&ipv4));
+    judge_family(&mut ipv4, rules, Ipv4Result::default(), ranks_replies);
+    judge_family(&mut ipv6, rules, Ipv4Result::new(&ipv4), ranks_replies);
 
     for candidate in &mut candidates {
         candidate.treatment.waits_for_active_site = exceptions::standby_waits(candidate);
@@ -97,7 +104,13 @@ pub(super) fn judge<'s>(facts: Vec<Facts<'s>>, rules: &NameRules<'_>) -> Vec<Can
 }
 
 /// Sets the treatment of the candidates in one address family: failures first, then planned moves, then degradations.
-fn judge_family(family: &mut [&mut Candidate<'_>], rules: &NameRules<'_>, ipv4: Ipv4Result) {
+/// `ranks_replies` is set if nothing works in the whole name, so that the kinds of its failures matter.
+fn judge_family(
+    family: &mut [&mut Candidate<'_>],
+    rules: &NameRules<'_>,
+    ipv4: Ipv4Result,
+    ranks_replies: bool,
+) {
     // Failures come first. The guarded ones are last among them, because their rules depend on what is left.
     let alternatives = Alternatives::new(family, rules);
     let must_not_switch = exceptions::manual_failback(family, rules, &alternatives);
@@ -107,6 +120,15 @@ fn judge_family(family: &mut [&mut Candidate<'_>], rules: &NameRules<'_>, ipv4: 
     if let Some(remainder) = Remainder::new(family, rules, ipv4) {
         for candidate in family.iter_mut().filter(|candidate| candidate.is_up()) {
             candidate.treatment.removed = remainder.removal(candidate);
+        }
+    }
+
+    if ranks_replies && replies::outrank_a_failure(family) {
+        for candidate in family.iter_mut() {
+            if replies::is_held_but_confirmed(candidate) {
+                candidate.treatment.removed = Some(StateSource::Probes);
+            }
+            candidate.treatment.is_first_of_failed = replies::is_down_but_replies(candidate);
         }
     }
 
