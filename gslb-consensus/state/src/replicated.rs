@@ -10,7 +10,7 @@ use crate::formats::{UnknownFormat, extensible};
 use crate::geoip::GeoIpRollouts;
 use crate::health::{HeldFailures, Relearned};
 use crate::history::{AppliedConfigs, Inverses, PendingRollback};
-use crate::hosts::{KeptAddresses, OwnHosts, PreviousTargets};
+use crate::hosts::{CnameTargets, KeptAddresses, OwnHosts, PreviousTargets};
 use crate::latency::Latency;
 use crate::legacy::Legacy;
 use crate::nodes::{Budget, FormerNodes};
@@ -108,6 +108,8 @@ state! {
         89 active_sites: Arc<ActiveSites>, keep;
         95 undone_moves: Arc<BTreeMap<PoolId, UndoneMove>>, reset;
         96 error_shares: Arc<BTreeMap<(PoolId, RegionId), ErrorShare>>, reset;
+        /// The external CNAME targets that have resolved, and whether they still exist.
+        107 cname_targets: Arc<CnameTargets>, keep;
     }
     control {
         23 history: u32, keep;

@@ -106,7 +106,7 @@ mod tests {
             "by probes, no verdict yet, no monitor, override, override of its region, override of \
              its pool in its region, override of its site, override of its pool in its site, \
              uplink of its region, weight 0 of its site, drill of its region, frozen by the brake, \
-             its steered name has no healthy endpoint, loop of aliases",
+             its steered name has no healthy endpoint, loop of aliases, its host name no longer exists",
         );
         assert_released(DecisionBasis::KNOWN, "up, all-sick, all-out");
         assert_released(AllDownAction::KNOWN, "all, last_good, fallback, nodata, servfail");

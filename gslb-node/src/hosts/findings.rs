@@ -1,6 +1,6 @@
 //! The warnings of `status` about the lookups of host names, from the results of all nodes.
 
-use super::HostNames;
+use super::alias_targets;
 use super::merge::{FamilyLookups, Verdict};
 use super::own_names::own_name_warnings;
 use super::report::{Outcome, Reports, results_for};
@@ -41,9 +41,9 @@ struct Survey<'s> {
     by_node: BTreeMap<u64, (BTreeSet<&'s DnsName>, String)>,
 }
 
-pub(crate) fn findings(host_names: &HostNames, state: &State, reports: &Reports) -> Vec<Finding> {
+pub(crate) fn findings(state: &State, reports: &Reports) -> Vec<Finding> {
     let mut findings = lookup_warnings(reports, state);
-    findings.extend(host_names.deleted_alias_warnings(state));
+    findings.extend(alias_targets::warnings(state));
     findings
 }
 

@@ -112,6 +112,11 @@ fn or_served_addresses(state: &State, name: &DnsName, resolved: Vec<IpAddr>) -> 
     if !resolved.is_empty() || !state.resolves(name) {
         return resolved;
     }
+    served_addresses(state, name)
+}
+
+/// Returns the sorted addresses that a name has in a secondary zone of the cluster.
+pub(super) fn served_addresses(state: &State, name: &DnsName) -> Vec<IpAddr> {
     let declared = state.config.zone_of(name).filter(|zone| zone.is_secondary());
     let served = declared.and_then(|zone| state.zone(&zone.name));
     let mut addresses = served.map(|zone| zone.addresses_of(name)).unwrap_or_default();

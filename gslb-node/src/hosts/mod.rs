@@ -9,7 +9,7 @@
 //! A DNS query never waits for a lookup. A wrong or missing answer from one node's resolver does not change the
 //! addresses.
 
-mod alias_targets;
+pub(crate) mod alias_targets;
 mod decision;
 mod findings;
 pub(crate) mod leader;

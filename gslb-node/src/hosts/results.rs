@@ -18,13 +18,13 @@ pub(super) const ADDRESS_RETENTION: Duration = Duration::from_secs(300);
 /// Lower and upper bound on the time between two lookups of a name, regardless of its TTL.
 const MIN_INTERVAL: Duration = Duration::from_secs(5);
 const MAX_INTERVAL: Duration = Duration::from_secs(300);
+/// The timeout of a single lookup, for which an apply may wait.
+const SINGLE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 pub struct HostNames {
     /// The state of IPv4 and of IPv6, by name.
     lookups: Mutex<BTreeMap<DnsName, [FamilyState; 2]>>,
-    /// Whether each unwatched alias target still exists, once it has been found.
-    pub(super) alias_targets: Mutex<BTreeMap<DnsName, bool>>,
     /// Set once the periodic lookups have started. Observers look up no names.
     pub(super) resolver: OnceLock<Arc<Resolver>>,
 }
@@ -153,6 +153,21 @@ impl HostNames {
             (name.clone(), (result, families.each_ref().map(FamilyState::outcome)))
         };
         Report(self.lock().iter().map(entry).collect())
+    }
+
+    /// Looks up the addresses of a name once.
+    pub(crate) async fn addresses_now(&self, name: &DnsName) -> Vec<IpAddr> {
+        let Some(resolver) = self.resolver.get() else { return Vec::new() };
+        let deadline = Instant::now() + SINGLE_LOOKUP_TIMEOUT;
+        let lookups = Family::ALL.map(|family| resolver.look_up_family(name, family, deadline));
+
+        let mut found = Vec::new();
+        for answer in futures::future::join_all(lookups).await {
+            if let Ok((Answer::Addresses(addresses), _)) = answer {
+                found.extend(addresses);
+            }
+        }
+        found
     }
 
     pub fn found(&self) -> BTreeMap<DnsName, LookupResult> {

@@ -252,6 +252,9 @@ pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
     }
 
     let Some((pool, _)) = state.config.endpoint(&endpoint.id) else { return String::new() };
+    if state.has_deleted_host(pool, endpoint) {
+        return StateSource::DeletedHost.to_string();
+    }
     let share = state.error_share(&pool.id, &endpoint.region);
     share.map(|share| share.to_string()).unwrap_or_default()
 }

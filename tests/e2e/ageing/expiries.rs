@@ -76,6 +76,8 @@ fn expiries_reach_status_metrics_and_the_webhooks_of_the_cluster() {
     cluster.start();
     let monitor =
         "[[monitors]]\nid = \"tls\"\nkind = \"https\"\nca_file = \"cluster/n1/own.pem\"\n";
+    // A new failover pool without a monitor would be refused beside an unused monitor.
+    cluster.apply(&traffic::file(&[]));
     cluster.apply(&(traffic::file(&[]) + monitor));
     let (operator, dir) = (cluster.operator.clone(), cluster.directory().display().to_string());
     let app = r#"pools = [{ id = "cart", endpoints = [{ id = "cart-1", region = "fra", address = "192.0.2.9" }] }]"#;

@@ -42,7 +42,10 @@ fn signed_zone_survives_the_loss_of_all_members_after_key_rotations() {
         .edit_config(|text| format!("{text}\n[backup]\ndir = \"backups\"\nevery = \"1d\"\n"));
     old.start();
     let secret = "\n[[monitors]]\nid = \"secret\"\nkind = \"http\"\nheaders = [\"Authorization: Bearer x\"]\n";
-    old.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names() + secret));
+    let file = traffic::with_zone(ZONE, &[]) + &steered_names();
+    // A new failover pool without a monitor would be refused beside an unused monitor.
+    old.apply(&file);
+    old.apply(&(file + secret));
     let signed = old.operator.json("dnssec enable shop.example --wait --reason CHG-1");
     let index = signed["revision"].as_str().unwrap().split_once('.').unwrap().1.parse().unwrap();
     let ds = old.operator.run("dnssec ds shop.example --early", &[]).out;

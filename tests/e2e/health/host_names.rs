@@ -107,6 +107,43 @@ fn alias_endpoint_follows_its_host_name() {
 }
 
 #[test]
+fn clients_leave_a_deleted_host_name_that_has_no_monitor() {
+    let elsewhere = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+    let (fra, iad) = ("lb.fra 1 A 198.51.100.1\n", "lb.iad 1 A 198.51.100.2\n");
+    elsewhere.apply(&provider_zone(1, &format!("{fra}{iad}")));
+    let cluster = Cluster::with_resolver(&["n1", "n2", "n3"], elsewhere.nodes[0].dns());
+
+    let mut file = TrafficFile::extending(ZONE);
+    file.region("fra");
+    file.region("iad");
+    file.policy("home");
+    file.filter("failover").strings("order", ["fra", "iad"]);
+    file.pool("lb");
+    file.endpoint("lb-fra", "fra").alias("lb.fra.cloud.example");
+    file.endpoint("lb-iad", "iad").alias("lb.iad.cloud.example");
+    file.name("www.shop.example", "lb").policy("home");
+    cluster.apply(&file.finish());
+    let www = Query::new("www.shop.example.", "A");
+    let wait_for_target = |target: &str| {
+        cluster.wait_for_answer(&[0, 1, 2], &www, |answer| answer.data() == [target]);
+    };
+    wait_for_target("lb.fra.cloud.example.");
+
+    wait::until_true("the members to find the host name", || {
+        let is_found =
+            |line: &str| line.contains("a CNAME target exists") && line.contains("lb.fra.cloud");
+        cluster.nodes.iter().any(|node| node.log().lines().any(is_found))
+    });
+    let without = elsewhere.write("without.toml", provider_zone(2, iad));
+    elsewhere.operator.run("apply --override-safety --reason test --wait -f", &[&without]);
+    wait_for_target("lb.iad.cloud.example.");
+    cluster.operator.wait_for("status --wide", "the host name of lb-fra, no longer exists");
+
+    elsewhere.apply(&provider_zone(3, &format!("{fra}{iad}")));
+    wait_for_target("lb.fra.cloud.example.");
+}
+
+#[test]
 fn changed_host_name_is_served_only_once_it_resolves() {
     let elsewhere = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
     let [blue, green, late] = [(); 3].map(|()| loopback::fresh());

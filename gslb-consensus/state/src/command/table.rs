@@ -235,6 +235,7 @@ commands! {
     290 = ShedErrors(traffic::ShedErrors): REPORT cluster final silent;
     179 = PutServerShares(health::PutServerShares): REPORT cluster final silent;
     178 = PutHosts(hosts::PutHosts): REPORT cluster final silent;
+    301 = PutCnameTargets(hosts::PutCnameTargets): REPORT cluster final silent;
     180 = UpdateRecords(records::UpdateRecords): OPERATING own undo reason;
     181 = SetTsigKey(tsig::SetTsigKey): ADMINISTRATION cluster undo reason;
     182 = SealTsigKeys(tsig::SealTsigKeys): ADMINISTRATION cluster final reason;

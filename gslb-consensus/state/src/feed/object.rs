@@ -9,7 +9,7 @@ use crate::emergency::{Emergencies, EmergencyTarget, SettledChanges, TargetHisto
 use crate::formats::oldest;
 use crate::formats::released::codec::write;
 use crate::health::HeldFailure;
-use crate::hosts::KeptAddresses;
+use crate::hosts::{Existence, KeptAddresses};
 use crate::legacy::{Legacy, OldSettings};
 use crate::secondary_zones::{Dnames, SecondaryZone};
 use crate::sticky::StickySeeds;
@@ -124,6 +124,8 @@ pub enum Object {
     ErrorShare((PoolId, RegionId), ErrorShare),
     /// The weights of the split that is in effect in a pool. Requires feed version 11.
     Split(PoolId, PoolWeights),
+    /// Requires feed version 12.
+    CnameTarget(DnsName, Existence),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -172,6 +174,7 @@ pub enum Key {
     UndoneMove(PoolId),
     ErrorShare((PoolId, RegionId)),
     Split(PoolId),
+    CnameTarget(DnsName),
 }
 
 impl Object {
@@ -217,6 +220,7 @@ impl Object {
             Self::Measured(_) => Key::Measured,
             Self::OldSettings(_) => Key::OldSettings,
             Self::OwnHost(name, _) => Key::OwnHost(name.clone()),
+            Self::CnameTarget(name, _) => Key::CnameTarget(name.clone()),
             Self::KeptAddresses(id, _) => Key::KeptAddresses(id.clone()),
             Self::Host(name, _) => Key::Host(name.clone()),
             Self::ExcludedAddresses(id, _) => Key::ExcludedAddresses(id.clone()),
@@ -308,6 +312,7 @@ impl Object {
             | Key::DegradedAddresses(_)
             | Key::UndoneMove(_)
             | Key::ErrorShare(_)
+            | Key::CnameTarget(_)
             | Key::Held(_)
             | Key::Settling(_) => Self::find_health(state, key),
             Key::Offline(id) => state.offline_regions.get(id).cloned().map(Self::Offline),
@@ -344,6 +349,7 @@ impl Object {
                 Self::UndoneMove(id.clone(), state.undone_moves.get(id)?.clone())
             }
             Key::ErrorShare(id) => Self::ErrorShare(id.clone(), *state.error_shares.get(id)?),
+            Key::CnameTarget(at) => Self::CnameTarget(at.clone(), *state.cname_targets.get(at)?),
             Key::Held(id) => Self::Held(id.clone(), *state.held.get(id)?),
             Key::Settling(id) => Self::Settling(id.clone(), *state.settling.get(id)?),
             _ => return None,
@@ -427,6 +433,7 @@ impl Object {
                 Arc::make_mut(&mut state.secondary_zones).insert(apex, secondary);
             }
             Self::OwnHost(name, found) => put(&mut state.own_hosts, name, found),
+            Self::CnameTarget(name, existence) => put(&mut state.cname_targets, name, existence),
             Self::KeptAddresses(id, kept) => put(&mut state.kept_addresses, id, kept),
             Self::Host(name, addresses) => put(&mut state.hosts, name, addresses),
             Self::ExcludedAddresses(id, all) => put(&mut state.excluded_addresses, id, all),
@@ -489,6 +496,7 @@ impl Object {
             Key::TargetHistory(target) => remove(&mut emergencies(state).targets, target),
             Key::Measured => state.latency = Arc::default(),
             Key::OwnHost(name) => remove(&mut state.own_hosts, name),
+            Key::CnameTarget(name) => remove(&mut state.cname_targets, name),
             Key::KeptAddresses(id) => remove(&mut state.kept_addresses, id),
             Key::Host(name) => remove(&mut state.hosts, name),
             Key::ExcludedAddresses(id) => remove(&mut state.excluded_addresses, id),

@@ -22,8 +22,9 @@ pub struct Checks {
     committed: SharedMap<EndpointId, Health>,
     /// The results that replace the committed health. An endpoint that awaits its first result has `None`.
     replaced: BTreeMap<EndpointId, Option<bool>>,
-    /// The aliases that are down because their steered name has no healthy endpoint, regardless of their own probes.
-    nested_failures: BTreeSet<EndpointId>,
+    /// The aliases that are down regardless of any probes: their steered name has no healthy endpoint, or their host
+    /// name no longer exists.
+    failed_aliases: BTreeSet<EndpointId>,
 }
 
 impl Checks {
@@ -44,11 +45,9 @@ impl Checks {
             }
         }
 
-        Self {
-            committed: state.health.agreed.clone(),
-            replaced,
-            nested_failures: state.nested_failures(),
-        }
+        let mut failed_aliases = state.nested_failures();
+        failed_aliases.extend(state.endpoints_with_deleted_hosts());
+        Self { committed: state.health.agreed.clone(), replaced, failed_aliases }
     }
 
     /// Replaces committed results with one node's local results, which may be newer.
@@ -69,17 +68,17 @@ impl Checks {
             .filter(|(id, health)| !health.up && !self.replaced.contains_key(id))
             .map(|(id, _)| id);
         let replaced = self.replaced.iter().filter(|(_, up)| **up == Some(false)).map(|(id, _)| id);
-        committed.chain(replaced).chain(&self.nested_failures)
+        committed.chain(replaced).chain(&self.failed_aliases)
     }
 
     pub fn have_failures(&self) -> bool {
         self.failing().next().is_some()
     }
 
-    /// Returns the result of one endpoint. An alias of a failed steered name fails even if it has no monitor.
+    /// Returns the result of one endpoint. An alias can fail even if it has no monitor.
     pub fn result(&self, pool: &Pool, endpoint: &Endpoint) -> CheckResult {
         let id = &endpoint.id;
-        if self.nested_failures.contains(id) {
+        if self.failed_aliases.contains(id) {
             return CheckResult::Failing;
         }
         if !pool.is_monitored(endpoint) {

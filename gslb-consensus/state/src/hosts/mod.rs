@@ -3,9 +3,10 @@
 //! The leader combines the nodes' lookup results and logs the changes ([`PutHosts`]). The addresses of new names are
 //! committed with the configuration ([`NewHosts`]), and an endpoint whose new name has none keeps its
 //! [`PreviousTarget`]. Names in the cluster's own zones need no lookup: each member resolves them when it applies a
-//! change ([`OwnHosts`]).
+//! change ([`OwnHosts`]). Of a name that clients resolve themselves, only its existence is recorded ([`CnameTargets`]).
 
 mod aliases;
+mod cname_targets;
 mod kept;
 mod nested;
 mod own;
@@ -17,6 +18,7 @@ mod previous_tests;
 mod put_hosts;
 
 pub use aliases::NestedPools;
+pub use cname_targets::{CnameTargets, Existence, PutCnameTargets};
 pub use kept::KeptAddresses;
 pub use own::OwnHosts;
 pub use previous::{NewHosts, PreviousTarget, PreviousTargets};

@@ -40,6 +40,8 @@ pub enum StateSource {
     Deleted,
     /// The pool has `expect = "one"`, and the endpoint is not its leader.
     NotLeader,
+    /// The endpoint has no monitor, and its host name no longer exists.
+    DeletedHost,
 }
 
 impl EndpointState {
@@ -89,6 +91,7 @@ impl fmt::Display for StateSource {
             Self::Uplink => "uplink of its region",
             Self::SteeredName => "its steered name has no healthy endpoint",
             Self::Deleted => "its addresses were deleted",
+            Self::DeletedHost => "its host name no longer exists",
             Self::NotLeader => "not the leader",
             Self::AliasLoop => "loop of aliases",
             Self::Drill => "drill of its region",
@@ -174,6 +177,7 @@ impl State {
     /// Returns whether an endpoint works, regardless of its overrides.
     pub(crate) fn is_healthy(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
         (!pool.is_monitored(endpoint) || self.health.is_up(&endpoint.id))
+            && !self.has_deleted_host(pool, endpoint)
             && self.nested_failure(pool, endpoint).is_none()
     }
 
@@ -311,8 +315,8 @@ impl State {
         })
     }
 
-    /// Returns an endpoint's state by its overrides and its committed health alone. Ignores drills, weights, uplinks
-    /// and the steered name behind an alias.
+    /// Returns an endpoint's state by its overrides, its committed health and its host name. Ignores drills, weights,
+    /// uplinks and the steered name behind an alias.
     pub(crate) fn state_without_drill(
         &self,
         pool: &Pool,
@@ -325,6 +329,9 @@ impl State {
                 OverrideKind::Drain => EndpointState::Drained,
             };
             return (state, source);
+        }
+        if self.has_deleted_host(pool, endpoint) {
+            return (EndpointState::Sick, StateSource::DeletedHost);
         }
         if !pool.is_monitored(endpoint) {
             return (EndpointState::Up, StateSource::NoMonitor);

@@ -369,6 +369,7 @@ string_enum! {
         Frozen = "frozen by the brake",
         SteeredName = "its steered name has no healthy endpoint",
         AliasLoop = "loop of aliases",
+        DeletedHost = "its host name no longer exists",
     }
 }
 
@@ -388,6 +389,7 @@ impl From<StateSource> for EndpointCause {
             StateSource::Drill => Self::Drill,
             StateSource::SteeredName => Self::SteeredName,
             StateSource::AliasLoop => Self::AliasLoop,
+            StateSource::DeletedHost => Self::DeletedHost,
         }
     }
 }

@@ -12,6 +12,7 @@ use gslb_data_path::wire::code::rtype::{A, AAAA};
 use gslb_model::limits::{NAME_POOLS_MAX, SOURCES_MAX};
 use gslb_model::{check, document};
 use gslb_state::command::{SetWeight, ShiftPool, ShiftTo};
+use gslb_state::hosts::{Existence, PutCnameTargets};
 use gslb_state::{Command, Health};
 use std::sync::Arc;
 
@@ -242,6 +243,49 @@ fn pools_of_different_kinds_are_answered_with_addresses() {
     zone.compile();
     zone.expect(A, OTHER, &[(GREEN, 50), ("203.0.113.9", 50)]);
     zone.expect(AAAA, OTHER, &[("NODATA", 50), ("2001:db8::9", 50)]);
+}
+
+/// Returns the command that marks exactly these of the hosts `a`, `b` and `c` as deleted.
+fn delete_hosts(deleted: &str) -> Command {
+    let target = |host: char| {
+        let existence = if deleted.contains(host) { Existence::Deleted } else { Existence::Exists };
+        (format!("{host}.example.net").parse().unwrap(), Some(existence))
+    };
+    Command::PutCnameTargets(PutCnameTargets { targets: "abc".chars().map(target).collect() })
+}
+
+#[test]
+fn deleted_host_name_loses_its_clients_only_to_an_alternative() {
+    let mut zone = LiveZone::new(&format!(
+        r#"
+pools = [
+    {{ id = "main", endpoints = [
+        {{ id = "a1", region = "fra", alias = "a.example.net" }},
+        {{ id = "b1", region = "iad", alias = "b.example.net" }},
+    ] }},
+    {{ id = "standby", endpoints = [{{ id = "c1", region = "ams", alias = "c.example.net" }}] }},
+]
+[[policies]]
+id = "p"
+all_down = "servfail"
+{FIRST_FRA}
+[[names]]
+name = "www.z.example"
+policy = "p"
+pools = [{{ pool = "main" }}, {{ pool = "standby", weight = 0 }}]
+"#
+    ));
+    for (deleted, expected) in [
+        ("", "a.example.net."),
+        ("a", "b.example.net."),
+        ("ab", "c.example.net."),
+        ("abc", "a.example.net."),
+        ("ac", "b.example.net."),
+        ("", "a.example.net."),
+    ] {
+        zone.run(delete_hosts(deleted));
+        zone.expect(A, OTHER, &[(expected, 100)]);
+    }
 }
 
 #[test]

@@ -148,10 +148,11 @@ fn check_file(
         return failed(vec![Fault::new("", "declares nothing, so it would remove everything")]);
     }
     let existing = ToleratedErrors::from_config(current);
-    let (known, errors): (Vec<Fault>, Vec<Fault>) =
+    let (known, mut errors): (Vec<Fault>, Vec<Fault>) =
         strict_errors.into_iter().partition(|error| existing.contains(error));
     warnings.extend(known);
     let sources = |name: &str| read_named(file, name);
+    let declared = config.clone();
     if app.is_some() {
         // The main file may still have the objects that the app is about to adopt.
         let mut main = current.clone();
@@ -188,6 +189,11 @@ fn check_file(
             }
         }
     }
+    let forgotten = check::forgotten_monitors(current, &config, &declared);
+    // Only --against shows whether a pool is new or changed.
+    let list = if *current == Config::default() { &mut notes } else { &mut errors };
+    list.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, forgotten));
+
     let config = Arc::new(config);
     let mut found = if app.is_some() { Vec::new() } else { broken_targets(&config, zone) };
     // The parser has a more specific message for some of these records, such as a missing final dot.

@@ -21,6 +21,29 @@ async fn put(node: &TestNode, params: &str, file: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn failover_pool_with_a_forgotten_monitor_is_refused_unless_it_is_stored() {
+    let node = TestNode::start().await;
+    let forgotten = traffic_file() + "[[monitors]]\nid = \"check\"\nkind = \"icmp\"\n";
+    let (status, reply) = node.request("PUT", "/v1/config", &forgotten).await;
+    assert!(
+        status != 200 && reply.to_string().contains("nothing uses the monitor check"),
+        "{reply}"
+    );
+
+    let preview = put(&node, "dry_run=true", &traffic_file()).await;
+    assert!(
+        preview["notes"].to_string().contains("only an operator can fail it over"),
+        "{preview}"
+    );
+    put(&node, "", &traffic_file()).await;
+    put(&node, "", &forgotten).await;
+
+    // The undo changes the pool, and restores the unused monitor.
+    put(&node, "", &traffic_file().replace("192.0.2.21", "192.0.2.22")).await;
+    node.request_ok("POST", "/v1/history/newest/undo", "").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn lost_answers_need_their_own_confirmation() {
     let (node, file) = (TestNode::with_traffic().await, private_addresses());
     let preview = put(&node, "dry_run=true", &file).await;

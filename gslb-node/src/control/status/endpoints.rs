@@ -281,8 +281,12 @@ pub(crate) fn down_endpoints(answers: &CurrentAnswers, own: &[ProbeLine]) -> Vec
             let votes = state.health.votes.get(&endpoint.id).into_iter().flatten();
             // While the mass-failure brake keeps the endpoint up, use the time of the first down vote.
             let voted = votes.filter(|(_, vote)| !vote.up).map(|(_, vote)| vote.since_ms).min();
-            let nested = state.nested_failure(pool, endpoint).map(|it| (it.to_string(), false));
-            let (reason, recovering) = nested.unwrap_or_else(|| reason(&endpoint.id));
+            let deleted =
+                state.has_deleted_host(pool, endpoint).then_some(StateSource::DeletedHost);
+            let (reason, recovering) = match state.nested_failure(pool, endpoint).or(deleted) {
+                Some(source) => (source.to_string(), false),
+                None => reason(&endpoint.id),
+            };
             down.push(DownEndpoint {
                 id: endpoint.id.to_string(),
                 pool: pool.id.to_string(),

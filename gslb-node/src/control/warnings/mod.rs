@@ -253,7 +253,7 @@ impl ClusterView<'_> {
             dnssec::warnings::findings(&features.dnssec, state, nodes, self.serving),
             dns::warnings::findings(state, nodes, self.servfail),
             geoip::warnings::findings(state, nodes, self.serving),
-            hosts::findings(&features.host_names, state, self.lookups),
+            hosts::findings(state, self.lookups),
             serving::warnings::findings(state, nodes, self.members, now_ms),
             trial::findings(state, nodes),
         ];

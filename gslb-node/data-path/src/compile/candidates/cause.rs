@@ -233,6 +233,8 @@ fn of_health<'s>(
     } else if candidate.unconfirmed() == Some(UnconfirmedFailure::Uplink) {
         region = facts.origin.regions().find(|id| state.offline_regions.contains(*id))?;
         Reason::Uplink
+    } else if candidate.unconfirmed() == Some(UnconfirmedFailure::DeletedHost) {
+        Reason::NoAddress
     } else if has_failed || candidate.unconfirmed().is_some() || !has_other_cause(state, facts) {
         Reason::Failed
     } else {

@@ -33,6 +33,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         active_sites,
         undone_moves,
         error_shares,
+        cname_targets,
     } = new.traffic();
     if !has_same_structure(old, new) || old.drills.running != drills.running {
         return None;
@@ -73,9 +74,20 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         differing(&old.shifts, shifts).into_iter().filter_map(|name| config.names.get(name));
     pools.extend(shifted.flat_map(|name| name.pool_ids()).cloned());
     pools.extend(endpoints.into_iter().filter_map(|id| Some(config.endpoint(id)?.0.id.clone())));
+    if old.cname_targets != *cname_targets {
+        pools.extend(pools_with_other_deleted_hosts(old, new));
+    }
     pools.extend(pools_with_other_shares(old, new, &regions));
     new.add_outer_pools(&mut pools);
     Some(pools)
+}
+
+/// Returns the pools in which the host name of an endpoint has been deleted, or exists again.
+fn pools_with_other_deleted_hosts(old: &State, new: &State) -> Vec<PoolId> {
+    let before = old.endpoints_with_deleted_hosts();
+    let after = new.endpoints_with_deleted_hosts();
+    let changed = before.symmetric_difference(&after).filter_map(|id| new.config.endpoint(id));
+    changed.map(|(pool, _)| pool.id.clone()).collect()
 }
 
 /// Returns the pools that use one of the changed `regions`, and those whose weights have a new scale.
@@ -179,6 +191,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         settling: _,
         degraded_addresses: _,
         held: _,
+        cname_targets: _,
     } = active.traffic();
     let is_removed = |(pool, region): &(PoolId, RegionId)| !pending.pool_reaches(pool, region);
     keep(&mut state.error_shares, error_shares, is_removed);
