@@ -87,7 +87,6 @@ const NODE: &[Row] = &[
     ),
     ("trial", &["compiling", "config", "context", "dnssec", "geoip"]),
     ("anycast", &["capacity", "config", "context", "probe", "telemetry"]),
-    ("drills", &["capacity", "context", "dns", "incidents", "outcomes", "telemetry"]),
     ("latency", &["compiling", "context", "fallback", "geoip", "trial"]),
     ("members", &["config", "context", "serving", "telemetry"]),
     (
@@ -104,6 +103,7 @@ const NODE: &[Row] = &[
             "tsig",
         ],
     ),
+    ("drills", &["capacity", "context", "dns", "incidents", "outcomes", "telemetry", "zones"]),
     // These modules combine all features.
     (
         "features",

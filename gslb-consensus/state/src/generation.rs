@@ -1,7 +1,7 @@
 //! Raises the format generation of the cluster. `gslb_model::Generation` lists the generations.
 
 use super::command::change::{Change, Sender, describe_both};
-use super::{Command, Generation, OldFeature, Reply, State};
+use super::{Command, Feature, Generation, OldFeature, Reply, State};
 use crate::formats::check_generation;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
@@ -133,6 +133,9 @@ impl State {
                 .any(|it| !self.has(*it) && to.has(*it));
         if to.has(OldFeature::ReceivedMoves) {
             self.slow_since = Arc::default();
+        }
+        if to.has(Feature::FollowingSecondaries) && !self.has(Feature::FollowingSecondaries) {
+            self.let_secondaries_follow_health();
         }
         self.generation = to;
         self.resolve_own_hosts();

@@ -1,14 +1,18 @@
 //! Leader task that sums the counts of all nodes for each period of a drill, and adds them to its report.
 
+use super::result::kept_by_secondaries;
 use crate::capacity::projection::with_region_out;
 use crate::context::reports::{Reports, known_nodes};
 use crate::context::text::first_and_more;
+use crate::zones::Zones;
 use gslb_api::{DrillCount, NodeStatus, StayingNames};
 use gslb_data_path::outlook::stuck_names;
-use gslb_state::drill::{Drill, MeasureDrill, Measurement, Period};
+use gslb_model::Feature;
+use gslb_state::drill::{Drill, MeasureDrill, Measurement, Period, TakenStep};
 use gslb_state::{Command, ServedState, State};
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -21,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const MINUTE_MS: u64 = 60_000;
 const REASONS_MAX: usize = 5;
 
-pub(crate) async fn record(reports: &Reports) {
+pub(crate) async fn record(reports: &Reports, zones: &Arc<Zones>) {
     let context = &reports.context;
     let mut states = context.cluster.watch();
     while states.wait_for(|state| unmeasured(state).next().is_some()).await.is_ok() {
@@ -39,11 +43,10 @@ pub(crate) async fn record(reports: &Reports) {
             if period == Period::MinuteBefore {
                 measurement.reasons.extend(earlier_drill(&state, drill));
             }
-            if has_stayed(drill, period, &measurement) {
-                let state = state.clone();
-                let drill = drill.clone();
-                let reasons = spawn_blocking(move || reasons_to_stay(&state, &drill)).await;
-                measurement.reasons = reasons.unwrap_or_default();
+            if let Some(step) = emptying_step(drill, period) {
+                let since_step_ms = context.cluster.time_ms().saturating_sub(step.at_ms);
+                let secondaries = secondaries_keeping_region(zones, drill, since_step_ms).await;
+                explain(&mut measurement, &state, drill, secondaries).await;
             }
             let measure = MeasureDrill { id: drill.id, period, measurement };
             context.propose_automatic(Command::MeasureDrill(measure)).await;
@@ -148,11 +151,45 @@ fn earlier_drill(state: &State, drill: &Drill) -> Option<String> {
     Some(format!("drill {} ran in the minute before, so that minute may not be typical", other.id))
 }
 
-/// Returns whether the region got answers while the drill had taken it out.
-fn has_stayed(drill: &Drill, period: Period, measurement: &Measurement) -> bool {
-    let Period::Step(position) = period else { return false };
-    drill.taken.get(position as usize).is_some_and(|step| step.keep == 0)
-        && measurement.answers.get(&drill.region).is_some_and(|answers| *answers > 0)
+/// Returns the step of a period if that step took all traffic from the region.
+fn emptying_step(drill: &Drill, period: Period) -> Option<&TakenStep> {
+    let Period::Step(position) = period else { return None };
+    drill.taken.get(position as usize).filter(|step| step.keep == 0)
+}
+
+async fn secondaries_keeping_region(
+    zones: &Arc<Zones>,
+    drill: &Drill,
+    since_step_ms: u64,
+) -> Vec<String> {
+    let zones = Arc::clone(zones);
+    let drill = drill.clone();
+    let missed_after_ms = since_step_ms.saturating_sub(UNCOUNTED_MS_MAX);
+    let finding = spawn_blocking(move || zones.secondaries_keeping_region(&drill, missed_after_ms));
+    // A compile error is reported when the state is compiled for serving.
+    finding.await.ok().and_then(Result::ok).unwrap_or_default()
+}
+
+/// Adds the reasons why clients stayed to the measurement of a step that took all traffic from the region.
+async fn explain(
+    measurement: &mut Measurement,
+    state: &ServedState,
+    drill: &Drill,
+    secondaries: Vec<String>,
+) {
+    if measurement.answers.get(&drill.region).is_some_and(|answers| *answers > 0) {
+        let state = state.clone();
+        let drill = drill.clone();
+        let reasons = spawn_blocking(move || reasons_to_stay(&state, &drill)).await;
+        measurement.reasons = reasons.unwrap_or_default();
+    }
+
+    if state.has(Feature::FollowingSecondaries) {
+        measurement.secondaries = secondaries;
+    } else {
+        // Nodes of the previous release cannot store the list.
+        measurement.reasons.extend(kept_by_secondaries(&drill.region, &secondaries));
+    }
 }
 
 /// Describes the clients that the drill cannot move, according to the forecast.

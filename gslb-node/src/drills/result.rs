@@ -57,11 +57,25 @@ pub(super) fn judge(drill: &Drill) -> DrillResult {
         judged.notes.push("the forecast gives no reason why traffic stayed".to_owned());
     }
 
+    if let Some(kept) = kept_by_secondaries(&drill.region, &during.secondaries) {
+        judged.verdict = DrillVerdict::Stayed;
+        judged.summary = format!("{kept}. At the nodes, {}", judged.summary);
+    }
+
     let missing: BTreeSet<&String> = before.missing.iter().chain(&during.missing).collect();
     if !missing.is_empty() {
         judged.notes.push(format!("the counts of node {} are incomplete", first_and_more(missing)));
     }
     judged
+}
+
+/// Names all secondary servers whose copies kept a region. Returns `None` if there are none.
+pub(super) fn kept_by_secondaries(region: &RegionId, secondaries: &[String]) -> Option<String> {
+    match secondaries {
+        [] => None,
+        [one] => Some(format!("the copy of secondary {one} kept {region}")),
+        all => Some(format!("the copies of secondaries {} kept {region}", all.join(", "))),
+    }
 }
 
 /// Returns the deepest step that has enough answers.
@@ -202,6 +216,19 @@ mod tests {
             "75.0 % of the traffic left fra, and 25.0 % stayed: its share of the answers went from 60.0 % to 15.0 % \
              (measured)"
         );
+    }
+
+    #[test]
+    fn drill_is_no_success_if_a_secondary_kept_the_region() {
+        let mut kept = drill([50, 50], [0, 100]);
+        let during = kept.measurements.get_mut(&Period::Step(1)).unwrap();
+        during.secondaries = vec!["ns2".to_owned(), "ns3".to_owned()];
+        let judged = judge(&kept);
+        assert_eq!((judged.verdict, judged.left_per_mille), (Stayed, Some(1_000)));
+        let start =
+            "the copies of secondaries ns2, ns3 kept fra. At the nodes, all traffic left fra";
+        assert!(judged.summary.starts_with(start), "{}", judged.summary);
+        assert!(judged.notes.is_empty(), "{:?}", judged.notes);
     }
 
     #[test]

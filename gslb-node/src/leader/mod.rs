@@ -37,10 +37,11 @@ pub(crate) async fn lead(features: Arc<Features>, reports: Arc<Reports>, changes
             () = until_leading(context, false) => {}
             () = rollback::lead(context) => return,
             () = drills::leader::watch(&supervisor, &features.incidents) => return,
-            () = drills::measurements::record(&reports) => return,
+            () = drills::measurements::record(&reports, zones) => return,
             () = webhooks::deliver::lead(context) => return,
             () = webhooks::expiries::lead(&features.expiries, &reports) => return,
             () = hosts::leader::commit_addresses(context, host_names) => return,
+            () = hosts::alias_targets::watch(context, host_names) => return,
             () = latency::leader::run(latency, &reports, trial_runner) => return,
             () = capacity::leader::load_shedding::watch(capacity) => return,
             () = capacity::leader::errors::pools::watch(capacity) => return,

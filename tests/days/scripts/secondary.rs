@@ -18,9 +18,7 @@ pub(crate) fn run(lab: &mut Lab) {
 
     lab.run(&format!("key add {KEY} --import {}", lab.cluster.write("xfr.key", key_file())));
     let address = secondary.address;
-    lab.run(&format!(
-        "secondary add ns2 --key {KEY} --notify {address} --place DE --follow-health"
-    ));
+    lab.run(&format!("secondary add ns2 --key {KEY} --notify {address} --place DE"));
     secondary.start();
     lab.require_within(DETECTION_TIME, || wrong_answers(lab, address));
 

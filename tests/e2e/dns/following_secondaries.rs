@@ -82,11 +82,11 @@ fn copy_fails_open_at_the_active_site_and_status_reports_it() {
     cluster.apply(&sites.file(1));
     let add = "secondary add ns2 --key xfr --follow-health";
     assert_eq!(operator.attempt(add, &[]).code, 2, "--notify is required");
-    operator.run(&format!("{add} --notify {}:5300", loopback::fresh()), &[]);
-    operator.run("secondary add old --from 192.0.2.1", &[]);
+    let notify = format!("--notify {}:5300", loopback::fresh());
+    assert_eq!(operator.attempt(&format!("{add} {notify} --without-steered"), &[]).code, 2);
+    operator.run(&format!("secondary add ns2 --key xfr {notify}"), &[]);
+    operator.run("secondary add old --from 192.0.2.1 --follow-health=false", &[]);
     wait_for_copy(&cluster, &["n0 A 198.51.100.1", "db A 198.51.100.1"]);
-    let advice = operator.attempt("doctor --no-delegation", &[]).out;
-    assert!(advice.contains("secondary old keeps failed endpoints"), "{advice}");
 
     fra.answer_with(503);
     wait_for_copy(&cluster, &["n0 A 198.51.100.2", "db A 198.51.100.2"]);

@@ -2,6 +2,7 @@
 
 use super::record::Drill;
 use crate::command::change::{Change, Sender};
+use crate::formats::optional;
 use crate::{Generation, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,9 @@ pub struct Measurement {
     /// For a step, the forecast's reasons for the answers that still pointed to the drilled region. For the minute before
     /// the drill, the reasons why it may not be typical.
     pub reasons: Vec<String>,
+    /// The secondary servers whose copies kept the region while the drill had taken it out.
+    #[serde(with = "optional")]
+    pub secondaries: Vec<String>,
 }
 
 impl Measurement {

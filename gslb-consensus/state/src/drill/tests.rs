@@ -424,7 +424,8 @@ fn each_ended_period_is_measured_once_and_sealed() {
     bench.done(Command::StartDrill(StartDrill { ramp_ms: 0, ..drill("fra") }));
     let measure = |period| {
         let answers = BTreeMap::from([("iad".parse().unwrap(), 120)]);
-        let measurement = Measurement { answers, ..Measurement::default() };
+        let secondaries = vec!["ns2".to_owned()];
+        let measurement = Measurement { answers, secondaries, ..Measurement::default() };
         Command::MeasureDrill(MeasureDrill { id: 1, period, measurement })
     };
     bench.done(measure(Period::MinuteBefore));

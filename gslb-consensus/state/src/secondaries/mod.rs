@@ -59,6 +59,12 @@ impl Secondary {
         self.zones.is_empty() || self.zones.contains(zone)
     }
 
+    /// Returns whether the answers may follow health. Without a NOTIFY, the server could transfer a failover late, and
+    /// then keep it until the next refresh of the zone.
+    pub fn can_follow_health(&self) -> bool {
+        self.steered.is_some() && !self.notify.is_empty()
+    }
+
     /// Returns whether a request with this TSIG key and source address belongs to this secondary.
     pub fn matches_request(&self, key: Option<&DnsName>, source: IpAddr) -> bool {
         let is_from =
@@ -68,6 +74,13 @@ impl Secondary {
 }
 
 impl State {
+    /// Lets every secondary follow health that can. Called when the upgrade is finished.
+    pub(crate) fn let_secondaries_follow_health(&mut self) {
+        for secondary in Arc::make_mut(&mut self.secondaries).values_mut() {
+            secondary.follows_health |= secondary.can_follow_health();
+        }
+    }
+
     /// Returns a copy of the state in which every endpoint is healthy, no region is overloaded and no drill runs. Only
     /// the settings of operators, the sites of names with `single_site` and the elected leaders affect its answers.
     pub fn if_all_healthy(&self) -> Self {

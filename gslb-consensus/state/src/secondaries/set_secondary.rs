@@ -71,10 +71,36 @@ mod tests {
     use super::*;
     use crate::RefusalCode;
     use crate::bench::Bench;
+    use crate::command::SetGeneration;
     use crate::secondaries::Client;
 
     fn set(secondary: Option<Secondary>) -> SetSecondary {
         SetSecondary { name: "ns2".to_owned(), secondary, reason: String::new() }
+    }
+
+    #[test]
+    fn finished_upgrade_lets_secondaries_follow_health_if_they_can() {
+        let notified = Secondary {
+            from: vec!["192.0.2.0/24".parse().unwrap()],
+            notify: vec!["192.0.2.7:53".parse().unwrap()],
+            steered: Some(Client::Unknown),
+            ..Secondary::default()
+        };
+        for (secondary, follows) in [
+            (notified.clone(), true),
+            (Secondary { notify: Vec::new(), ..notified.clone() }, false),
+            (Secondary { steered: None, ..notified }, false),
+        ] {
+            let mut bench = Bench::empty(Generation::FLOOR);
+            let add = Command::SetSecondary(set(Some(secondary.clone())));
+            bench.done(add.clone());
+            assert_eq!(bench.state.secondaries["ns2"], secondary);
+
+            bench.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));
+            assert_eq!(bench.state.secondaries["ns2"].follows_health, follows, "{secondary}");
+            bench.done(add);
+            assert_eq!(bench.state.secondaries["ns2"], secondary, "an operator can opt out");
+        }
     }
 
     #[test]

@@ -1,21 +1,19 @@
 //! The `gslbctl secondary add` command.
 
 use crate::change::SettingArgs;
-use crate::{Result, Session};
+use crate::{CtlError, Result, Session};
 use clap::Args;
 use gslb_api::{ChangeRequest, SecondaryRequest};
 
 /// Allow a secondary server to transfer zones, or change its settings.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-For each steered name, a secondary receives the most likely answer of a client at --place. Without --follow-health, \
-only weights, shifts and drains affect this answer, so the secondary keeps failed endpoints. Signed zones are \
+For each steered name, a secondary receives the most likely answer of a client at --place. Signed zones are \
 transferred with their signatures.
 
 Examples:
   gslbctl key add ns2 > ns2.key
-  gslbctl secondary add ns2 --key ns2 --notify 198.51.100.7 --place DE \\
-    --follow-health
+  gslbctl secondary add ns2 --key ns2 --notify 198.51.100.7 --place DE
   gslbctl secondary add provider --zone shop.example --from 203.0.113.0/28 \\
     --notify 203.0.113.1")]
 pub struct Add {
@@ -36,9 +34,10 @@ pub struct Add {
     /// The country or address of the secondary's typical client [default: an unknown location].
     #[arg(long)]
     place: Option<String>,
-    /// Transfer failovers, failbacks and drills too (recommended).
-    #[arg(long, requires = "notify", conflicts_with = "without_steered")]
-    follow_health: bool,
+    /// Transfer failovers, failbacks and drills [default: true with --notify].
+    #[arg(long, value_name = "BOOL", hide_possible_values = true, requires_if("true", "notify"))]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    follow_health: Option<bool>,
     /// Omit steered names from transfers. The secondary then answers that these names do not exist.
     #[arg(long, conflicts_with = "place")]
     without_steered: bool,
@@ -63,10 +62,16 @@ impl Add {
             follow_health,
             setting,
         } = self;
+        if follow_health == Some(true) && without_steered {
+            let message = "--follow-health cannot be used with --without-steered";
+            return Err(CtlError::Usage(message.to_owned()));
+        }
+
         let SettingArgs { reason, preview } = setting;
-        let next = match notify.is_empty() {
-            true => "Without --notify it learns of changes only by the refresh of the SOA record.",
-            false => "gslbctl secondary list shows its transfers.",
+        let next = if notify.is_empty() {
+            "Without --notify, it gets no failovers, and other changes only at the refresh of the SOA record."
+        } else {
+            "gslbctl secondary list shows its transfers."
         };
         let request = SecondaryRequest {
             name,

@@ -7,6 +7,7 @@ use crate::zones::Zones;
 use gslb_api::WarningCode;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::{Endpoint, Pool, RecordRef, Target};
+use gslb_state::secondaries::Secondary;
 use gslb_state::{CheckResult, Checks, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -48,7 +49,7 @@ impl FailedCopies {
                 }
             }
             let Some(pool) = first_pool else { continue };
-            let finding = copy_finding(id, secondary.follows_health, &first_and_more(names));
+            let finding = copy_finding(id, secondary, &first_and_more(names));
             found.findings.push(finding.pool(pool));
         }
         found
@@ -56,15 +57,19 @@ impl FailedCopies {
 }
 
 /// Returns a warning, or a note if the secondary does not follow health.
-fn copy_finding(secondary: &str, follows_health: bool, names: &str) -> Finding {
-    let problem = format!("secondary {secondary} gives its clients failed endpoints for {names}");
-    if follows_health {
+fn copy_finding(id: &str, secondary: &Secondary, names: &str) -> Finding {
+    let problem = format!("secondary {id} gives its clients failed endpoints for {names}");
+    if secondary.follows_health {
         return Finding::warning(WarningCode::SecondaryAnswers, "failed-endpoints", problem)
-            .object(secondary);
+            .object(id);
     }
-    let advice = "To let it fail over, repeat its `secondary add` command with --follow-health";
+    let advice = if secondary.can_follow_health() {
+        "To let it fail over, repeat its `secondary add` command with --follow-health"
+    } else {
+        "To let it fail over, repeat its `secondary add` command with --notify"
+    };
     Finding::note(WarningCode::SecondaryAnswers, "ignores-health", problem)
-        .object(secondary)
+        .object(id)
         .advice(advice)
 }
 

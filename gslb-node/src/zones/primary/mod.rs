@@ -11,6 +11,7 @@
 //!
 //! For secondaries that follow health, the leader commits the answers of `failover` with the serial, as `pacing` allows.
 
+mod drilled_copies;
 pub(crate) mod failed_copies;
 mod failover;
 mod messages;

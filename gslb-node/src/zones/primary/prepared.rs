@@ -58,19 +58,14 @@ impl Prepared {
         Ok(Self { made: Instant::now(), state, config, keys, steered })
     }
 
-    /// Compiles the answers that the secondaries which follow health would get from a state with other health.
+    /// Compiles the answers that the nodes give the client of each secondary in a state with other health.
     pub(super) fn answers_in(
         &self,
         zones: &Zones,
         state: &State,
     ) -> Result<BTreeMap<Client, SteeredRecords>, String> {
         let (published, _) = zones.serving.compile_detached(state)?;
-        Ok(answers(
-            zones,
-            &published,
-            &self.config,
-            state.secondaries.values().filter(|it| it.follows_health),
-        ))
+        Ok(answers(zones, &published, &self.config, state.secondaries.values()))
     }
 
     /// Returns whether the signatures of these keys are outdated, because time has passed or the clocks were set.
@@ -136,7 +131,8 @@ impl Prepared {
         (!bytes.is_empty()).then(|| sha256(&bytes))
     }
 
-    fn steered(&self, apex: &DnsName, secondary: &Secondary) -> Option<&Records> {
+    /// Returns the records of the steered names that `secondary` receives for a zone while all endpoints are healthy.
+    pub(super) fn steered(&self, apex: &DnsName, secondary: &Secondary) -> Option<&Records> {
         self.steered.get(&secondary.steered?)?.get(apex)
     }
 }

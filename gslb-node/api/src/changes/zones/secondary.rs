@@ -4,6 +4,7 @@ use crate::changes::{
     RequestContext, RequestError, Result, parse_field, parse_optional, zone_name,
 };
 use geo::{Country, Prefix};
+use gslb_model::Feature;
 use gslb_model::document::input::Address;
 use gslb_model::server_address::{DNS_PORT, ServerAddress};
 use gslb_state::Command;
@@ -38,9 +39,9 @@ pub struct SecondaryRequest {
     /// Whether transfers must use TLS (RFC 9103).
     #[serde(default)]
     pub tls_only: bool,
-    /// Whether the transferred answers follow the committed health. Requires `notify`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub follow_health: bool,
+    /// Whether the transferred answers follow health. Defaults to true with `notify` and steered names, which it needs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub follow_health: Option<bool>,
     #[serde(default)]
     pub reason: String,
 }
@@ -64,12 +65,7 @@ impl SecondaryRequest {
         let notify = |text: &String| {
             parse_field("notify", text).map(|address: ServerAddress| address.or_port(DNS_PORT))
         };
-        if self.follow_health && (self.notify.is_empty() || self.without_steered) {
-            return Err(RequestError::bad_request(
-                "`follow_health` needs steered names and a `notify` address",
-            ));
-        }
-        let secondary = Some(Secondary {
+        let mut secondary = Secondary {
             zones: self.zones.iter().map(zone).collect::<Result<_>>()?,
             key: parse_optional("key", self.key.as_ref())?,
             from: self.from.iter().map(|text| parse_prefix(text.trim())).collect::<Result<_>>()?,
@@ -84,8 +80,19 @@ impl SecondaryRequest {
                 (None, without) => (!without).then_some(Client::Unknown),
             },
             needs_tls: self.tls_only,
-            follows_health: self.follow_health,
-        });
+            follows_health: false,
+        };
+
+        let can_follow = secondary.can_follow_health();
+        if self.follow_health == Some(true) && !can_follow {
+            return Err(RequestError::bad_request(
+                "`follow_health` needs steered names and a `notify` address",
+            ));
+        }
+        let follows_by_default = can_follow && context.state.has(Feature::FollowingSecondaries);
+        secondary.follows_health = self.follow_health.unwrap_or(follows_by_default);
+
+        let secondary = Some(secondary);
         Ok(Command::SetSecondary(SetSecondary { name: self.name, secondary, reason: self.reason }))
     }
 }
