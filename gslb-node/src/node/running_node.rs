@@ -515,9 +515,6 @@ impl RunningNode {
             let resolvers = self.config.dns.resolvers.clone();
             let found = Arc::clone(host_names);
             self.tasks.spawn(hosts::run_lookups(found, context.cluster.watch(), resolvers));
-            self.tasks.spawn_deferred(
-                Arc::clone(host_names).watch_alias_targets(context.cluster.watch()),
-            );
         }
         self.tasks.spawn(release_after_growth());
         self.tasks.spawn(removal::watch_removal(Arc::clone(context), self.is_barred.clone()));

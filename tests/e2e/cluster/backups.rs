@@ -241,6 +241,7 @@ mod smoke {
     #[test]
     fn backup_is_saved_inspected_and_restored() {
         let mut cluster = Cluster::form(&Setup { nodes: 1, ..Setup::default() });
+        cluster.apply(&traffic::file(&[]));
         // Add an otherwise unused monitor that has a secret header.
         let monitor = "[[monitors]]\nid = \"inner\"\nkind = \"http\"\n";
         let headers = "headers = [\"authorization: Bearer s3cr3t-w0rd\"]\n";

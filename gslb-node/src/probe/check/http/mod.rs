@@ -155,7 +155,8 @@ impl HttpProbe {
                     (path, redirects) = (next, redirects - 1);
                 }
                 Some(Err(place)) if redirects > 0 => {
-                    break format!("HTTP {status}: the redirect to {place} is not followed").into();
+                    let reason = format!("HTTP {status}: the redirect to {place} is not followed");
+                    break Failure::rejection(reason);
                 }
                 Some(Ok(Redirect { path, upgrade: Some((port, host)) }))
                     if self.check.accepts_upgrade() && matches!(reading, Reading::Pattern(_)) =>
@@ -294,7 +295,8 @@ impl HttpProbe {
                     evidence: Evidence::Silence,
                 })?;
                 if !found.map_err(|failure| failure.after(&format!("HTTP {status}")))? {
-                    return Err(format!("HTTP {status}, but the body does not match").into());
+                    let reason = format!("HTTP {status}, but the body does not match");
+                    return Err(Failure::rejection(reason));
                 }
             }
             (Reading::Pattern(_), None) => {}

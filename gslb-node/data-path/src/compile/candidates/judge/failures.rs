@@ -74,6 +74,7 @@ impl<'s> Alternatives<'s> {
         }
         match candidate.unconfirmed()? {
             UnconfirmedFailure::Uplink => self.exist().then_some(StateSource::Uplink),
+            UnconfirmedFailure::DeletedHost => self.exist().then_some(StateSource::DeletedHost),
             UnconfirmedFailure::Brake(_) => {
                 let stays = must_not_switch || exceptions::brake(candidate, self);
                 (!stays).then_some(StateSource::Probes)

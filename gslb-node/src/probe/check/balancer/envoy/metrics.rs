@@ -169,6 +169,7 @@ impl Metrics {
         let scopes = self.scopes.into_iter();
         Page {
             state,
+            has_only_state: false,
             // A hot restart stops the listeners of the old process, and adds its counters to those of the new one.
             is_drained: self.hot_restart_epoch == 0
                 && (1..=self.stopped_listeners).contains(&self.active_listeners),
