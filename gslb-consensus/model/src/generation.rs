@@ -40,7 +40,7 @@ pub enum Feature {
     NewMeaningsOnly,
     /// A traffic file gets the defaults of 0.10.
     SafeDefaults,
-    /// If every check fails, an unconfirmed failure with a reply ranks above a confirmed failure.
+    /// If every check fails, an unconfirmed failure with a reply ranks above the other failures.
     RepliesFirst,
     /// Secondary servers follow health unless they opt out.
     FollowingSecondaries,

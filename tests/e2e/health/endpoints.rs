@@ -129,11 +129,11 @@ mod smoke {
         servers[1].answer_with(0);
         cluster.wait_for_answer(&ALL, &www, steers_to(2));
 
-        // The last region fails within two minutes of the others, so the mass-failure brake engages. Answers are again the
-        // same as before the first failure.
+        // The last region fails within two minutes of the others, so the mass-failure brake engages. That region keeps
+        // the clients, because only its check may be broken.
         servers[2].answer_with(404);
-        cluster.wait_for_answer(&ALL, &www, steers_to(0));
         wait_for_brake(&cluster);
+        cluster.wait_for_answer(&ALL, &www, steers_to(2));
         let status = cluster.operator.json("status");
         let warnings = status["warnings"].to_string();
         assert!(warnings.contains("the health of pool web is frozen"), "{warnings}");

@@ -1,5 +1,5 @@
-//! Distinguishes the failed endpoints that still reply from those that are certainly down. If every check of a name
-//! fails, the former probably still serve their clients.
+//! Distinguishes the failed endpoints that still reply from the others. If every check of a name fails, the former
+//! probably still serve their clients.
 
 use crate::schedule::Scheduled;
 use crate::{Feature, State};
@@ -11,31 +11,21 @@ use std::sync::Arc;
 pub enum FailureKind {
     /// The endpoint replies, and a broken check could explain the reply, such as HTTP 404 or a wrong certificate.
     Reply,
-    /// The failure is not confirmed, but nothing shows that the endpoint serves clients. A planned stop is an example.
-    Unclear,
-    /// The failure is confirmed, or counts as real because it was accepted or its pool has no brake.
-    Confirmed,
+    /// The failure is confirmed, or nothing shows that the endpoint serves clients, as in a planned stop.
+    NoReply,
 }
 
 impl State {
     /// Returns the kind of an endpoint's committed, held or guarded failure, or `None` if it has no failure.
     pub fn failure_kind(&self, id: &EndpointId) -> Option<FailureKind> {
         let health = self.health.agreed.get(id)?;
-        let is_confirmed = if let Some(held) = self.held.get(id) {
-            held.is_confirmed
-        } else if !health.up || self.is_guarded(id) {
-            health.unconfirmed_until_ms.is_none() && !health.has_reply
-        } else {
+        let held = self.held.get(id);
+        if health.up && held.is_none() && !self.is_guarded(id) {
             return None;
-        };
+        }
 
-        Some(if is_confirmed {
-            FailureKind::Confirmed
-        } else if health.has_reply {
-            FailureKind::Reply
-        } else {
-            FailureKind::Unclear
-        })
+        let is_reply = health.has_reply && !held.is_some_and(|held| held.is_confirmed);
+        Some(if is_reply { FailureKind::Reply } else { FailureKind::NoReply })
     }
 
     /// Returns whether a failed endpoint still replies.
@@ -84,13 +74,20 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use super::FailureKind::{Confirmed, Reply, Unclear};
+    use self::Reported::{Confirmed, Reply, Unclear};
     use super::*;
     use crate::bench::Bench;
     use crate::command::{AcceptBrake, ReportProbes};
     use crate::health::verdict_tests::{ALL, cluster};
     use crate::{Command, Report};
     use std::collections::BTreeSet;
+
+    #[derive(Clone, Copy, PartialEq)]
+    enum Reported {
+        Reply,
+        Unclear,
+        Confirmed,
+    }
 
     /// Returns a cluster with one node at each of three sites, in which all endpoints are up.
     fn healthy(pool: &str) -> Bench {
@@ -102,7 +99,7 @@ mod tests {
         bench
     }
 
-    fn fail(bench: &mut Bench, nodes: &[u64], kind: FailureKind, endpoints: &[&str]) {
+    fn fail(bench: &mut Bench, nodes: &[u64], kind: Reported, endpoints: &[&str]) {
         let ids: BTreeSet<EndpointId> = endpoints.iter().map(|id| id.parse().unwrap()).collect();
         let ids_if = |wanted| if kind == wanted { ids.clone() } else { BTreeSet::new() };
         for &node in nodes {
@@ -126,7 +123,9 @@ mod tests {
 
             for reported in [Reply, Unclear, Confirmed, Reply] {
                 fail(&mut bench, &[1, 2, 3], reported, endpoints);
-                assert_eq!(kind(&bench), Some(reported), "{endpoints:?}");
+                let expected =
+                    if reported == Reply { FailureKind::Reply } else { FailureKind::NoReply };
+                assert_eq!(kind(&bench), Some(expected), "{endpoints:?}");
             }
             assert_eq!(bench.state.held.is_empty(), endpoints.len() == 1);
             assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
@@ -143,22 +142,22 @@ mod tests {
         let mut bench = healthy("");
         fail(&mut bench, &[1, 2, 3], Reply, &["fra-1"]);
         fail(&mut bench, &[1], Confirmed, &["fra-1"]);
-        assert_eq!(kind(&bench), Some(Reply));
+        assert_eq!(kind(&bench), Some(FailureKind::Reply));
         fail(&mut bench, &[2], Confirmed, &["fra-1"]);
-        assert_eq!(kind(&bench), Some(Confirmed));
+        assert_eq!(kind(&bench), Some(FailureKind::NoReply));
     }
 
     #[test]
     fn reply_counts_without_a_brake_and_after_an_acceptance() {
         let mut bench = healthy("brake = \"off\"");
         fail(&mut bench, &[1, 2, 3], Reply, &ALL);
-        assert_eq!(kind(&bench), Some(Reply));
+        assert_eq!(kind(&bench), Some(FailureKind::Reply));
 
         let mut bench = healthy("");
         fail(&mut bench, &[1, 2, 3], Reply, &ALL);
         let accept = AcceptBrake { pool: "web".parse().unwrap(), reason: "test".to_owned() };
         bench.done(Command::AcceptBrake(accept));
         assert_eq!(bench.down(), ALL);
-        assert_eq!(kind(&bench), Some(Reply));
+        assert_eq!(kind(&bench), Some(FailureKind::Reply));
     }
 }

@@ -103,8 +103,13 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         }
         let candidates = self.candidates(&pools, policy.map(Arc::as_ref), flattens);
 
-        // Each pool then gets a view with its part of the result.
+        // A preferred reply precedes later failures, so the age of a failure counts from the latest such reply.
+        let replies = candidates.iter().filter(|it| it.treatment.is_first_of_failed);
+        let reply_ms = replies.filter_map(|it| it.facts().failed_ms).max();
         let outage_ms = state.total_failure_ms(members.iter().map(|member| member.pool.as_ref()));
+        let outage_ms = outage_ms.map(|last_ms| reply_ms.unwrap_or(last_ms));
+
+        // Each pool then gets a view with its part of the result.
         let mut view_of = |pool: &Arc<Pool>, order: Option<&Failover>| {
             let key = ViewKey {
                 pool: pool.id.clone(),

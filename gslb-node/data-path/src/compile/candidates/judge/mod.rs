@@ -38,7 +38,7 @@ pub(super) struct NameRules<'p> {
     pub(super) audiences: BTreeSet<Audience<'p>>,
     pub(super) all_down: &'p AllDown,
     pub(super) has_manual_failback: bool,
-    /// Whether replies may rank above confirmed failures. That could switch a name with manual failback without a
+    /// Whether replies may rank above other failures. That could switch a name with manual failback without a
     /// record, so it is not set for such a name, or for the names behind its aliases.
     pub(super) prefers_replies: bool,
     /// Whether the name is decided for an alias of an outer name.
@@ -125,7 +125,7 @@ fn judge_family(
 
     if ranks_replies && replies::outrank_a_failure(family) {
         for candidate in family.iter_mut() {
-            if replies::is_held_but_confirmed(candidate) {
+            if replies::is_held_without_reply(candidate) {
                 candidate.treatment.removed = Some(StateSource::Probes);
             }
             candidate.treatment.is_first_of_failed = replies::is_down_but_replies(candidate);
