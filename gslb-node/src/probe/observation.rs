@@ -17,11 +17,14 @@ pub struct Passed {
     pub level: Option<u8>,
     /// The load of a load balancer, if it reports one.
     pub load: Option<BalancerLoad>,
+    /// The time that the check waited for optional pages after it had its result. It is no part of the response time.
+    pub optional_wait: Duration,
 }
 
 impl Passed {
     pub fn with_reason(reason: impl Into<String>) -> Self {
-        Self { reason: reason.into(), warning: None, level: None, load: None }
+        let optional_wait = Duration::ZERO;
+        Self { reason: reason.into(), warning: None, level: None, load: None, optional_wait }
     }
 }
 
@@ -39,7 +42,8 @@ pub struct Observation {
 
 impl Observation {
     pub fn passed(passed: Passed, took: Duration) -> Self {
-        let Passed { reason, warning, level, load } = passed;
+        let Passed { reason, warning, level, load, optional_wait } = passed;
+        let took = took.saturating_sub(optional_wait);
         let (reason, warning, evidence) =
             (shorten(reason), warning.map(shorten), Evidence::Doubtful);
         Self { ok: true, reason, took, warning, evidence, level, load }

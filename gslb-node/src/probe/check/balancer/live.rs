@@ -1,5 +1,7 @@
 //! Tests of probes that read the age of a process from a further page.
 
+use crate::probe::check::prober::Prober;
+use crate::probe::observation::Observation;
 use gslb_model::Check;
 use gslb_model::monitor::HttpCheck;
 use serde_json::json;
@@ -103,12 +105,34 @@ async fn errors_count_after_a_reload_and_the_page_with_the_age_is_optional() {
     }
 }
 
+fn envoy_hosts(healthy: u8) -> String {
+    format!("cluster.web.membership_total: 2\ncluster.web.membership_healthy: {healthy}\n")
+}
+
+fn ready_prober(listener: &TcpListener, adds_stats: bool) -> Prober {
+    let check = BalancerCheck {
+        program: BalancerKind::Envoy,
+        http: HttpCheck { path: "/ready".to_owned(), ..get(None) },
+        backend: None,
+        frontends: Vec::new(),
+        adds_stats,
+    };
+    prober(listener.local_addr().unwrap(), Check::Balancer(check))
+}
+
+/// Probes a live Envoy that has these statistics, or denies them.
+async fn probe_ready(prober: &Prober, listener: &TcpListener, stats: Option<&str>) -> Observation {
+    let mut served = vec![("/ready", "LIVE\n")];
+    served.extend(stats.map(|page| ("/stats", page)));
+    tokio::select! {
+        observation = prober.probe() => observation,
+        () = serve(listener, &served) => unreachable!(),
+    }
+}
+
 #[tokio::test]
 async fn envoy_without_a_path_needs_a_working_server_where_it_offers_its_statistics() {
-    let hosts = |healthy: u8| {
-        format!("cluster.web.membership_total: 2\ncluster.web.membership_healthy: {healthy}\n")
-    };
-    let (working, failed) = (hosts(1), hosts(0));
+    let (working, failed) = (envoy_hosts(1), envoy_hosts(0));
     for (adds_stats, stats, passes) in [
         (true, Some(working.as_str()), true),
         (true, Some(failed.as_str()), false),
@@ -118,21 +142,46 @@ async fn envoy_without_a_path_needs_a_working_server_where_it_offers_its_statist
         (false, Some(failed.as_str()), true),
     ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let check = BalancerCheck {
-            program: BalancerKind::Envoy,
-            http: HttpCheck { path: "/ready".to_owned(), ..get(None) },
-            backend: None,
-            frontends: Vec::new(),
-            adds_stats,
-        };
-        let prober = prober(listener.local_addr().unwrap(), Check::Balancer(check));
-        let mut served = vec![("/ready", "LIVE\n")];
-        served.extend(stats.map(|page| ("/stats", page)));
-
-        let observation = tokio::select! {
-            observation = prober.probe() => observation,
-            () = serve(&listener, &served) => unreachable!(),
-        };
+        let observation = probe_ready(&ready_prober(&listener, adds_stats), &listener, stats).await;
         assert_eq!(observation.ok, passes, "{stats:?}: {}", observation.reason);
     }
+}
+
+#[tokio::test]
+async fn envoy_stays_down_while_its_statistics_are_unavailable() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let prober = ready_prober(&listener, true);
+    let (working, failed) = (envoy_hosts(1), envoy_hosts(0));
+    for (stats, passes) in
+        [(Some(&failed), false), (None, false), (Some(&working), true), (None, true)]
+    {
+        let observation = probe_ready(&prober, &listener, stats.map(String::as_str)).await;
+        assert_eq!(observation.ok, passes, "{stats:?}: {}", observation.reason);
+    }
+}
+
+#[tokio::test]
+async fn hanging_optional_page_is_no_part_of_the_response_time() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let prober = ready_prober(&listener, true);
+    let serve_only_ready = async {
+        let mut unanswered = Vec::new();
+        loop {
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let mut request = String::new();
+            while stream.read_line(&mut request).await.unwrap() > "\r\n".len() {}
+            if request.starts_with("GET /ready ") {
+                let response = "HTTP/1.1 200 OK\r\ncontent-length: 4\r\n\r\nLIVE";
+                stream.write_all(response.as_bytes()).await.unwrap();
+            } else {
+                unanswered.push(stream);
+            }
+        }
+    };
+    let observation = tokio::select! {
+        observation = prober.probe() => observation,
+        () = serve_only_ready => unreachable!(),
+    };
+    // The probe waits for `/stats` for half of its timeout of 5 s.
+    assert!(observation.ok && observation.took.as_millis() < 2_500, "{observation:?}");
 }

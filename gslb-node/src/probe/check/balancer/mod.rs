@@ -27,6 +27,7 @@ use crate::probe::tls::TlsSettings;
 use counted::CounterHistory;
 use haproxy::FailedServers;
 use readings::Age;
+use stats::Stats;
 pub(super) use stats::out_of_service;
 
 const REPLICAS: &str = "the counters jump, as if replicas shared this address: give each one an endpoint with its own \
@@ -43,6 +44,8 @@ pub(super) struct BalancerProbe {
     declares_auto: bool,
     /// Whether the only supplement is Envoy's `/stats`, which has the servers and the load.
     adds_stats: bool,
+    /// The failure that the last readable `/stats` showed.
+    stats_failure: Mutex<Option<Failure>>,
     history: Mutex<CounterHistory>,
     failed_servers: FailedServers,
     path: String,
@@ -81,6 +84,7 @@ impl BalancerProbe {
             legacy,
             declares_auto: target.monitor.degrade.declares_auto(),
             adds_stats: check.adds_stats,
+            stats_failure: Mutex::default(),
             history,
             failed_servers,
             path,
@@ -93,7 +97,8 @@ impl BalancerProbe {
         let deadline = Instant::now() + self.supplement_timeout;
         let supplements =
             join_all(self.supplements.iter().map(|path| self.fetch_supplement(path, deadline)));
-        let (fetched, supplements) = tokio::join!(self.fetch(&self.path), supplements);
+        let first_page = async { (self.fetch(&self.path).await, Instant::now()) };
+        let ((fetched, fetched_at), supplements) = tokio::join!(first_page, supplements);
         let Fetched { status, page, warning, .. } = fetched?;
         let page = String::from_utf8_lossy(&page);
         let mut supplements = supplements.iter().flatten().map(String::as_str);
@@ -104,9 +109,7 @@ impl BalancerProbe {
             }
             BalancerKind::Nginx => nginx::parse(&page, supplements, backend, self.legacy),
             BalancerKind::Envoy if status == envoy::NOT_READY => Err(envoy::not_ready(&page)),
-            BalancerKind::Envoy if self.adds_stats => {
-                envoy::parse_with_stats(&page, supplements.next(), self.legacy)
-            }
+            BalancerKind::Envoy if self.adds_stats => self.parse_envoy(&page, supplements.next()),
             BalancerKind::Envoy => envoy::parse(&page, supplements, backend, self.legacy),
         }?;
 
@@ -129,7 +132,24 @@ impl BalancerProbe {
         let notes = stats.note.as_deref().into_iter().chain(notes.into_iter().flatten());
         stats.note = Some(Vec::from_iter(notes).join(", ")).filter(|it| !it.is_empty());
         let passed = stats.evaluate()?;
-        Ok(Passed { warning: passed.warning.clone().or(warning), ..passed })
+        let warning = passed.warning.clone().or(warning);
+        Ok(Passed { warning, optional_wait: fetched_at.elapsed(), ..passed })
+    }
+
+    /// Evaluates `/ready` and `/stats`. The loss of `/stats` does not end a failure that only this page can show.
+    fn parse_envoy(&self, ready: &str, stats: Option<&str>) -> Result<Stats, Failure> {
+        let result = envoy::parse_with_stats(ready, stats, self.legacy);
+        let mut known_failure = self.stats_failure.lock();
+        if stats.is_some() {
+            let verdict = result.clone().and_then(Stats::evaluate);
+            *known_failure = verdict.err();
+        } else if let Some(Failure { reason, evidence }) = known_failure.clone() {
+            return Err(Failure {
+                reason: format!("{reason}, and /stats is now unavailable"),
+                evidence,
+            });
+        }
+        result
     }
 
     async fn fetch(&self, path: &str) -> Result<Fetched, Failure> {

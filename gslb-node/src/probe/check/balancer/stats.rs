@@ -8,7 +8,7 @@ use crate::probe::failure::{Evidence, Failure};
 use crate::probe::observation::Passed;
 
 /// The values parsed from a load balancer's statistics page.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Stats {
     /// Number of servers that are up, and total number of servers. `None` if the page does not list servers.
     pub(super) servers: Option<(usize, usize)>,

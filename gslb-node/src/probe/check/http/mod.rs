@@ -158,6 +158,11 @@ impl HttpProbe {
                     let reason = format!("HTTP {status}: the redirect to {place} is not followed");
                     break Failure::rejection(reason);
                 }
+                Some(Err(place)) if self.check.follows_upgrade => {
+                    let reason =
+                        format!("HTTP {status} to {place}: set `host` and `path` to the target");
+                    break Failure::status(status, reason);
+                }
                 Some(Ok(Redirect { path, upgrade: Some((port, host)) }))
                     if self.check.accepts_upgrade() && matches!(reading, Reading::Pattern(_)) =>
                 {
