@@ -232,7 +232,10 @@ fn name_servers(cluster: &Cluster<'_>) -> Outcome {
 
 fn monitors(cluster: &Cluster<'_>) -> Outcome {
     let pools = cluster.config.pools.values();
-    let unchecked = pools.filter(|pool| pool.endpoints.len() > 1 && pool.monitor.is_none());
+    let unchecked = pools.filter(|pool| {
+        let needs_one = pool.endpoints.iter().any(|endpoint| endpoint.monitor.is_inherited());
+        pool.endpoints.len() > 1 && pool.monitor.is_none() && needs_one
+    });
     require_none("there is no monitor for pool", unchecked.map(|pool| &pool.id))?;
     Ok("every pool with several endpoints has a monitor".to_owned())
 }
