@@ -9,7 +9,7 @@ use crate::{
     Caller, Command, EndpointState, Envelope, Generation, Grant, NodeRecord, OverrideKind,
     OverrideTarget, Proof, Proposal, RefusalCode, Reply, Report, State, StateSource,
 };
-use gslb_model::{Config, document};
+use gslb_model::{Config, Feature, document};
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -116,7 +116,9 @@ impl Bench {
     }
 
     pub(crate) fn put(&mut self, text: &str) {
-        self.done(put(text));
+        let has_new_defaults = self.state.has(Feature::SafeDefaults);
+        let config = if has_new_defaults { read(text) } else { read_with_previous_defaults(text) };
+        self.done(Command::PutConfig(PutConfig::new(config)));
     }
 
     pub(crate) fn pass(&mut self, ms: u64) {
@@ -161,6 +163,13 @@ pub(crate) fn record(name: &str) -> NodeRecord {
 pub(crate) fn read(text: &str) -> Arc<Config> {
     let config = document::read(text, None, &|_| Err(String::new()));
     Arc::new(config.unwrap_or_else(|errors| panic!("{errors}")))
+}
+
+/// Parses a traffic file as a node does until the upgrade is finished.
+pub(crate) fn read_with_previous_defaults(text: &str) -> Arc<Config> {
+    let mut config = read(text);
+    Arc::make_mut(&mut config).use_previous_defaults();
+    config
 }
 
 pub(crate) fn put(text: &str) -> Command {

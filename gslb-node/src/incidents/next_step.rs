@@ -322,7 +322,8 @@ mod tests {
         SITES.into_iter().for_each(|site| scene.fail([0], site));
         assert_eq!(step(&scene, true).0.unwrap(), "gslbctl health --pool a0");
         scene.degrade(0, "fra", gslb_state::Degradation::SlowProbes);
-        assert_eq!(step(&scene, true), (None, "docs/runbooks/slow-region.md".to_owned()));
+        let relearn = Some("gslbctl relearn fra --pool a0 --plan".to_owned());
+        assert_eq!(step(&scene, true), (relearn, "docs/runbooks/slow-region.md".to_owned()));
         scene.degrade(0, "fra", gslb_state::Degradation::RequestErrors);
         assert!(step(&scene, true).0.unwrap().starts_with("gslbctl drain fra --pool a0"));
     }

@@ -23,7 +23,9 @@ impl NewDefault {
     /// Returns what monitors do by this default, as the end of a sentence about them.
     pub fn effect(self) -> &'static str {
         match self {
-            Self::AutoDegrade => "move clients away from slow or partly failing regions",
+            Self::AutoDegrade => {
+                "move clients away from slow or partly failing regions, except from an elected leader"
+            }
             Self::FollowedUpgrade => "follow a redirect to HTTPS, and fail if the site does",
             Self::EnvoyStats => "also read /stats, and fail if Envoy has no working server",
         }

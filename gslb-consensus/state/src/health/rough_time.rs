@@ -42,10 +42,10 @@ mod tests {
     use super::RoughTime;
 
     #[test]
-    fn time_loses_at_most_an_eighth_or_9_ms_and_does_not_enlarge_a_vote() {
+    fn time_loses_at_most_an_eighth_or_9_ms_and_keeps_a_degradation_small() {
         for ms in 0..=u16::MAX {
             assert!(ms - RoughTime::from_ms(ms).ms() <= (ms / 8).max(9), "{ms}");
         }
-        assert!(size_of::<crate::Vote>() <= 40);
+        assert!(size_of::<Option<crate::Degradation>>() <= 5);
     }
 }

@@ -1,6 +1,6 @@
 //! Tests for deriving health from the verdicts of probing nodes: quorums, assignment and the mass-failure brake.
 
-use crate::bench::{Bench, read, record};
+use crate::bench::{Bench, read_with_previous_defaults, record};
 use crate::command::{AcceptBrake, ExpireProbingNode, PutConfig, RemoveNode, SetSite};
 use crate::{Command, Generation, RefusalCode, State};
 use gslb_model::EndpointId;
@@ -356,7 +356,7 @@ fn a_transition_has_its_votes_and_its_reason() {
 
 #[test]
 fn config_uses_layout_1_when_possible() {
-    let read = |monitor, pool| read(&traffic(monitor, pool));
+    let read = |monitor, pool| read_with_previous_defaults(&traffic(monitor, pool));
     let kind = |config: &Arc<gslb_model::Config>| {
         let put = PutConfig { expect: Some(3), ..PutConfig::new(Arc::clone(config)) };
         let command = Command::PutConfig(put);

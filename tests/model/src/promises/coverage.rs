@@ -25,7 +25,7 @@ const TYPES: [(&str, &str); 11] = [
 ];
 
 /// The fields, variants and commands that no plan draws, with the reason.
-const EXEMPT: [(&str, &str); 14] = [
+const EXEMPT: [(&str, &str); 15] = [
     ("ttl ttl_min records", "They change no address."),
     ("probe", "It only changes the verdicts, which the plans draw."),
     (
@@ -40,6 +40,10 @@ const EXEMPT: [(&str, &str); 14] = [
     (
         "DateFailures",
         "Only the few plans in which the quorum returns to a failure send it. An example covers it.",
+    ),
+    (
+        "PutCnameTargets",
+        "It only fails endpoints without a monitor. The tests of the data path cover them.",
     ),
     ("PutServerShares", "The model of one pool draws it."),
     (

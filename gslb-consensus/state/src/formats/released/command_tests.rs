@@ -1,7 +1,7 @@
 //! Golden tests for the encoding of commands, which must never change.
 
 use crate::access::{PutToken, PutUser, RemoveToken, RemoveUser};
-use crate::bench::{clear, golden, in_pool, read, region};
+use crate::bench::{clear, golden, in_pool, read_with_previous_defaults, region};
 use crate::command::{
     AcceptBrake, ClearOverride, PutConfig, PutStaged, SetGeneration, SetOverride, SetSite,
     SetWeight, StageChunk,
@@ -89,7 +89,7 @@ fn site_and_brake_commands_match_golden_bytes() {
 #[test]
 fn config_beyond_layout_1_matches_golden_bytes() {
     let text = "[[regions]]\nid = \"fra\"\n[[monitors]]\nid = \"m\"\nkind = \"icmp\"\n";
-    let command = Command::PutConfig(PutConfig::new(read(text)));
+    let command = Command::PutConfig(PutConfig::new(read_with_previous_defaults(text)));
     let body = command.append_to(Vec::new());
     let text = String::from_utf8_lossy(&body).into_owned();
     let regions = r#"{"fra":{"id":"fra","location":null,"weight":100,"bias":0}}"#;

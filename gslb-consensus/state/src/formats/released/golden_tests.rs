@@ -14,9 +14,7 @@ use crate::{
 };
 use crate::{LastChange, Proposal};
 use gslb_model::digest::{hex, sha256, unhex};
-use gslb_model::document;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 /// The golden files of every released version, and the SHA-256 of each.
 const RELEASED: [(&[u8], &str); 4] = [
@@ -104,7 +102,7 @@ country = "DE"
 
 /// Returns sample commands of format generation 1, keyed by kind.
 fn commands() -> BTreeMap<u16, Proposal> {
-    let config = Arc::new(document::read(DOCUMENT, None, &|_| Err(String::new())).unwrap());
+    let config = crate::bench::read_with_previous_defaults(DOCUMENT);
     let record = NodeRecord { name: "n1".into(), raft: "r:1".into(), api: "a:1".into() };
     let region = OverrideTarget::Region("fra".parse().unwrap());
     let endpoint = OverrideTarget::Endpoint("web-fra-1".parse().unwrap());

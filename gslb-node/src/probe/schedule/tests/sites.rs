@@ -392,8 +392,8 @@ async fn endpoint_that_passes_at_the_regular_rate_becomes_and_stays_healthy() {
         let lab = Lab::settled(state(nodes, 1, Layout::OwnAddresses, HTTP), Fra::Refusing).await;
         pass(30_000).await;
         lab.fra.send_replace(Fra::Limited(ms, burst));
-        // All nodes share the limit.
-        pass(if nodes == 1 { 500_000 } else { 2_400_000 }).await;
+        // The rejected probes count as occasional errors, which end slowly. All nodes share the limit.
+        pass(if nodes == 1 { 1_800_000 } else { 3_600_000 }).await;
         for second in 0..900 {
             assert_eq!(lab.avoided(), 0, "{nodes} nodes, {ms} ms, burst {burst}, second {second}");
             pass(1_000).await;
