@@ -20,8 +20,7 @@ pub(super) async fn fail(lab: &Lab) -> u64 {
         Event::PowerAndRestart => {
             power_off(lab, Fra).await;
             sleep_ms(40_000).await;
-            power_off(lab, Iad).await;
-            isolate(lab, Fra);
+            crash(lab, Iad).await;
             start(lab, Iad).await;
         }
         Event::Power | Event::PowerAndTakeover => power_off(lab, Fra).await,
@@ -111,6 +110,10 @@ fn isolate(lab: &Lab, site: Site) {
 
 async fn power_off(lab: &Lab, site: Site) {
     isolate(lab, site);
+    crash(lab, site).await;
+}
+
+async fn crash(lab: &Lab, site: Site) {
     for id in lab.cell.layout.nodes_at(site) {
         lab.nodes[&id].crash().await;
     }
