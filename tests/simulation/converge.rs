@@ -1,11 +1,11 @@
 //! The final phase of a run. After all faults are repaired, the nodes must converge and accept writes within a time
 //! limit.
 
-use crate::endpoints::Phase;
+use crate::endpoints::{Behavior, Phase};
 use crate::lab::Lab;
 use gslb_consensus::raft::{Origin, Role};
 use gslb_state::command::PassTime;
-use gslb_state::{Command, ProbingNodes, Reply};
+use gslb_state::{Command, Degradation, ProbingNodes, Reply};
 use std::time::Duration;
 
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -103,9 +103,13 @@ fn health_mismatch(lab: &Lab) -> Option<String> {
         let (id, monitor) = (&endpoint.id, &state.config.monitors[pool.monitor.as_ref()?]);
         let is_up = lab.plan.endpoints.is_up(id.as_str(), act);
         let votes = state.health.votes.get(id);
+
+        // The short outages of the flapping endpoint are occasional errors, which count for up to 128 probes.
+        let has_flapped = id.as_str() == lab.plan.endpoints.id_of(Behavior::Flaps);
+        let is_true = |cause: Degradation| has_flapped && cause == Degradation::RareErrors;
         let votes_correctly = |node: &u64| {
             let vote = votes.and_then(|votes| votes.get(node));
-            vote.is_some_and(|vote| vote.up == is_up && vote.degraded.is_none())
+            vote.is_some_and(|vote| vote.up == is_up && vote.degraded.is_none_or(is_true))
         };
         let mut assigned = lab.clusters().map(|(node, _)| node).filter(|node| {
             state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)
@@ -115,7 +119,8 @@ fn health_mismatch(lab: &Lab) -> Option<String> {
                 "node {node} has the wrong vote on {id} (really up: {is_up}); {votes:?}"
             ));
         }
-        if state.health.is_up(id) != is_up || state.degraded(pool, endpoint).is_some() {
+        let degradation = state.degraded(pool, endpoint).map(|degraded| degraded.cause);
+        if state.health.is_up(id) != is_up || !degradation.is_none_or(is_true) {
             return Some(format!(
                 "the committed health of {id} is wrong (really up: {is_up}); {votes:?}"
             ));
