@@ -140,14 +140,15 @@ mod smoke {
         assert!(is_settled(&cluster.operator.json("health"), "fra", 2, "failing"));
         assert_eq!(status["clients"]["healthy"], 0.0, "{status}");
 
-        // Once an operator accepts the failures, no endpoint is up. The policy then chooses among all endpoints despite
-        // their health, so the answer is never empty.
+        // Once an operator accepts the failures, no endpoint is up. The answer is still not empty, and has the region
+        // that replies.
         cluster.operator.run("accept web --reason test --wait", &[]);
-        wait_for_all(&cluster, "fra", "failing");
+        cluster.operator.until("the brake to end", "status", |status| {
+            !status["warnings"].to_string().contains("is frozen")
+        });
+        wait_for_all(&cluster, "fra", "down");
         wait_for_all(&cluster, "sin", "failing");
-        for node in &cluster.nodes {
-            assert_eq!(www.ask(node.dns()).rcode, "NOERROR");
-        }
+        cluster.wait_for_answer(&ALL, &www, steers_to(2));
 
         // An override takes precedence over the probes.
         cluster.operator.run("force iad up --for 5m --wait --reason test", &[]);
