@@ -6,7 +6,7 @@
 //! A node runs only at [`Generation::FLOOR`] and at [`Generation::NEWEST`]. It reads the data of older generations and
 //! replays their logs, but then raises the cluster. No release wrote generations 3 to 12.
 //!
-//! Only stored formats, results of `State::apply` and rules that move healthy traffic need a [`Feature`]. Any other
+//! Only stored formats, results of `State::apply` and new defaults of the replicated state need a [`Feature`]. Any other
 //! correction applies when a node restarts.
 
 use serde::{Deserialize, Serialize};
@@ -44,6 +44,8 @@ pub enum Feature {
     RepliesFirst,
     /// Secondary servers follow health unless they opt out.
     FollowingSecondaries,
+    /// An apply that adds regions to a pool keeps its split.
+    LastingSplits,
 }
 
 impl From<Feature> for Generation {
