@@ -286,7 +286,7 @@ groups:
           severity: warning
         annotations:
           summary: "Region {{ $labels.region }} uses {{ $value | humanizePercentage }} of its capacity"
-          description: "Move traffic away before the region is full: `gslbctl set-weight {{ $labels.region }} W --plan`."
+          description: "Move traffic away before the region is full: `gslbctl set-weight {{ $labels.region }} 70% --plan`."
           runbook: docs/capacity.md
       - alert: GslbLoadShedding
         expr: "min by (job, cluster, region) (gslb_region_kept_ratio) < 1"

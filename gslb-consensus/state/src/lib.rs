@@ -123,7 +123,7 @@ pub use traffic::{
     ErrorShare, ErrorStep, LinkedPools, ManualSites, Outage, Override, OverrideKind,
     OverrideTarget, PoolWeights, RegionInPool, Resume, RuntimeWeight, SetLoadShedding, ShedErrors,
     Shift, Shifts, SlowStart, Split, Splits, StateSource, SwitchCause, WeightKey, Weights,
-    format_weights, shifted_groups,
+    format_shares, format_weights, shares_per_mille, shifted_groups,
 };
 
 #[cfg(test)]

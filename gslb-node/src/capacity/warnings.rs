@@ -43,7 +43,7 @@ fn overload_warning(region: &RegionStatus, regions: &[RegionStatus]) -> Option<F
 
     let Some(RegionStatus { id: out, state, .. }) = regions.iter().find(|other| is_out(other))
     else {
-        let command = format!("gslbctl set-weight {id} W --plan");
+        let command = format!("gslbctl set-weight {id} 70% --plan");
         return Some(warning(load).change("To see where traffic could go", command));
     };
     let advice = format!("To preview the return of {out}");

@@ -272,13 +272,13 @@ impl State {
     /// Like [`Self::restore_shifts`], for the splits of pools.
     fn restore_splits(&mut self, dropped: Splits, ended_ms: u64) {
         let passed_ms = self.time_ms.saturating_sub(ended_ms);
-        for (id, mut splits) in dropped {
+        for (id, splits) in dropped {
             let Some(pool) = self.config.pools.get(&id) else { continue };
             if self.split_of(&id).is_some() {
                 continue;
             }
 
-            splits.retain(|split| split.fits(pool));
+            let mut splits = self.fit_splits(&splits, pool).unwrap_or_default();
             for split in &mut splits {
                 split.expires_ms = split.expires_ms.map(|at_ms| at_ms.saturating_add(passed_ms));
             }

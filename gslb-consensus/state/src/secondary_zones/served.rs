@@ -41,7 +41,9 @@ impl State {
         let mut next = Self { config: Arc::clone(&config), ..self.clone() };
         next.reconcile_secondary_zones(&self.config);
         Arc::make_mut(&mut next.weights).reconcile(&config);
-        next.retain_splits(self, crate::Split::outlasts);
+        for pool in self.splits.keys() {
+            next.set_splits(pool, self.splits_after(pool, &config));
+        }
         if !self.previous_targets.is_empty() {
             let target = |config: &Config, id: &_| Some(config.endpoint(id)?.1.target.clone());
             let previous = Arc::make_mut(&mut next.previous_targets);

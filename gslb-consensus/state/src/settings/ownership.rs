@@ -4,8 +4,8 @@ use super::{Setting, SettingTarget};
 use crate::formats::optional;
 use crate::traffic::shifts::STEP_MILLIONTHS;
 use crate::{Command, Grant, OldFeature, Proposal, Reply, Role, Sender, State};
-use gslb_model::AppId;
 use gslb_model::limits::REASON_LEN_MAX;
+use gslb_model::{AppId, PoolId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -93,8 +93,10 @@ impl State {
             matches!(&it.target, SettingTarget::Share(name, pool) if before.millionths_of(name, pool).abs_diff(self.millionths_of(name, pool)) > STEP_MILLIONTHS)
         }));
         // A temporary split hides the lasting one.
+        let in_effect =
+            |state: &Self, pool: &PoolId| state.split_of(pool).map(|split| split.changed);
         ended.extend(before.settings().into_iter().filter(|setting| match &setting.target {
-            SettingTarget::Split(pool) => before.split_of(pool) != self.split_of(pool),
+            SettingTarget::Split(pool) => in_effect(before, pool) != in_effect(self, pool),
             _ => false,
         }));
         for drill in before.drills.running.values().filter(|_| proposal.command.moves_traffic()) {

@@ -71,7 +71,7 @@ pub use shift_pool::{ShiftPool, ShiftTo};
 pub use shifts::{Shift, Shifts, shifted_groups};
 pub use slow_start::{SlowStart, SlowStarts};
 pub use split_pool::{SplitPool, SplitTo};
-pub use splits::{PoolWeights, Split, Splits, format_weights};
+pub use splits::{PoolWeights, Split, Splits, format_shares, format_weights, shares_per_mille};
 pub use stack::RestoreOverrides;
 pub(crate) use stack::{APP_OVERRIDES_MAX, Edit};
 pub use weight_expiry::{PreviousWeight, WeightExpiries, WeightExpiry};

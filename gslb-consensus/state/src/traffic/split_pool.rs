@@ -7,7 +7,7 @@ use crate::settings::SettingTarget;
 use crate::{Command, Generation, Reply, Revision, RuntimeWeight, State};
 use gslb_model::document::units::format_ms;
 use gslb_model::limits::{OVERRIDE_MS_MAX, WEIGHT_MAX};
-use gslb_model::{Pool, PoolId, RegionId};
+use gslb_model::{Feature, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
@@ -69,7 +69,10 @@ impl SplitPool {
         let (weights, for_ms) = match &self.to {
             SplitTo::Weights { weights, for_ms } => (weights, for_ms),
             SplitTo::Declared => return Vec::new(),
-            SplitTo::Earlier { splits, .. } => return splits.clone(),
+            SplitTo::Earlier { splits, .. } => {
+                let pool = state.config.pools.get(&self.pool);
+                return pool.and_then(|pool| state.fit_splits(splits, pool)).unwrap_or_default();
+            }
         };
 
         // A temporary split only hides the lasting one, which returns when it expires.
@@ -106,6 +109,12 @@ impl SplitPool {
                 for (region, saved) in runtime_weights {
                     // A weight that was set after the undone split stays.
                     if saved.is_some() && self.runtime_weight(state, region).is_some() {
+                        continue;
+                    }
+                    // The split may have outlasted the removal of the region.
+                    if state.has(Feature::LastingSplits)
+                        && !state.config.pool_reaches(&self.pool, region)
+                    {
                         continue;
                     }
                     let declared = state.configured_region_weight(region);
@@ -160,7 +169,7 @@ impl SplitPool {
             SplitTo::Declared if state.split_of(id).is_none() => {
                 refuse!(NotFound, "pool {id} has no split")
             }
-            SplitTo::Earlier { splits, .. } if !splits.iter().all(|split| split.fits(pool)) => {
+            SplitTo::Earlier { splits, .. } if state.fit_splits(splits, pool).is_none() => {
                 refuse!(
                     Conflict,
                     "pool {id} has changed since, and its previous split no longer fits"

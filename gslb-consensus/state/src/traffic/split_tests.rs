@@ -60,23 +60,84 @@ fn temporary_split_returns_to_the_lasting_one_and_can_be_undone() {
     assert_eq!(bench.last_audit_entry().change, "split of pool web has expired");
 }
 
+/// Returns the file with a fourth region in the pool, which has this weight there.
+fn with_extra(weight: u16) -> String {
+    let endpoint = r#"{ id = "x1", region = "extra", address = "192.0.2.4" },"#;
+    FILE.replace("regions = [", r#"regions = [{ id = "extra" }, "#)
+        .replace("spare = 0 }", &format!("spare = 0, extra = {weight} }}"))
+        .replace("endpoints = [", &format!("endpoints = [{endpoint}"))
+}
+
+/// Returns the file in which the endpoint of a region has moved to `old`.
+fn without(region: &str) -> String {
+    FILE.replace(&format!(", {region} = 0"), "")
+        .replace(&format!("region = \"{region}"), "region = \"old")
+}
+
 #[test]
-fn only_an_apply_that_changes_the_weights_or_regions_ends_a_split() {
-    let without_spare =
-        FILE.replace(", spare = 0", "").replace("region = \"spare", "region = \"old");
-    for (file, stays) in [
-        (FILE.replace("192.0.2.2", "192.0.2.9"), true),
-        (FILE.replace("old = 100", "old = 99"), false),
-        (without_spare, false),
+fn apply_ends_a_split_only_if_it_changes_a_declared_weight_or_removes_a_share() {
+    for (file, expected) in [
+        (FILE.replace("192.0.2.2", "192.0.2.9"), "new=5 old=95 spare=0"),
+        (with_extra(0), "extra=0 new=5 old=95 spare=0"),
+        (with_extra(50), "extra=0 new=5 old=95 spare=0"),
+        (without("spare"), "new=5 old=95"),
+        (FILE.replace("old = 100", "old = 99"), "new=0 old=99 spare=0"),
+        (without("new"), "old=100 spare=0"),
     ] {
         let mut bench = bench();
         bench.done(split("new=5 old=95 spare=0"));
         bench.put(&file);
-        assert_eq!(!bench.state.splits.is_empty(), stays, "{file}");
+        assert_eq!(weights(&bench), expected, "{file}");
 
         bench.undo_last();
         assert_eq!(weights(&bench), "new=5 old=95 spare=0", "{file}");
     }
+}
+
+#[test]
+fn pool_may_declare_the_weights_that_its_regions_had() {
+    let plain = FILE.replace("weights = { old = 100, new = 0, spare = 0 }", "");
+    let mut bench = Bench::new(Generation::NEWEST, 1, &plain);
+    bench.done(split("new=5 old=95 spare=0"));
+    bench.put(&with_extra(0).replace("new = 0", "new = 100"));
+    assert_eq!(weights(&bench), "extra=0 new=5 old=95 spare=0");
+}
+
+#[test]
+fn added_region_ends_a_split_before_the_upgrade_is_finished() {
+    let mut bench = Bench::new(Generation::FLOOR, 1, FILE);
+    bench.done(split("new=5 old=95 spare=0"));
+    bench.put(&with_extra(0));
+    assert_eq!(weights(&bench), "extra=0 new=0 old=100 spare=0");
+}
+
+#[test]
+fn temporary_split_and_the_lasting_one_stay_or_end_together() {
+    for (file, expected) in
+        [(with_extra(50), "extra=0 new=5 old=95 spare=0"), (without("new"), "old=100 spare=0")]
+    {
+        let mut bench = bench();
+        bench.done(split("new=5 old=95 spare=0"));
+        bench.done(split_for("new=0 old=1 spare=0", Some(60_000)));
+        bench.put(&file);
+        assert_ne!(bench.state.splits.values().flatten().count(), 1, "{file}");
+        bench.pass(60_000);
+        assert_eq!(weights(&bench), expected, "{file}");
+    }
+}
+
+#[test]
+fn undo_fits_the_previous_split_to_an_added_region() {
+    let mut bench = bench();
+    bench.done(split("new=5 old=95 spare=0"));
+    let step =
+        SplitPool { pool: "web".parse().unwrap(), to: SplitTo::Declared, reason: String::new() };
+    let undo = step.inverse(&bench.state).unwrap();
+    bench.done(Command::SplitPool(step));
+    bench.put(&with_extra(50));
+
+    bench.done(undo);
+    assert_eq!(weights(&bench), "extra=0 new=5 old=95 spare=0");
 }
 
 #[test]

@@ -1,13 +1,15 @@
 //! Splits: the weights of a pool's regions that operators set at run time.
 //!
 //! A split replaces the `weights` of the traffic file for every reader, through [`State::pool_weights`]. A temporary
-//! split hides the pool's lasting one until it expires.
+//! split hides the pool's lasting one until it expires. A split lists exactly the regions of its pool, so an apply
+//! either fits it to the new regions or ends it.
 
 use crate::command::change::Scope;
 use crate::expiry::Expired;
 use crate::settings::Origin;
 use crate::{Revision, Sender, State};
-use gslb_model::{Pool, PoolId, RegionId};
+use gslb_model::percent::Rounding;
+use gslb_model::{Config, Feature, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,14 +36,19 @@ impl Split {
         self.expires_ms.is_some_and(|at_ms| at_ms <= now_ms)
     }
 
-    /// Returns whether the traffic file could declare these weights for a pool.
-    pub(crate) fn fits(&self, pool: &Pool) -> bool {
-        !pool.expects_one() && self.weights.keys().eq(pool.regions())
-    }
+    /// Returns the split for the regions of `pool`, in which new regions have the weight 0. Returns `None` if the pool
+    /// lacks a region that has a share, or if its clients follow an elected leader.
+    pub fn fitted_to(&self, pool: &Pool) -> Option<Self> {
+        let regions = pool.regions();
+        let loses_share =
+            self.weights.iter().any(|(region, weight)| *weight > 0 && !regions.contains(region));
+        if loses_share || pool.expects_one() {
+            return None;
+        }
 
-    /// Returns whether the split stays when an apply replaces the pool `old` with `new`.
-    pub fn outlasts(&self, old: &Pool, new: &Pool) -> bool {
-        old.weights == new.weights && self.fits(new)
+        let weight_of = |region: &RegionId| self.weights.get(region).copied().unwrap_or(0);
+        let weights = regions.into_iter().map(|region| (region.clone(), weight_of(region)));
+        Some(Self { weights: weights.collect(), ..self.clone() })
     }
 }
 
@@ -49,6 +56,31 @@ impl Split {
 pub fn format_weights(weights: &PoolWeights) -> String {
     let parts = weights.iter().map(|(region, weight)| format!("{region}={weight}"));
     Vec::from_iter(parts).join(" ")
+}
+
+/// Returns each region's part of the sum of the weights, per mille.
+pub fn shares_per_mille(weights: &PoolWeights) -> BTreeMap<RegionId, u16> {
+    let total = weights.values().copied().map(u32::from).sum::<u32>().max(1);
+    let mut shares = BTreeMap::new();
+    for (region, weight) in weights {
+        let share = (u32::from(*weight) * 1_000 + total / 2) / total;
+        shares.insert(region.clone(), u16::try_from(share).unwrap_or(u16::MAX));
+    }
+    shares
+}
+
+/// Formats weights as shares, such as `fra 70 %, iad 30 %`.
+pub fn format_shares(weights: &PoolWeights) -> String {
+    let parts = shares_per_mille(weights).into_iter().map(|(region, share)| {
+        format!("{region} {}", Rounding::TenthsNearLimits.format(f64::from(share) / 10.0))
+    });
+    Vec::from_iter(parts).join(", ")
+}
+
+/// Returns the weight that the traffic file declares for a region of a pool.
+fn declared_weight(config: &Config, pool: &Pool, region: &RegionId) -> Option<u16> {
+    let own = pool.weights.get(region).copied();
+    own.or_else(|| Some(config.regions.get(region)?.weight))
 }
 
 impl State {
@@ -94,24 +126,45 @@ impl State {
         }
     }
 
-    /// Keeps only the splits for which `stays` returns `true`. It gets the split and its pool in `before` and now.
-    pub(crate) fn retain_splits(
-        &mut self,
-        before: &Self,
-        stays: impl Fn(&Split, &Pool, &Pool) -> bool,
-    ) {
-        for (id, splits) in before.splits.iter() {
-            let mut kept = Vec::new();
-            if let (Some(old), Some(new)) = (before.config.pools.get(id), self.config.pools.get(id))
-            {
-                kept.extend(splits.iter().filter(|split| stays(split, old, new)).cloned());
-            }
-            self.set_splits(id, kept);
+    /// Returns whether the `weights` of a pool in `next` change the declared weight of a region that stays in the pool.
+    pub fn changes_declared_weights(&self, id: &PoolId, next: &Config) -> bool {
+        let (Some(old), Some(new)) = (self.config.pools.get(id), next.pools.get(id)) else {
+            return false;
+        };
+        if old.weights == new.weights {
+            return false;
         }
+        old.regions().intersection(&new.regions()).any(|region| {
+            declared_weight(&self.config, old, region) != declared_weight(next, new, region)
+        })
     }
 
-    /// Ends the splits of the pools whose weights or regions differ from those in `before`. An automatic rollback ends
-    /// none for other weights, because no operator is there to accept the loss.
+    /// Fits the splits of a pool to its regions. Returns `None` unless all of them fit, because a temporary split must
+    /// not outlive the lasting one that it returns to.
+    pub(crate) fn fit_splits(&self, splits: &[Split], pool: &Pool) -> Option<Vec<Split>> {
+        let fitted: Vec<Split> =
+            splits.iter().map(|split| split.fitted_to(pool)).collect::<Option<_>>()?;
+        (self.has(Feature::LastingSplits) || fitted == splits).then_some(fitted)
+    }
+
+    /// Returns the splits that a pool keeps if an operator applies `next`.
+    pub fn splits_after(&self, id: &PoolId, next: &Config) -> Vec<Split> {
+        let (Some(old), Some(new)) = (self.config.pools.get(id), next.pools.get(id)) else {
+            return Vec::new();
+        };
+        let is_replaced = if self.has(Feature::LastingSplits) {
+            self.changes_declared_weights(id, next)
+        } else {
+            old.weights != new.weights
+        };
+        if is_replaced {
+            return Vec::new();
+        }
+        self.fit_splits(self.splits_of(id), new).unwrap_or_default()
+    }
+
+    /// Carries the splits of `before` over to the new configuration. An automatic rollback ends none for other weights,
+    /// because no operator is there to accept the loss.
     ///
     /// A team may declare the weights of a protected split. The split then stays, so that the team's next apply cannot
     /// move the clients back.
@@ -120,10 +173,19 @@ impl State {
             return;
         }
         let is_team = before.app_grant(by).is_some();
-        self.retain_splits(before, |split, old, new| {
-            let is_declared = is_team && split.origin.is_protected && split.weights == new.weights;
-            split.outlasts(old, new) || (split.fits(new) && (is_rollback || is_declared))
-        });
+        for (id, splits) in before.splits.iter() {
+            let mut kept = before.splits_after(id, &self.config);
+            if kept.is_empty()
+                && let Some(pool) = self.config.pools.get(id)
+            {
+                kept = before.fit_splits(splits, pool).unwrap_or_default();
+                kept.retain(|split| {
+                    let is_declared = split.origin.is_protected && split.weights == pool.weights;
+                    is_rollback || (is_team && is_declared)
+                });
+            }
+            self.set_splits(id, kept);
+        }
     }
 
     /// Returns the scope of a change to a pool's split.

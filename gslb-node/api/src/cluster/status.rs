@@ -4,7 +4,7 @@ use crate::{
     BalancerLoad, ClientsNow, ClientsState, Consistency, CriticalSite, DownEndpoint, DrillReport,
     EmergencyLine, Expiry, HealthState, IncidentLine, LossSummary, MeasuredLatency, NodeLine,
     NodeReport, OldMeaning, OverrideLine, ReadLabel, RegionLevel, RevisionText, RollbackLine,
-    StatusVerdict, StayingNames,
+    SplitLine, StatusVerdict, StayingNames,
 };
 use gslb_model::{AppId, PoolId, RegionId};
 use gslb_state::{Generation, Revision};
@@ -84,6 +84,9 @@ pub struct StatusReply {
     pub down: Vec<DownEndpoint>,
     /// All active overrides.
     pub overrides: Vec<OverrideLine>,
+    /// The split that is in effect in each pool. Absent if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub splits: Vec<SplitLine>,
     /// The active and conflicting emergency changes of the queried node, followed by the dropped changes that are not
     /// acknowledged. Absent if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -294,8 +297,8 @@ pub struct RegionStatus {
     /// percentage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_percent: Option<u32>,
-    /// The present percentage of the requests that fail at all load balancers of the region. Absent if they count too
-    /// few requests, and on an observer.
+    /// The present percentage of the requests that fail in the region's worst pool. Absent if its load balancers count
+    /// too few requests, and on an observer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_requests: Option<f64>,
     /// The present percentage of the clients' requests that fail in the region's worst pool. Absent unless it is over
@@ -308,10 +311,13 @@ pub struct RegionStatus {
 }
 
 impl RegionStatus {
-    /// Returns the present share of the requests that fail, per mille. A node that does not measure it reports only the
-    /// latest requests of the load balancers.
+    /// Returns the present share of the requests that fail in the worst pool, per mille. A node that does not measure
+    /// it reports only the latest requests of the load balancers.
     pub fn errors_permille(&self) -> Option<u16> {
-        let measured = self.failed_requests.map(|percent| (percent * 10.0).round() as u16);
+        let measured = self
+            .failing_requests
+            .or(self.failed_requests)
+            .map(|percent| (percent * 10.0).round() as u16);
         measured.or_else(|| self.balancers?.present_errors())
     }
 

@@ -1,8 +1,8 @@
 //! Weights that are set at run time.
 
 use crate::{ReadLabel, RevisionText, RuntimeWeightLine};
-use gslb_model::RegionId;
-use gslb_state::Revision;
+use gslb_model::{PoolId, RegionId};
+use gslb_state::{Revision, Split, shares_per_mille};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -36,6 +36,9 @@ pub struct SplitLine {
     pub pool: String,
     /// The weight of each region.
     pub weights: BTreeMap<RegionId, u16>,
+    /// Each region's part of the sum of the weights, from 0 to 1000. Empty on a node of version 0.9.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub per_mille: BTreeMap<RegionId, u16>,
     /// The user who set the split. Empty on an observer.
     pub actor: String,
     /// The time at which the split was set, in ms since 1970.
@@ -45,6 +48,20 @@ pub struct SplitLine {
     pub changed: Revision,
     /// The time at which the split expires, in ms since 1970; null if it stays.
     pub expires_ms: Option<u64>,
+}
+
+impl SplitLine {
+    pub fn new(pool: &PoolId, split: &Split) -> Self {
+        Self {
+            pool: pool.to_string(),
+            weights: split.weights.clone(),
+            per_mille: shares_per_mille(&split.weights),
+            actor: split.actor.clone(),
+            at_ms: split.at_ms,
+            changed: split.changed,
+            expires_ms: split.expires_ms,
+        }
+    }
 }
 
 /// The share of one of a name's pools, set at run time.

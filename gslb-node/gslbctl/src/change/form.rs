@@ -1,7 +1,7 @@
 //! The form for changing a region or shifting a pool, shared by the console and `top`. It converts to an API request or a `gslbctl`
 //! command line.
 
-use crate::traffic::set_weight::split_weights;
+use crate::traffic::set_weight::{NewWeight, split_weights, weight};
 use crate::traffic::shift::per_mille;
 use gslb_api::shell::quoted;
 use gslb_api::{AcceptRequest, PauseProbesRequest, RelearnRequest};
@@ -29,6 +29,9 @@ pub(crate) struct ChangeForm {
     pub(crate) action: String,
     #[serde(default)]
     pub(crate) weight: String,
+    /// The unit that follows the number of the weight slider: `%`, or empty for a plain weight.
+    #[serde(default)]
+    pub(crate) weight_unit: String,
     /// The steered name and the pool of a shift. `weight` is then the share in percent, or empty to clear the shift.
     /// For a split, `weight` has the weights as in `old=95 new=5`, or is empty to clear the split. For other actions,
     /// `pool` limits the change.
@@ -174,8 +177,8 @@ impl ChangeForm {
             region,
             pool: self.limited_to("pool")?,
             app: self.limited_to("app")?,
-            weight,
-            percent: None,
+            weight: weight.and_then(NewWeight::absolute),
+            percent: weight.and_then(NewWeight::percent),
             lasts: self.weight_duration().filter(|_| weight.is_some()),
             reason: self.reason.trim().to_owned(),
             expect: None,
@@ -285,10 +288,14 @@ impl ChangeForm {
         })
     }
 
-    fn parse_weight(&self) -> Result<u16, String> {
-        self.weight.trim().parse().map_err(|_| {
-            format!("{:?} is not a valid weight: expected a number from 0 to 1000", self.weight)
-        })
+    /// Returns a runtime weight as it is written on the command line.
+    fn weight_with_unit(&self) -> String {
+        format!("{}{}", self.weight.trim(), self.weight_unit)
+    }
+
+    fn parse_weight(&self) -> Result<NewWeight, String> {
+        let text = self.weight_with_unit();
+        weight(&text).map_err(|error| format!("{text:?} is not a valid weight: {error}"))
     }
 
     /// Builds the request for a preview. Unlike `request`, fills in a placeholder if the reason is empty.
@@ -319,7 +326,7 @@ impl ChangeForm {
             "weight" => {
                 let duration =
                     self.weight_duration().map(|it| format!(" for {it}")).unwrap_or_default();
-                format!("Set the weight of {region} to {}{duration}", self.weight)
+                format!("Set the weight of {region} to {}{duration}", self.weight_with_unit())
             }
             SHIFT => match non_blank(&self.weight) {
                 Some(percent) => format!("Give {} {percent} % of {}", self.pool, self.name),
@@ -375,7 +382,7 @@ impl ChangeForm {
                 let duration = self.weight_duration().map(|it| format!(" --for {}", quoted(&it)));
                 format!(
                     "set-weight {region} {}{}",
-                    quoted(&self.weight),
+                    quoted(&self.weight_with_unit()),
                     duration.unwrap_or_default()
                 )
             }
@@ -442,6 +449,14 @@ mod tests {
             override_safety: None,
             ..ChangeForm::default()
         }
+    }
+
+    #[test]
+    fn weight_can_be_a_percentage() {
+        let form = ChangeForm { weight_unit: "%".into(), ..form("weight") };
+        let Ok(ChangeRequest::Weight(request)) = form.request() else { panic!("{form:?}") };
+        assert_eq!((request.weight, request.percent), (None, Some(20)));
+        assert!(form.command().starts_with("gslbctl set-weight fra 20% "), "{}", form.command());
     }
 
     #[test]

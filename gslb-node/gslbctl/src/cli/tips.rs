@@ -44,7 +44,7 @@ const TIPS: &[(&[&str], &str)] = &[
         &["enable", "remove", "delete", "rm", "override", "overrides clear"],
         "to end a drain or forced state: gslbctl clear TARGET",
     ),
-    (&["weight"], "to change the weight of a region: gslbctl set-weight REGION 50"),
+    (&["weight"], "to change the weight of a region: gslbctl set-weight REGION 50%"),
     (&["weights clear"], "to clear a runtime weight: gslbctl set-weight REGION --clear"),
     (&["cluster status", "cluster show"], "to show the state of the cluster: gslbctl status"),
     (&["traffic show", "traffic get"], "to print the traffic file of the cluster: gslbctl export"),

@@ -2,8 +2,8 @@
 
 use crate::CtlError;
 use crate::change::ChangeForm;
+use crate::traffic::set_weight;
 use gslb_model::document::units::parse_ms;
-use gslb_model::limits::WEIGHT_MAX;
 use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 /// The input field that is being edited.
@@ -32,10 +32,7 @@ impl Field {
     fn check(self, text: &str) -> Result<(), String> {
         match self {
             Self::Duration => parse_ms(text).map(drop).map_err(|error| error.to_string()),
-            Self::Weight => match text.parse() {
-                Ok(0..=WEIGHT_MAX) => Ok(()),
-                _ => Err(format!("expected a number from 0 to {WEIGHT_MAX}")),
-            },
+            Self::Weight => set_weight::weight(text).map(drop),
             Self::Reason | Self::Name | Self::Client => Ok(()),
         }
     }

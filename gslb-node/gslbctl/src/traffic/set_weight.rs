@@ -18,13 +18,14 @@ use std::collections::BTreeMap;
     after_help = "\
 To split traffic, as with weighted records, list every region of a pool as REGION=WEIGHT. Each region gets its weight's \
 part of the sum, and one with 0 is a standby. The split replaces the pool's `weights` until you clear it, or until an \
-apply changes the pool's weights or regions. To make it permanent, put it into the traffic file. It divides the clients \
-for which the policy ranks regions equally, which are all clients under the filter `weighted`.
+apply changes one of them or removes a region with a share. To make it permanent, put it into the traffic file. It \
+divides the clients for which the policy ranks regions equally, which are all clients under the filter `weighted`.
 
 To take traffic off a region under any policy, give REGION WEIGHT. If the region declares the weight 100, then 20 or 20% \
 leaves it a fifth of its traffic, and sends the rest to the next regions. Among equally ranked regions, this multiplies \
 the region's weight instead. With 0, a region gets traffic only if no other region is up. A weight set with --pool \
-overrides the region's weight in that pool. The weight stays until you clear it or the traffic file declares another one.
+overrides the region's weight in that pool. The weight stays until you clear it or the traffic file declares another \
+one. If every affected pool has `weights` or a split, give a percentage or 0.
 
 With --for, the previous weight or split returns after that time, even if you have repeated the command with --for. A \
 command without --for cancels the expiry. `gslbctl weights` lists both kinds, and `gslbctl undo REVISION` reverts one.
@@ -34,9 +35,9 @@ Examples:
   gslbctl set-weight --pool web --clear       # return to the file's weights
   gslbctl set-weight fra 50% --for 2h --wait  # half of its traffic for 2 hours
   gslbctl set-weight fra 0 --plan             # preview where its traffic goes
-  gslbctl set-weight fra 20 --pool web --reason \"web release\"
+  gslbctl set-weight fra 20% --pool web --reason \"web release\"
   gslbctl set-weight fra --clear              # return to the declared weight
-  gslbctl set-weight fra 20 --expect 1.42     # only if last set at 1.42"
+  gslbctl set-weight fra 20% --expect 1.42    # only if last set at 1.42"
 )]
 pub struct SetWeight {
     /// REGION WEIGHT, or REGION=WEIGHT for each region of --pool. A weight is 0 to 1000. The first form also takes a
@@ -70,8 +71,18 @@ pub(crate) enum NewWeight {
     Percent(u16),
 }
 
+impl NewWeight {
+    pub(crate) fn absolute(self) -> Option<u16> {
+        if let Self::Absolute(weight) = self { Some(weight) } else { None }
+    }
+
+    pub(crate) fn percent(self) -> Option<u16> {
+        if let Self::Percent(percent) = self { Some(percent) } else { None }
+    }
+}
+
 /// Parses a weight. A leading sign is rejected, because the user may mean a relative change, which is not supported.
-fn weight(text: &str) -> Result<NewWeight, String> {
+pub(crate) fn weight(text: &str) -> Result<NewWeight, String> {
     let number = |digits: &str| {
         digits.parse::<u16>().ok().filter(|_| digits.bytes().all(|byte| byte.is_ascii_digit()))
     };
@@ -181,17 +192,12 @@ impl SetWeight {
             }
         };
 
-        let (weight, percent) = match new_weight {
-            Some(NewWeight::Absolute(weight)) => (Some(weight), None),
-            Some(NewWeight::Percent(percent)) => (None, Some(percent)),
-            None => (None, None),
-        };
         Ok(ChangeRequest::Weight(WeightRequest {
             region: region.parse().map_err(|error| format!("region {region:?}: {error}"))?,
             pool: self.pool.clone(),
             app: self.app.clone(),
-            weight,
-            percent,
+            weight: new_weight.and_then(NewWeight::absolute),
+            percent: new_weight.and_then(NewWeight::percent),
             lasts: self.lasts.clone(),
             reason: self.reason.clone(),
             expect: expect.expect.clone(),

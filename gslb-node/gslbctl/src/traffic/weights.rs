@@ -7,7 +7,7 @@ use clap::Args;
 use gslb_api::operations::ListWeights;
 use gslb_api::{RuntimeWeightLine, ShiftLine, SplitLine, WeightLine, WeightsReply};
 use gslb_model::percent::format_per_mille;
-use gslb_state::format_weights;
+use gslb_state::{format_shares, format_weights};
 
 /// List the runtime weights, splits and shifts, with their expiry and the revision that set them.
 #[derive(Debug, Args)]
@@ -40,7 +40,7 @@ impl Weights {
             o.table(&table);
             if !reply.splits.is_empty() {
                 o.line("");
-                o.table(&splits(&reply));
+                o.table(&splits(&reply.splits, reply.now_ms));
             }
             if !reply.shifts.is_empty() {
                 o.line("");
@@ -61,12 +61,14 @@ fn shifts(reply: &WeightsReply) -> Table {
     table
 }
 
-fn splits(reply: &WeightsReply) -> Table {
-    let headings = ["POOL", "SPLIT", "ENDS", "SET AT", "SINCE", "WHO"];
+/// Builds the table of splits, which `status` shows too.
+pub(crate) fn splits(splits: &[SplitLine], now_ms: u64) -> Table {
+    let headings = ["POOL", "SPLIT", "SHARES", "ENDS", "SET AT", "SINCE", "WHO"];
     let mut table = Table::new(&headings).optional(&["SET AT"]);
-    for SplitLine { pool, weights, actor, at_ms, changed, expires_ms } in &reply.splits {
-        let (ends, since) = ends_and_since(actor, *at_ms, *expires_ms, reply.now_ms);
-        table.row(&[pool, &format_weights(weights), &ends, changed, &since, actor]);
+    for SplitLine { pool, weights, actor, at_ms, changed, expires_ms, .. } in splits {
+        let (ends, since) = ends_and_since(actor, *at_ms, *expires_ms, now_ms);
+        let shares = format_shares(weights);
+        table.row(&[pool, &format_weights(weights), &shares, &ends, changed, &since, actor]);
     }
     table
 }

@@ -8,6 +8,7 @@ use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use crate::context::{Result, now_ms};
 use crate::control::changes::Changes;
+use crate::control::changes::ended_splits::lost_splits;
 use crate::control::status::affected_names::format_names;
 use crate::members::name_servers::NodeHosts;
 use gslb_api::{AnswerChanges, ProbeSummary, Removal, ServingPart};
@@ -177,13 +178,14 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
         || before.rule(&Rule::MaxRemoval).is_none()
 }
 
-/// Finds the drains and failovers that a configuration would end.
+/// Finds the drains, splits and failovers that a configuration would end.
 pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
     let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
         return Ok(());
     };
-    let LostSettings { returning, mut switching, stale, mut unpinned } =
-        case.compute(move || lost_settings(&before, &after)).await?;
+    let find = move || (lost_settings(&before, &after), lost_splits(&before, &after));
+    let (LostSettings { returning, mut switching, stale, mut unpinned }, splits) =
+        case.compute(find).await?;
     if let Some(applied_ms) = undone_newest_apply(case) {
         // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
         let (state, names) = (&case.before, &case.before.config.names);
@@ -208,6 +210,9 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
             "this returns clients to {targets}: a drain, drill or weight does not follow an endpoint to a new ID, \
              region or pool"
         );
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
+    }
+    if let Some(problem) = splits {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
     if !unpinned.is_empty() {

@@ -1,7 +1,7 @@
 //! Warns about changes that are often mistakes, although no answer fails at once: a fence that opens, an address in
 //! another region, an undo that goes back to unprobed addresses, a split that ends, and paused probes.
 
-use super::split_notes::ended_splits;
+use super::ended_splits::replaced_splits;
 use crate::context::finding::Finding;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::outlook::{OpenedFence, opened_fences};
@@ -29,7 +29,7 @@ pub(super) fn cautions(before: &State, after: Option<&State>, command: &Command)
                 repeated_undo(before, put),
                 addresses,
                 fences(before, after),
-                ended_splits(before, after),
+                replaced_splits(before, after),
             ];
             found.into_iter().flatten().collect()
         }

@@ -13,6 +13,7 @@ mod already_removed;
 mod cautions;
 pub(crate) mod drill;
 pub(crate) mod effect;
+pub(crate) mod ended_splits;
 mod failing_requests;
 pub(crate) mod forcing;
 pub(crate) mod harm;

@@ -5,11 +5,11 @@ use crate::context::text::format_list;
 use crate::context::{ApiError, Result};
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::outlook::{SplitException, split_reach};
-use gslb_model::percent::Rounding;
+use gslb_model::check::idle_rules;
 use gslb_model::text::abbreviated_list;
-use gslb_model::{Filter, Policy, Pool, PoolId, RegionId};
+use gslb_model::{Filter, Policy, Pool, PoolId};
 use gslb_state::command::{SetWeight, SplitPool, SplitTo};
-use gslb_state::{Command, PoolWeights, RefusalCode, State, format_weights};
+use gslb_state::{Command, RefusalCode, State, format_shares};
 use std::collections::BTreeSet;
 
 /// Maximum number of pools that a note names, and of client groups of a rule.
@@ -39,16 +39,7 @@ pub(super) fn resulting_split(before: &State, after: &State, command: &Command) 
 fn describe_split(state: &State, pool: &Pool) -> Option<String> {
     let regions = pool.regions().into_iter();
     let shares = regions.map(|region| (region.clone(), state.share(pool, region))).collect();
-    (!state.pool_weights(pool).is_empty()).then(|| describe_shares(&shares))
-}
-
-fn describe_shares(weights: &PoolWeights) -> String {
-    let total: f64 = weights.values().copied().map(f64::from).sum();
-    let describe = |(region, weight): (&RegionId, &u16)| {
-        let per_mille = (1e3 * f64::from(*weight) / total.max(1.0)).round();
-        format!("{region} {}", Rounding::TenthsNearLimits.format(per_mille / 10.0))
-    };
-    Vec::from_iter(weights.iter().map(describe)).join(", ")
+    (!state.pool_weights(pool).is_empty()).then(|| format_shares(&shares))
 }
 
 /// Returns the pools whose own weights a runtime weight multiplies.
@@ -60,74 +51,21 @@ fn pools_with_weights<'s>(state: &'s State, set: &SetWeight) -> Vec<&'s std::syn
     pools.filter(|pool| state.pool_weights(pool).contains_key(&set.region)).collect()
 }
 
-/// Warns about the splits that an apply ends, unless the file gives their pools the same shares.
-pub(super) fn ended_splits(before: &State, after: &State) -> Option<Finding> {
-    let mut ended = Vec::new();
-    for id in before.splits.keys().filter(|id| after.split_of(id).is_none()) {
-        let (Some(split), Some(pool)) = (before.split_of(id), after.config.pools.get(id)) else {
-            continue;
-        };
-        let old = describe_shares(&split.weights);
-        let new = describe_shares(&after.weights_by_region(pool));
-        if old != new {
-            ended.push(format!("of pool {id}: {old} becomes {new}"));
-        }
-    }
-    (!ended.is_empty()).then(|| {
-        Finding::reply(format!("this ends the split {}", abbreviated_list(ended, LISTED_MAX)))
-    })
-}
-
 pub(super) fn split_notes(before: &State, after: &State, command: &Command) -> Vec<Finding> {
-    match command {
-        Command::SetWeight(set) => multiplication_notes(before, set),
-        Command::SplitPool(split) => {
-            let mut notes = runtime_weight_notes(before, after, &split.pool);
-            if after.split_of(&split.pool).is_some() {
-                let reach = split_reach(before, after, &split.pool);
-                notes.extend(reach.exceptions.iter().map(exception_note));
-                if !reach.exceptions.is_empty() {
-                    notes.extend(standby_note(after, &split.pool));
-                }
-            }
-            notes
+    let Command::SplitPool(SplitPool { pool, .. }) = command else { return Vec::new() };
+    let mut notes = runtime_weight_notes(before, after, pool);
+
+    let idle = idle_rules(&after.config, &|pool| after.weights_by_region(pool), &|id| id == pool);
+    for note in &idle {
+        notes.push(Finding::reply(format!("{}: {}", note.path, note.message)));
+    }
+
+    if after.split_of(pool).is_some() {
+        let reach = split_reach(before, after, pool);
+        notes.extend(reach.exceptions.iter().map(exception_note));
+        if idle.is_empty() && !reach.exceptions.is_empty() {
+            notes.extend(standby_note(after, pool));
         }
-        _ => Vec::new(),
-    }
-}
-
-/// Explains how a runtime weight scales the weights of a pool, and offers the split with the number that was typed.
-fn multiplication_notes(state: &State, set: &SetWeight) -> Vec<Finding> {
-    let pools = pools_with_weights(state, set);
-    let (Some(weight), Some((pool, others))) = (set.weight, pools.split_first()) else {
-        return Vec::new();
-    };
-    let region = &set.region;
-    let declared = state.config.regions.get(region).map_or(0, |region| region.weight);
-    if declared == 0 {
-        return Vec::new();
-    }
-
-    let mut weights = state.weights_by_region(pool);
-    let present_shares = describe_shares(&weights);
-    let own = weights.insert(region.clone(), weight).unwrap_or_default();
-    let problem = format!(
-        "pool {} has the weight {own} for {region}. A runtime weight does not replace it, but multiplies it by \
-         {weight}/{declared}",
-        pool.id
-    );
-    let command = format!("gslbctl set-weight --pool {} {}", pool.id, format_weights(&weights));
-    let mut note = Finding::reply(problem);
-    let offered_shares = describe_shares(&weights);
-    let is_possible = weights.values().any(|weight| *weight > 0);
-    if is_possible && offered_shares != present_shares {
-        note = note.change(format!("To set the split {offered_shares} instead"), command);
-    }
-
-    let mut notes = vec![note];
-    if !others.is_empty() {
-        let ids = abbreviated_list(others.iter().map(|pool| &pool.id), LISTED_MAX);
-        notes.push(Finding::reply(format!("the same applies to the weights of {ids}")));
     }
     notes
 }
@@ -235,7 +173,7 @@ pub(crate) fn check_split(before: &State, after: &State, command: &Command) -> R
 
 #[cfg(test)]
 mod live {
-    use crate::control::live::test_node::TestNode;
+    use crate::control::live::test_node::{TestNode, text};
     use serde_json::{Value, json};
 
     fn file(filter: &str, weights: &str) -> String {
@@ -275,17 +213,29 @@ endpoints = [
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn old_form_starts_with_its_result_and_offers_the_split() {
+    async fn plain_weight_is_refused_with_both_commands() {
         let node = node_with(WEIGHTED).await;
         let weight = json!({ "weight": { "region": "iad", "pool": "web", "weight": 70 } });
+        for path in ["/v1/plan", "/v1/changes"] {
+            let (status, error) = node.request("POST", path, &weight.to_string()).await;
+            let message = text(&error["message"]);
+            assert_eq!(status, 422, "{error}");
+            assert!(message.contains("\n  gslbctl set-weight iad 70% --pool web\n"), "{message}");
+            assert!(
+                message.ends_with("\n  gslbctl set-weight --pool web fra=70 iad=70"),
+                "{message}"
+            );
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn reply_starts_with_the_resulting_shares() {
+        let node = node_with(WEIGHTED).await;
+        let weight = json!({ "weight": { "region": "iad", "pool": "web", "percent": 70 } });
         for path in ["/v1/plan", "/v1/changes"] {
             let reply = node.request_ok("POST", path, &weight.to_string()).await;
             let result = "the split of pool web is fra 77 %, iad 23 % (was fra 70 %, iad 30 %)";
             assert_eq!(reply["split"], result, "{reply}");
-            assert_note(
-                &reply,
-                "fra 50 %, iad 50 % instead: gslbctl set-weight --pool web fra=70 iad=70",
-            );
         }
 
         let reply = node.request_ok("POST", "/v1/changes", &split(70, 70)).await;
@@ -312,6 +262,7 @@ endpoints = [
         assert_note(&reply, "rules with their own weights for DE");
         let reply = node.request_ok("POST", "/v1/plan", &split(0, 100)).await;
         assert_note(&reply, "they get fra only as a standby");
+        assert_note(&reply, "the `weighted` rule for DE cannot send clients to fra");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -5,6 +5,7 @@ use gslb_api::shell::quoted;
 use gslb_data_path::compile::Group;
 use gslb_model::AppId;
 use gslb_model::PoolId;
+use gslb_model::check::idle_rules;
 use gslb_model::document::ToleratedErrors;
 use gslb_model::percent::format_per_mille;
 use gslb_model::{Config, DnsName, Fault, Faults};
@@ -47,6 +48,7 @@ pub(super) fn resulting_notes(case: &Case) -> Vec<String> {
         setting_notes(before, after, put),
         share_notes(before, after),
         leftover_notes(after, put.app()),
+        if case.params.zone.is_none() { idle_rule_notes(after, put.app()) } else { Vec::new() },
     ]
     .concat()
 }
@@ -116,6 +118,14 @@ fn share_notes(before: &State, after: &State) -> Vec<String> {
             (was != is).then(|| format!("the pools of {name} get {is} (was {was})"))
         });
     abbreviated(names.collect(), "gslbctl names lists the pools")
+}
+
+/// Names the rules that cannot act in the pools of an app, or in any pool.
+fn idle_rule_notes(state: &State, app: Option<&AppId>) -> Vec<String> {
+    let is_own = |pool: &PoolId| app.is_none() || state.apps.owner_of_pool(pool) == app;
+    let notes = idle_rules(&state.config, &|pool| state.weights_by_region(pool), &is_own);
+    let lines = notes.iter().map(|Fault { path, message, .. }| format!("{path}: {message}"));
+    abbreviated(lines.collect(), "gslbctl validate lists all rules without effect")
 }
 
 /// Lists the credentials and webhooks of a removed app.
@@ -197,14 +207,15 @@ fn weight_note(after: &State, key: &WeightKey, runtime: &RuntimeWeight) -> Strin
 
 /// Describes whether a split stays or ends in the state `after`.
 fn split_note(after: &State, pool: &PoolId, split: &Split) -> String {
-    let weights = format_weights(&split.weights);
-    if after.splits_of(pool).contains(split) {
+    if let Some(kept) = after.splits_of(pool).iter().find(|kept| kept.changed == split.changed) {
+        let weights = format_weights(&kept.weights);
         format!(
             "pool {pool} has the split {weights} (by {}) instead of the declared weights; to clear it: gslbctl \
              set-weight --pool {pool} --clear",
             split.actor
         )
     } else {
+        let weights = format_weights(&split.weights);
         format!("the split {weights} of pool {pool} ends: the file changes its weights or regions")
     }
 }

@@ -12,6 +12,7 @@ mod reads;
 mod rights;
 mod rollback;
 mod single_site;
+mod splits;
 mod status_texts;
 mod temporary_weights;
 pub(crate) mod test_node;

@@ -1,6 +1,7 @@
 //! Tests of weights that are set as a percentage or for a limited time.
 
-use super::test_node::{TestNode, traffic_file};
+use super::test_node::{TestNode, text, traffic_file};
+use gslb_test_traffic::TrafficFile;
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
@@ -41,12 +42,34 @@ async fn contradictory_weight_requests_are_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn reply_explains_how_the_weights_of_a_pool_are_scaled() {
+async fn plain_weight_is_refused_if_every_pool_has_its_own_weights() {
     let node = TestNode::start().await;
     let file =
         traffic_file().replace("id = \"web\"\n", "id = \"web\"\nweights = { fra = 9, iad = 1 }\n");
     node.request_ok("PUT", "/v1/config", &file).await;
-    let body = json!({ "region": "iad", "weight": 5 }).to_string();
-    let reply = node.request_ok("POST", "/v1/weights", &body).await.to_string();
-    assert!(reply.contains("the weight 1 for iad") && reply.contains("by 5/100"), "{reply}");
+    let emergency =
+        json!({ "region": "iad", "weight": 5, "for": "1h", "reason": "INC 1", "emergency": true });
+    let (status, error) = node.request("POST", "/v1/weights", &emergency.to_string()).await;
+    assert_eq!(status, 422, "{error}");
+    let commands =
+        Vec::from_iter(text(&error["message"]).lines().filter_map(|line| line.strip_prefix("  ")));
+    let expected = [
+        "gslbctl set-weight iad 5% --for 1h --reason 'INC 1' --emergency",
+        "gslbctl set-weight --pool web fra=9 iad=5 --for 1h --reason 'INC 1'",
+    ];
+    assert_eq!(commands, expected);
+
+    for allowed in [
+        json!({ "region": "iad", "percent": 5 }),
+        json!({ "region": "iad", "weight": 0 }),
+        json!({ "region": "iad" }),
+    ] {
+        node.request_ok("POST", "/v1/weights", &allowed.to_string()).await;
+    }
+
+    let mut file = TrafficFile::extending(file);
+    file.pool("api");
+    file.endpoint("api-iad-1", "iad").address("192.0.2.22");
+    node.request_ok("PUT", "/v1/config", &file.finish()).await;
+    node.request_ok("POST", "/v1/weights", r#"{ "region": "iad", "weight": 5 }"#).await;
 }

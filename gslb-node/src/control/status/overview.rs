@@ -400,6 +400,7 @@ fn status_reply(
         regions: regions.to_vec(),
         down,
         overrides: override_lines(state),
+        splits: active_splits(state),
         emergency: view.emergency.to_vec(),
         rollback: RollbackLine::from_state(state, None),
         app_rollbacks: app_rollbacks(state),
@@ -413,6 +414,12 @@ fn status_reply(
         codes,
         findings: rendered,
     }
+}
+
+/// Returns the split that is in effect in each pool. The state of an app also has the splits of other pools.
+fn active_splits(state: &State) -> Vec<SplitLine> {
+    let pools = state.splits.keys().filter(|pool| state.config.pools.contains_key(*pool));
+    pools.filter_map(|pool| Some(SplitLine::new(pool, state.split_of(pool)?))).collect()
 }
 
 /// Returns the codes and texts of the warnings. Notes are left out, because every released client exits with 1 for any
@@ -477,16 +484,10 @@ pub(crate) async fn weights(
             expires_ms: shift.expires_ms,
         })
     });
-    let splits = state.splits.iter().flat_map(|(pool, all)| {
-        all.iter().rev().map(|split| SplitLine {
-            pool: pool.to_string(),
-            weights: split.weights.clone(),
-            actor: split.actor.clone(),
-            at_ms: split.at_ms,
-            changed: split.changed,
-            expires_ms: split.expires_ms,
-        })
-    });
+    let splits = state
+        .splits
+        .iter()
+        .flat_map(|(pool, all)| all.iter().rev().map(|split| SplitLine::new(pool, split)));
     let splits = splits.collect();
 
     let (revision, shifts) = (state.revision(), shifts.collect());

@@ -14,4 +14,5 @@ pub(super) mod relearn;
 pub(super) mod resume;
 pub(super) mod shift;
 pub(super) mod split;
+mod unclear_weight;
 pub(super) mod weight;

@@ -24,7 +24,8 @@ pub struct WeightRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub app: Option<AppId>,
     /// The weight, from 0 to 1000. If neither this field nor `percent` is set, the runtime weight is cleared, so the
-    /// weight in the traffic file applies again.
+    /// weight in the traffic file applies again. A weight above 0 is refused if every affected pool has its own
+    /// `weights` or a split; use `percent` or a split there.
     pub weight: Option<u16>,
     /// The weight as a percentage of the region's weight in the traffic file, instead of `weight`. The result is rounded
     /// to a whole number.
@@ -52,6 +53,9 @@ pub struct WeightRequest {
 
 impl WeightRequest {
     pub(in crate::changes) fn command(self, context: &RequestContext<'_>) -> Result<Proposal> {
+        if self.percent.is_none() {
+            self.check_meaning(context.state)?;
+        }
         let Self {
             region, pool, app, weight, percent, lasts, reason, expect, override_safety, ..
         } = self;

@@ -2,7 +2,7 @@
 
 use gslb_model::{Config, Pool, PoolId, RegionId, differing};
 use gslb_state::Replica;
-use gslb_state::{OverrideTarget, Split, State, Structure, Traffic};
+use gslb_state::{OverrideTarget, Split, Splits, State, Structure, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -157,6 +157,7 @@ fn has_same_structure(old: &State, new: &State) -> bool {
         sticky: _,
     } = new.structure();
     Arc::ptr_eq(&old.latency.measured, &latency.measured)
+        && old.generation == new.generation
         && old.legacy == *legacy
         && old.hosts == *hosts
         && old.own_hosts == *own_hosts
@@ -206,14 +207,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
             Arc::make_mut(&mut state.shifts).entry(name.clone()).or_default().splice(..0, ended);
         }
     }
-    for (id, all) in splits.iter() {
-        let (old, new) = (active.config.pools.get(id), pending.pools.get(id));
-        let outlasts =
-            |split: &Split| old.zip(new).is_some_and(|(old, new)| split.outlasts(old, new));
-        if !all.iter().all(outlasts) && state.split_of(id).is_none() {
-            copy_entry(&mut state.splits, id, all);
-        }
-    }
+    keep_splits(state, active, splits, pending);
     keep(&mut state.awaiting_failback, awaiting_failback, is_removed);
     for (id, site) in active_sites.iter().filter(|(_, it)| it.chosen.is_some()) {
         let latest = state.active_sites.get(id);
@@ -227,6 +221,23 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
     keep(&mut state.load_shedding, load_shedding, |id| !pending.regions.contains_key(id));
     keep(&mut state.manual_shares, manual_shares, |id| !pending.regions.contains_key(id));
     keep(&mut state.overrides, overrides, |target| !target.exists(pending));
+}
+
+/// Keeps the active splits that the `pending` configuration ends, and fits the latest ones to the regions that are
+/// still served. A region that is missing from a split would get its own weight.
+fn keep_splits(state: &mut State, active: &State, active_splits: &Splits, pending: &Config) {
+    for (id, latest) in Arc::clone(&state.splits).iter() {
+        let Some(pool) = active.config.pools.get(id) else { continue };
+        let fitted: Option<Vec<Split>> = latest.iter().map(|split| split.fitted_to(pool)).collect();
+        if let Some(fitted) = fitted.filter(|fitted| fitted != latest) {
+            Arc::make_mut(&mut state.splits).insert(id.clone(), fitted);
+        }
+    }
+    for (id, all) in active_splits {
+        if state.split_of(id).is_none() && active.splits_after(id, pending).is_empty() {
+            copy_entry(&mut state.splits, id, all);
+        }
+    }
 }
 
 /// Copies the entries of `active` that are missing from `map` because the pending configuration dropped them.

@@ -4,7 +4,7 @@
 //! summary        who is affected, and why
 //! next step      of the worst incident, or else of the worst finding
 //! problems       one block for each incident, and for each subject of the other findings
-//! tables         the regions, and the nodes that need attention
+//! tables         the regions, the splits, and the nodes that need attention
 //! ```
 //!
 //! `--wide` takes the same path, without grouping and without limits.
@@ -23,6 +23,7 @@ use crate::latency::status as latency;
 use crate::node::xdp;
 use crate::print::{Output, Tone};
 use crate::read::{Read, print_staleness};
+use crate::traffic::weights::splits;
 use crate::{Result, Session};
 use clap::Args;
 use gslb_api::{
@@ -33,6 +34,8 @@ use gslb_model::AppId;
 
 /// The height of the terminal for which [`render_status`] formats.
 const RENDERED_LINES: usize = 50;
+/// Maximum number of splits in the table on a terminal.
+const SPLIT_ROWS_MAX: usize = 5;
 
 /// Show who is affected, why, and what to do next.
 #[derive(Debug, Args)]
@@ -105,6 +108,10 @@ fn print_status(reply: &StatusReply, o: Output) {
     }
 
     print_regions(reply, o);
+    if !reply.splits.is_empty() {
+        let table = splits(&reply.splits, reply.now_ms).wide(&["SET AT", "SINCE"]);
+        o.table_below(&table.at_most(SPLIT_ROWS_MAX));
+    }
     if reply.app.is_none() {
         print_nodes(reply, o);
     }

@@ -216,3 +216,13 @@ fn failed_endpoints_without_an_incident_keep_their_reason() {
     let expected = "p2-fra in fra failed 2m ago: no answer within 3s (and 2 more endpoints there)";
     assert!(in_pipe(&reply).contains(expected));
 }
+
+#[test]
+fn split_is_shown_with_its_shares_during_an_incident() {
+    let mut reply = dead_site(3, false);
+    let split = json!({ "pool": "p0", "weights": { "fra": 1, "iad": 3 }, "actor": "ann", "at_ms": 0,
+        "changed": "1.40", "expires_ms": null });
+    reply.splits = vec![serde_json::from_value(split).unwrap()];
+    let text = super::render_status(&reply, 120);
+    assert!(text.contains("fra=1 iad=3  fra 25 %, iad 75 %  when cleared"), "{text}");
+}
