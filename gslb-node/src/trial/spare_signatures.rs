@@ -6,7 +6,7 @@
 use gslb_budget::{Cost, Share};
 use gslb_model::{DnsName, Endpoint, Pool, PoolId, Target};
 use gslb_state::State;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 /// Memory of one stored signature, in bytes: its hash, the signature, and the overhead of a hash table.
 const SIGNATURE_BYTES: u64 = 180;
@@ -38,13 +38,22 @@ fn count<'s>(state: &'s State, apex: &'s DnsName, answers: &mut HashMap<&'s Pool
     per_name.sum::<u64>() * (1 + u64::from(changes_algorithm))
 }
 
-/// Returns the number of answers of a pool, counting one for each region and record type.
+/// Returns the number of answers of a pool, counting one for each region and record type. Unequal weights make up to
+/// one for each endpoint.
 fn answers_of(pool: &Pool) -> u64 {
     let is_ipv4 = |endpoint: &Endpoint| match endpoint.target {
         Target::Address(address) => Some(address.is_ipv4()),
         Target::Alias(_) => None,
     };
-    let answers: HashSet<_> =
-        pool.endpoints.iter().map(|endpoint| (&endpoint.region, is_ipv4(endpoint))).collect();
-    answers.len() as u64
+    let mut groups: HashMap<_, Vec<u16>> = HashMap::new();
+    for endpoint in &pool.endpoints {
+        groups.entry((&endpoint.region, is_ipv4(endpoint))).or_default().push(endpoint.weight);
+    }
+
+    let mut answers = 0;
+    for mut weights in groups.into_values() {
+        weights.retain(|weight| *weight > 0);
+        answers += if weights.iter().min() == weights.iter().max() { 1 } else { weights.len() };
+    }
+    answers as u64
 }

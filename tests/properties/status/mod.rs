@@ -152,24 +152,16 @@ fn check_moved_share(run: &Run, state: &ServedState) -> Result<(), Violation> {
     let Some(name) = run.names().find(is_uniform).filter(|_| run.world.cut.is_empty()) else {
         return Ok(());
     };
-    // Each response has one address, or all addresses of one pool in one region.
-    let is_single = name.policy.as_ref().is_some_and(|id| config.policies[id].max_answers == 1);
     let regions = |state: &State| {
         let mut shares = BTreeMap::new();
         for (address, count) in run.sample(state, &name.name, DRAWS) {
             let own = config
                 .endpoints()
                 .find(|(_, it)| Some(&it.target) == address.map(Target::Address).as_ref());
-            shares.insert(
-                (own.map(|(pool, it)| (&it.region, &pool.id)), address.filter(|_| is_single)),
-                100.0 * count as f64 / DRAWS as f64,
-            );
+            let region = own.map(|(_, endpoint)| &endpoint.region);
+            *shares.entry(region).or_default() += 100.0 * count as f64 / DRAWS as f64;
         }
-        let mut sums = BTreeMap::new();
-        for ((own, _), share) in shares {
-            *sums.entry(own.map(|(region, _)| region)).or_default() += share;
-        }
-        sums
+        shares
     };
     let (active_sites, shifts) = (Arc::new(state.chosen_sites()), Arc::clone(&state.shifts));
     let all_well = State {

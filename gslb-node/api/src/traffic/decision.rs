@@ -216,6 +216,10 @@ pub struct ExplainedEndpoint {
     pub target: String,
     /// The endpoint's weight within its region.
     pub weight: u16,
+    /// The endpoint's share of its region's clients for its record type, from 0 to 1. Absent if the shares are
+    /// equal, under `all` and `sticky`, and from a node of version 0.9.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub share: Option<f64>,
     /// The endpoint's health state and its cause.
     pub state: String,
     /// Whether the endpoint is in service although it fails its health checks. Absent if false, and from a node of

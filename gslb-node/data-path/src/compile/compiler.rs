@@ -14,7 +14,6 @@ use super::zone::built_names::BuiltNames;
 use super::zone::inputs::Inputs;
 use super::zone::steered_ids::SteeredIds;
 use geo::{OverlayError, PlacePatch, PlaceTable};
-use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::{ServedState, State};
 use std::collections::HashMap;
@@ -213,14 +212,11 @@ impl Compiler {
         for (owner, name) in names.take_while(|_| !is_cancelled.load(Ordering::Relaxed)) {
             let Some((apex, key)) = signing_key(state, &self.keys, owner) else { continue };
             for (source, ttl) in self.declared.sources(name) {
-                let max_answers =
-                    source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
                 if bodies.len() == CACHED_BODIES_MAX {
                     bodies.clear();
                 }
                 let bodies = bodies.entry(std::ptr::from_ref(source));
-                let bodies = bodies
-                    .or_insert_with(|| encode_all_regions(&source.view, max_answers.into(), ttl));
+                let bodies = bodies.or_insert_with(|| encode_all_regions(source, ttl));
                 // Ignore signing errors here. They are reported when the answer is actually needed.
                 for (_, (rtype, ttl), rdatas) in bodies.iter().flat_map(AnswerBodies::rrsets) {
                     let _ = Signer { apex, key }.sign(owner.wire(), rtype, ttl, &rdatas);

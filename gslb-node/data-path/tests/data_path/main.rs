@@ -31,5 +31,6 @@ mod splits;
 mod steering;
 mod sticky;
 mod transfers;
+mod weights;
 #[allow(dead_code, reason = "shared with the tests of sockets")]
 mod world;

@@ -289,8 +289,8 @@ pub(crate) fn answers_all(decision: &Explanation) -> bool {
     decision.steps.iter().any(|step| step.filter.as_str() == "all")
 }
 
-/// Builds the table of regions, largest share first, with each region's endpoints below it. If more than `max_answers`
-/// endpoints are eligible, the table shows that they rotate. With `is_combined`, the regions share one answer.
+/// Builds the table of regions, largest share first, with each region's endpoints below it. If an answer omits eligible
+/// endpoints, the table shows that they rotate. With `is_combined`, the regions share one answer.
 fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined: bool) -> Table {
     let headings = ["REGION", "SHARE", "WEIGHT", "STATE", "ENDPOINT", "TARGET", "IN ANSWER"];
     let mut table = Table::new(&headings).optional(&["WEIGHT"]);
@@ -315,7 +315,10 @@ fn shares(regions: &[ExplainedRegion], rtype: &str, max_answers: u8, is_combined
             let given = match (endpoint.given, other_type(&endpoint.target, rtype)) {
                 (false, _) => "no".into(),
                 (true, Some(other)) => other.into(),
-                (true, None) => Cell::new(Tone::Good, yes.clone()),
+                (true, None) => match endpoint.share {
+                    Some(share) => Cell::new(Tone::Good, format!("{yes} ({:.1} %)", share * 100.0)),
+                    None => Cell::new(Tone::Good, yes.clone()),
+                },
             };
             table.row(&[
                 &"",
@@ -377,8 +380,13 @@ pub(crate) fn rotation(
     let given: Vec<_> = together.flat_map(|other| eligible(other, rtype)).collect();
     // An answer has at most one CNAME record.
     let has_alias = given.iter().any(|endpoint| endpoint.target.parse::<IpAddr>().is_err());
-    let (given, max_answers) = (given.len(), if has_alias { 1 } else { usize::from(max_answers) });
-    (max_answers > 0 && given > max_answers).then(|| format!("{max_answers} of {given} at a time"))
+    let mut size = if has_alias { 1 } else { usize::from(max_answers) };
+
+    // An endpoint gets at most `1 / size` of the clients. The addend absorbs the rounding of the share.
+    if let Some(largest) = given.iter().filter_map(|endpoint| endpoint.share).reduce(f64::max) {
+        size = size.min((1.0 / largest + 1e-9) as usize);
+    }
+    (size > 0 && given.len() > size).then(|| format!("{size} of {} at a time", given.len()))
 }
 
 #[cfg(test)]
@@ -408,10 +416,11 @@ mod tests {
             id: format!("f{id}"),
             target: format!("192.0.2.{id}"),
             weight: 1,
+            share: None,
             state: "up".to_owned(),
             given: id != 4,
         };
-        let region = ExplainedRegion {
+        let mut region = ExplainedRegion {
             pool_weight: None,
             client_kept_per_mille: None,
             id: "fra".to_owned(),
@@ -432,6 +441,13 @@ mod tests {
         };
         assert_eq!(printed(2).matches("2 of 3 at a time").count(), 3, "{}", printed(2));
         assert_eq!(printed(3).matches("yes").count(), 3, "{}", printed(3));
+
+        for (endpoint, share) in region.endpoints.iter_mut().zip([0.5, 0.25, 0.25]) {
+            endpoint.share = Some(share);
+        }
+        let (output, page) = Output::on_page(None);
+        output.table(&shares(&[region], "A", 8, false));
+        assert_eq!(page.take().matches("2 of 3 at a time (25.0 %)").count(), 2);
     }
 
     #[test]

@@ -182,7 +182,7 @@ impl<'c> Addresses<'_, 'c> {
             let is_uneven = group.iter().any(|(_, weight)| weight * group.len() as u64 != total);
             if is_uneven {
                 self.resolved
-                    .guess("an answer contains all addresses of its group, including those with a lower weight");
+                    .guess("the answers of an uneven group differed in size: now all have one size, picked by weight");
             }
             self.resolved.partial_weight |= group.len() > 1 && family.service.monitor.is_some();
             group.into_iter().for_each(|(target, weight)| {
@@ -209,7 +209,7 @@ impl<'c> Addresses<'_, 'c> {
         }
         if is_multi && totals.iter().any(|weight| *weight != max_total) {
             self.resolved.guess(
-                "with `multi`, answers differed in size: now all have the average size, picked by weight",
+                "with `multi`, answers differed in size: now all have at most the average size, picked by weight",
             );
         }
         if totals.iter().any(|weight| weight * 32 < total) {

@@ -147,8 +147,7 @@ impl Draft {
                 let region = (!is_one_answer).then_some(&endpoint.region);
                 *sizes.entry((endpoint.pool, region, endpoint.rtype())).or_default() += 1;
             }
-            // The source picks one host name for each answer. With the addresses of several host names in one answer,
-            // their weights would have no effect.
+            // The source picks one host name for each answer, so no answer may mix the addresses of several.
             if steered.flatten && steered.has_competing_aliases() {
                 steered.max_answers = Some(1);
             }

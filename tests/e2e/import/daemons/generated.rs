@@ -92,7 +92,7 @@ fn excuses([old, new]: &[Shares; 2], failed: &BTreeSet<String>) -> &'static [&'s
             "addresses per answer",
             "with `multi`",
             "groups are flattened",
-            "all addresses of its group",
+            "answers of an uneven group",
         ],
         _ if failed.is_empty() => &[],
         _ => &[

@@ -224,15 +224,13 @@ fn live_addresses(scenario: &Scenario, region: usize, family: Family) -> Vec<(Ip
     all
 }
 
-/// Returns the probability that an answer of at most `size` addresses contains each address. It is proportional to the
-/// address's weight, up to certainty.
-fn inclusion(weighted: &[(IpAddr, f64)], size: usize) -> Vec<(IpAddr, f64)> {
+/// Returns the probability that an answer contains each address. A client picks any address of its answer, so this is
+/// the address's share times the size of the answer. The size is the largest for which no probability exceeds 1.
+fn inclusion(weighted: &[(IpAddr, f64)], max_answers: usize) -> Vec<(IpAddr, f64)> {
     let total: f64 = weighted.iter().map(|(_, weight)| weight).sum();
-    let chance = |weight: f64| match weighted.len() <= size {
-        true => 1.0,
-        false => (size as f64 * weight / total).min(1.0),
-    };
-    weighted.iter().map(|(address, weight)| (*address, chance(*weight))).collect()
+    let largest = weighted.iter().map(|(_, weight)| *weight).fold(0.0, f64::max);
+    let size = (total / largest + 1e-9).floor().min(max_answers as f64);
+    weighted.iter().map(|(address, weight)| (*address, (size * weight / total).min(1.0))).collect()
 }
 
 /// Passes the traffic through the groups of equally ranked regions. Each group keeps the share of its highest dial.

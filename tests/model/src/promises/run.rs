@@ -239,12 +239,19 @@ impl Run {
         self.answers(&Compiler::new(1).compile(&state, &self.geoip).unwrap())
     }
 
-    /// Compiles a state from scratch, and repeats one IPv4 query of a client in Europe.
+    /// Compiles a state from scratch, and repeats one IPv4 query of a client in Europe. Counts one address of each
+    /// response, because a client uses only one.
     pub fn sample(&self, state: &State, name: &DnsName, draws: usize) -> Counts {
         let state = ServedState::without_additions(state.clone());
         let published = Compiler::new(1).compile(&state, &self.geoip).unwrap();
         let question = (name.clone(), Client::European, true);
-        resolve(&question, draws, &mut Worker::new(Arc::default()), &published)
+        let mut worker = Worker::new(Arc::default());
+        let mut counts = Counts::new();
+        for draw in 0..draws {
+            let response = query(&question, draw).send(&mut worker, &published);
+            *counts.entry(response.addresses.first().copied()).or_default() += 1;
+        }
+        counts
     }
 
     /// Resolves every name for every client.

@@ -3,7 +3,7 @@
 use super::candidate::Candidate;
 use super::exceptions;
 use super::facts::UnconfirmedFailure;
-use crate::compile::pool::rulings::{Grade, Nesting, Ruling, Rulings, Service};
+use crate::compile::pool::rulings::{AddressWeight, Grade, Nesting, Ruling, Rulings, Service};
 use crate::steer::Avoidance;
 use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::{Pool, Target};
@@ -34,8 +34,9 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
         } else {
             BTreeMap::new()
         };
+        let weights = if is_resolved { weights_of_addresses(behind) } else { BTreeMap::new() };
         let nesting = nesting(behind, is_resolved);
-        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses, nesting });
+        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses, weights, nesting });
     }
     Rulings(rulings)
 }
@@ -101,6 +102,21 @@ fn grades_of_addresses(behind: &[Candidate<'_>], is_nested: bool) -> BTreeMap<Ip
         }
     }
     grades
+}
+
+/// Returns the weights of the offered addresses `behind` an endpoint, unless they are full. An address that occurs
+/// twice gets the larger weight, so that candidates with equal weights still fit into one answer.
+fn weights_of_addresses(behind: &[Candidate<'_>]) -> BTreeMap<IpAddr, AddressWeight> {
+    let mut weights = BTreeMap::new();
+    for facts in behind.iter().map(Candidate::facts).filter(|facts| facts.is_offered) {
+        let Some(address) = facts.address else { continue };
+        let known = weights.entry(address).or_insert(facts.weight);
+        if facts.weight.get() > known.get() {
+            *known = facts.weight;
+        }
+    }
+    weights.retain(|_, weight| *weight != AddressWeight::FULL);
+    weights
 }
 
 /// Returns the grade of a candidate in the form that the view of a pool needs. Only a healthy, monitored candidate that

@@ -13,7 +13,8 @@ use super::table::TableError;
 use crate::compile::bodies::{ArenaFull, BodyArena, BodyArenaBuilder, BodyId, StoredBody};
 use crate::wire::body::{Body, BodyEncoder, Owner, Section};
 use crate::wire::header;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 /// Identifies an RRset of a steered name. The ID is the offset of its shared encoded body, so no further lookup is
 /// needed.
@@ -29,11 +30,17 @@ impl AnswerId {
 /// An answer with its type, TTL and RDATA.
 pub(in crate::compile) type Rrset<'b> = (AnswerId, (u16, u32), Vec<&'b [u8]>);
 
+/// The RDATA that secondary servers get instead of an answer, by the answer and the counter index of its region. Two
+/// regions can have the same answer.
+type ForSecondaries = BTreeMap<(AnswerId, u16), Arc<[Vec<u8>]>>;
+
 #[derive(Clone, Debug, Default)]
 pub struct AnswerBodies {
     arena: BodyArena,
     /// The answers that lead through a nested name, sorted by ID. Empty for most names.
     destinations: Box<[(AnswerId, Destination)]>,
+    /// Empty unless the addresses of a region have unequal weights.
+    for_secondaries: ForSecondaries,
 }
 
 impl AnswerBodies {
@@ -42,8 +49,13 @@ impl AnswerBodies {
         self.arena.get(body)
     }
 
-    /// Returns where the clients of an answer arrive, or `None` if that is the region for which it was drawn.
+    /// Returns whether any answer has a [`destination`](Self::destination).
     #[inline(always)]
+    pub(crate) fn has_destinations(&self) -> bool {
+        !self.destinations.is_empty()
+    }
+
+    /// Returns where the clients of an answer arrive, or `None` if that is the region for which it was drawn.
     pub(crate) fn destination(&self, id: AnswerId) -> Option<&Destination> {
         let position = self.destinations.binary_search_by_key(&id, |(known, _)| *known).ok()?;
         self.destinations.get(position).map(|(_, destination)| destination)
@@ -68,12 +80,16 @@ impl AnswerBodies {
         let (arena, offsets) = BodyArena::joined(parts.iter().map(|part| &part.arena))?;
 
         let mut destinations = Vec::new();
+        let mut for_secondaries = ForSecondaries::new();
         for (part, offset) in parts.iter().zip(&offsets) {
             for (id, destination) in &part.destinations {
                 destinations.push((id.moved(*offset), destination.clone()));
             }
+            for ((id, region), rdatas) in &part.for_secondaries {
+                for_secondaries.insert((id.moved(*offset), *region), Arc::clone(rdatas));
+            }
         }
-        Ok((Self { arena, destinations: destinations.into() }, offsets))
+        Ok((Self { arena, destinations: destinations.into(), for_secondaries }, offsets))
     }
 
     /// Returns the answer IDs in ascending order.
@@ -101,6 +117,19 @@ impl AnswerBodies {
         Some((id, set, rdatas))
     }
 
+    /// Returns the RRset that secondary servers get if `id` is the likeliest answer of `region`.
+    pub(in crate::compile) fn rrset_for_secondaries(
+        &self,
+        id: AnswerId,
+        region: u16,
+    ) -> Option<Rrset<'_>> {
+        let (_, type_and_ttl, mut rdatas) = self.rrset(id)?;
+        if let Some(replacement) = self.for_secondaries.get(&(id, region)) {
+            rdatas = replacement.iter().map(Vec::as_slice).collect();
+        }
+        Some((id, type_and_ttl, rdatas))
+    }
+
     /// Prefetches three cache lines, which hold all answers of a small pool. The returned value has no meaning.
     #[inline]
     pub fn warm(&self) -> u8 {
@@ -114,6 +143,7 @@ impl AnswerBodies {
 pub struct AnswerBodiesBuilder {
     bodies: BodyArenaBuilder,
     known: HashMap<Body, AnswerId>,
+    for_secondaries: ForSecondaries,
 }
 
 impl AnswerBodiesBuilder {
@@ -135,8 +165,22 @@ impl AnswerBodiesBuilder {
         Ok(id)
     }
 
+    /// Makes secondary servers get `rdatas` instead of an answer of `region`.
+    pub(super) fn replace_for_secondaries(
+        &mut self,
+        id: AnswerId,
+        region: u16,
+        rdatas: Arc<[Vec<u8>]>,
+    ) {
+        self.for_secondaries.entry((id, region)).or_insert(rdatas);
+    }
+
     pub fn finish(self) -> AnswerBodies {
-        AnswerBodies { arena: self.bodies.finish(), destinations: Box::default() }
+        AnswerBodies {
+            arena: self.bodies.finish(),
+            destinations: Box::default(),
+            for_secondaries: self.for_secondaries,
+        }
     }
 }
 

@@ -1,20 +1,20 @@
 //! Builds decision tables: the answers that each client class gets from a pool under a policy.
 
 use super::all_down_answer::AllDownAnswer;
-use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder, AnswerId};
+use super::answer_bodies::{AnswerBodies, AnswerBodiesBuilder};
+use super::answer_builder::{AnswerBuilder, rdata, without_region};
 use super::answer_source::{AnswerSource, Decider, Outcome};
 use super::blended_rows::{blend_in, couple_families};
 use super::known_tables::{KnownTables, TableShape};
 use super::region_records::RegionRecordSet;
-use super::sample::{SHARE_SCALE, paired, subsets};
+use super::sample::{AnswerSize, SHARE_SCALE};
 use super::sticky::{Candidate, Endpoints, StickyRow};
-use super::table::{Answers, Table, TableBuilder, TableError, WeightedAnswer};
+use super::table::{Answers, Table, TableError, WeightedAnswer};
 use crate::compile::maps::{Classes, Ranker};
 use crate::compile::pool::pool_view::{Kind, PoolView};
-use crate::compile::ranked::{self, Ranked};
+use crate::compile::ranked;
 use crate::steer::{Basis, Choice, Part, Ranks, shares};
 use crate::wire::code::rtype;
-use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{Endpoint, Policy, RegionId, Target};
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -41,17 +41,14 @@ pub(in crate::compile) fn table(
     records: Option<RegionRecordSet<'_>>,
 ) -> Result<TableAndBodies, TableError> {
     let (outcome, all_down_answer) = answer_source.outcome();
-    let max_answers =
-        answer_source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers);
-    let mut answers =
-        AnswerBuilder { ttl, max_answers: max_answers.into(), ..AnswerBuilder::default() };
+    let mut answers = AnswerBuilder::new(ttl, AnswerSize::new(answer_source.policy.as_deref()));
     if let Some(all_down_answer) = all_down_answer {
         answers.rows.set_ede(all_down_answer.ede());
     }
     let decider = match outcome {
         Outcome::Regions(decider) if records.is_some() => {
             // Records of other types do not depend on the address family, but their hints must not leave its tier.
-            let is_together = decider.policy.is_some_and(Policy::keeps_families_together);
+            let is_together = decider.view.keeps_families_together();
             let [v4, v6] = decider.serving.clone();
             let serving = v6.or(v4).filter(|_| is_together);
             Decider { serving: [serving.clone(), serving], ..decider }
@@ -70,6 +67,8 @@ pub(in crate::compile) fn table(
     let mut rows = Rows::new(decider.view, answers, region_index);
     rows.records = records;
     rows.answers_all = decider.policy.is_some_and(Policy::answers_all);
+    // A fallback pool keeps only the `max_answers` of the policy.
+    rows.answers.size.is_filled = rows.answers_all;
     match (classes, decider.policy.and(answer_source.policy.as_ref())) {
         (Classes::Listed { classes, ranker, .. }, policy) => {
             let ranker = policy.zip(ranker.as_ref());
@@ -178,11 +177,10 @@ fn listed_table(
 /// Encodes the answers of every region of a pool as if the region were up. This includes regions to which no client is
 /// currently steered.
 pub(in crate::compile) fn encode_all_regions(
-    view: &PoolView,
-    max_answers: usize,
+    AnswerSource { view, policy, .. }: &AnswerSource,
     ttl: u32,
 ) -> Result<AnswerBodies, TableError> {
-    let answers = AnswerBuilder { ttl, max_answers, ..AnswerBuilder::default() };
+    let answers = AnswerBuilder::new(ttl, AnswerSize::new(policy.as_deref()));
     let mut rows = Rows::new(view, answers, Vec::new());
     for region in 0..view.regions.len() {
         rows.answers((region, Basis::Up))?;
@@ -341,7 +339,9 @@ impl<'v> Rows<'v> {
             (weighted.iter().map(|it| it.1).sum::<f64>(), self.view.trial_share(&[region]));
         let each = sum * share / (1.0 - share) / on_trial.len() as f64;
         weighted.extend(on_trial.iter().map(|endpoint| (*endpoint, each)));
-        let to_candidate = |(endpoint, weight): (&Endpoint, f64)| {
+        let address_weights =
+            [self.view.weights_of(&served), self.view.weights_of(&on_trial)].concat();
+        let to_candidate = |((endpoint, weight), address_weight): ((&Endpoint, f64), u16)| {
             let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
             let answers = match &endpoint.target {
                 Target::Alias(target) => {
@@ -364,9 +364,9 @@ impl<'v> Rows<'v> {
             } else {
                 Candidate::new(endpoint.id.as_str(), weight, answers)
             };
-            Ok(candidate.at(&endpoint.target))
+            Ok(candidate.at(&endpoint.target, address_weight))
         };
-        weighted.into_iter().map(to_candidate).collect()
+        weighted.into_iter().zip(address_weights).map(to_candidate).collect()
     }
 
     /// Returns the answers that combine the endpoints of all regions of a choice. There is one answer with all
@@ -406,12 +406,13 @@ impl<'v> Rows<'v> {
         let served = |kind| {
             Vec::from_iter(regions.iter().flat_map(|at| view.served_endpoints(*at, basis, kind)))
         };
-        let regular = self.answers_with(served)?;
+        let region = regions.first().map_or(WeightedAnswer::NO_REGION, |at| self.region_index(*at));
+        let regular = self.answers_with(region, served)?;
         let share = view.trial_share(regions);
         if share == 0.0 {
             return Ok(regular);
         }
-        let trial = self.answers_with(|kind| {
+        let trial = self.answers_with(region, |kind| {
             let found = regions.iter().flat_map(|at| view.trial_endpoints(*at, basis, kind));
             Some(Vec::from_iter(found))
                 .filter(|all| !all.is_empty())
@@ -423,9 +424,10 @@ impl<'v> Rows<'v> {
         Ok(scaled(regular, 1.0 - share).chain(scaled(trial, share)).collect())
     }
 
-    /// Encodes the answers with the endpoints that `served` returns for each kind.
+    /// Encodes the answers with the endpoints that `served` returns for each kind. `region` is a counter index.
     fn answers_with(
         &mut self,
+        region: u16,
         served: impl Fn(Kind) -> Vec<&'v Endpoint>,
     ) -> Result<RegionAnswers, TableError> {
         let aliases = served(Kind::Alias);
@@ -441,141 +443,6 @@ impl<'v> Rows<'v> {
             served.iter().zip(self.view.weights_of(&served)).filter_map(address).collect()
         };
         let [v4, v6] = [Kind::V4, Kind::V6].map(weighted);
-        self.answers.addresses(&[v4, v6])
-    }
-}
-
-/// The IPv4 and the IPv6 addresses of an answer, with their weights.
-type ByFamily = [Vec<(IpAddr, u16)>; 2];
-
-/// Splits addresses by family and gives them equal weights.
-fn equally_weighted(addresses: &[IpAddr]) -> ByFamily {
-    let (v4, v6) = addresses.iter().map(|address| (*address, 1)).partition(|(a, _)| a.is_ipv4());
-    [v4, v6]
-}
-
-#[derive(Default)]
-struct AnswerBuilder {
-    rows: TableBuilder,
-    bodies: AnswerBodiesBuilder,
-    ttl: u32,
-    max_answers: usize,
-}
-
-impl AnswerBuilder {
-    /// Encodes an answer with records of a type other than A and AAAA.
-    fn records(
-        &mut self,
-        rtype: u16,
-        rdatas: &BTreeSet<Vec<u8>>,
-    ) -> Result<RegionAnswers, TableError> {
-        if rdatas.is_empty() {
-            return Ok(vec![(Answers::Nodata { ttl_s: self.ttl }, SHARE_SCALE)]);
-        }
-        let rdatas: Vec<&Vec<u8>> = rdatas.iter().collect();
-        // Use `Answers::Alias`, because that variant is returned for every query type.
-        Ok(vec![(Answers::Alias(self.bodies.add(rtype, self.ttl, &rdatas)?), SHARE_SCALE)])
-    }
-
-    /// Encodes address answers: one answer with all addresses, or several answers with a subset each.
-    fn addresses(&mut self, [v4, v6]: &ByFamily) -> Result<RegionAnswers, TableError> {
-        let v4 = self.family(v4, rtype::A)?;
-        let v6 = self.family(v6, rtype::AAAA)?;
-        let answer = |((a, aaaa), share)| (Answers::Addresses { a, aaaa }, share);
-        Ok(paired(&v4, &v6).into_iter().map(answer).collect())
-    }
-
-    /// Encodes the answers for one address family, each with its share. There is one answer if all addresses fit in it,
-    /// and otherwise one for each subset. Without addresses, the only answer is `None`.
-    fn family(
-        &mut self,
-        addresses: &[(IpAddr, u16)],
-        rtype: u16,
-    ) -> Result<Vec<(Option<AnswerId>, u32)>, TableError> {
-        if addresses.is_empty() {
-            return Ok(vec![(None, SHARE_SCALE)]);
-        }
-        let weights: Vec<u16> = addresses.iter().map(|(_, weight)| *weight).collect();
-        let mut ids = Vec::new();
-        for (subset, share) in subsets(&weights, self.max_answers) {
-            let chosen = subset.iter().filter_map(|n| addresses.get(*n));
-            // Endpoints may share an address, but an RRset must not contain duplicates (RFC 2181 5).
-            let mut seen = BTreeSet::new();
-            let chosen = chosen.filter(|(address, _)| seen.insert(*address));
-            let rdatas: Vec<Vec<u8>> = chosen.map(|(address, _)| rdata(*address)).collect();
-            ids.push((Some(self.bodies.add(rtype, self.ttl, &rdatas)?), share));
-        }
-        Ok(ids)
-    }
-
-    /// Encodes one CNAME answer for each alias endpoint, with shares proportional to the endpoint weights.
-    fn aliases(&mut self, endpoints: &[&Endpoint]) -> Result<RegionAnswers, TableError> {
-        let sum: u32 = endpoints.iter().map(|e| u32::from(e.weight)).sum();
-        let mut answers = Vec::new();
-        for endpoint in endpoints {
-            let Target::Alias(target) = &endpoint.target else { continue };
-            let id = self.bodies.add(rtype::CNAME, self.ttl, &[target.wire()])?;
-            let parts = (SHARE_SCALE * u32::from(endpoint.weight))
-                .checked_div(sum)
-                .unwrap_or(SHARE_SCALE / endpoints.len() as u32);
-            answers.push((Answers::Alias(id), parts.max(1)));
-        }
-        Ok(answers)
-    }
-
-    /// Encodes answers that come from no region of the pool, such as fallback addresses, NODATA or SERVFAIL.
-    fn fixed(
-        &mut self,
-        outcome: &Outcome<'_>,
-        records: Option<RegionRecordSet<'_>>,
-    ) -> Result<RegionAnswers, TableError> {
-        Ok(match (outcome, records) {
-            // Fallback addresses replace only A and AAAA records. Other types get the records of all regions.
-            (Outcome::Addresses(_), Some(records)) => {
-                self.records(records.rtype, &records.all_rdatas())?
-            }
-            (Outcome::Addresses(addresses), None) => {
-                self.addresses(&equally_weighted(addresses))?
-            }
-            (Outcome::Servfail, _) => vec![(Answers::Servfail, 1)],
-            (Outcome::Nodata | Outcome::Regions(_), _) => {
-                vec![(Answers::Nodata { ttl_s: self.ttl }, 1)]
-            }
-        })
-    }
-
-    /// Builds a table that gives every client class the same answers, none of which belongs to a region.
-    fn for_all(
-        mut self,
-        answers: &[(Answers, u32)],
-        classes: &Classes,
-    ) -> Result<TableAndBodies, TableError> {
-        self.rows.push_row(&without_region(answers))?;
-        if let Classes::Listed { classes, .. } = classes {
-            (1..classes.len()).for_each(|_| self.rows.repeat(0));
-        }
-        Ok(self.finish(None))
-    }
-
-    fn finish(self, ranked: Option<Ranked>) -> TableAndBodies {
-        (Arc::new(self.rows.finish().with_ranked(ranked)), Arc::new(self.bodies.finish()))
-    }
-}
-
-fn without_region(answers: &[(Answers, u32)]) -> Vec<WeightedAnswer> {
-    let region = WeightedAnswer::NO_REGION;
-    let answer = |(answers, weight): &(Answers, u32)| WeightedAnswer {
-        region,
-        aaaa_region: region,
-        weight: *weight,
-        answers: *answers,
-    };
-    answers.iter().map(answer).collect()
-}
-
-fn rdata(address: IpAddr) -> Vec<u8> {
-    match address {
-        IpAddr::V4(v4) => v4.octets().to_vec(),
-        IpAddr::V6(v6) => v6.octets().to_vec(),
+        self.answers.addresses(region, &[v4, v6])
     }
 }

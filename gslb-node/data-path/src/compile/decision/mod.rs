@@ -3,10 +3,12 @@
 //! `answer_source` runs a policy over the view of a pool. `decisions` turns the chosen regions into the rows of a
 //! `table`, and `answer_bodies` holds the encoded answers that the rows refer to. `known_tables` shares one table
 //! between pools that have the same decisions. `pool_choice` combines the tables of a name with several pools.
+//! `answer_builder` encodes the answers of a region, and `sample` divides the region's addresses among them.
 //! `destinations` marks the answers that lead through a nested name, so that they count in their final region.
 
 pub(super) mod all_down_answer;
 pub(super) mod answer_bodies;
+mod answer_builder;
 pub(super) mod answer_source;
 mod blended_rows;
 pub(super) mod class_answers;

@@ -9,6 +9,7 @@ use super::table::{Answers, Drawn};
 use crate::wire::code::rtype;
 use crate::wire::name::{self, fold};
 use gslb_model::Target;
+use std::cmp::Ordering;
 use std::sync::Arc;
 
 /// A region or endpoint that a sticky client may be assigned to.
@@ -19,6 +20,8 @@ pub(in crate::compile) struct Candidate<T> {
     /// Hash of the candidate's address. The addresses of one host name have equal scores, and this hash breaks the tie.
     /// Their number therefore does not affect the choice of the endpoint.
     address_seed: u64,
+    /// The weight of the address in that tie.
+    address_weight: u16,
     weight: f64,
     value: T,
 }
@@ -37,32 +40,52 @@ pub struct StickyRow {
 
 impl<T> Candidate<T> {
     pub(in crate::compile) fn new(id: &str, weight: f64, value: T) -> Self {
-        Self { seed: name::hash(id.as_bytes(), name::STABLE_SEED), address_seed: 0, weight, value }
+        let seed = name::hash(id.as_bytes(), name::STABLE_SEED);
+        Self { seed, address_seed: 0, address_weight: 0, weight, value }
     }
 
-    /// Sets the address that distinguishes this candidate from others with the same ID.
-    pub(in crate::compile) fn at(self, target: &Target) -> Self {
-        Self { address_seed: name::hash(target.to_string().as_bytes(), name::STABLE_SEED), ..self }
+    /// Sets the address that distinguishes this candidate from others with the same ID, and its weight among them.
+    pub(in crate::compile) fn at(self, target: &Target, address_weight: u16) -> Self {
+        let address_seed = name::hash(target.to_string().as_bytes(), name::STABLE_SEED);
+        Self { address_seed, address_weight, ..self }
     }
 
-    fn address_score(&self, client: u64) -> u64 {
+    /// Compares two addresses of one endpoint. The client gets the greatest.
+    fn compare_addresses(&self, other: &Self, client: u64) -> Ordering {
+        let own_hash = self.address_hash(client);
+        let other_hash = other.address_hash(client);
+        if self.address_weight == other.address_weight {
+            // A score grows with its hash, so equal weights need no logarithm.
+            return own_hash.cmp(&other_hash);
+        }
+        let own_score = weighted_score(own_hash, self.address_weight.into());
+        own_score.total_cmp(&weighted_score(other_hash, other.address_weight.into()))
+    }
+
+    fn address_hash(&self, client: u64) -> u64 {
         let hash = fold(client ^ 0x8ebc_6af0_9c88_c6e3, self.address_seed ^ 0x5899_65cc_7537_4cc3);
         fold(hash ^ self.address_seed, 0x9e37_79b9_7f4a_7c15)
     }
 
     pub(in crate::compile) fn score(&self, client: u64) -> f64 {
         let hash = fold(client ^ 0xa076_1d64_78bd_642f, self.seed ^ 0xe703_7ed1_a0b4_28db);
-        let hash = fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15);
-        // Map the hash to a uniform value strictly between 0 and 1.
-        let uniform = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
-        self.weight / -uniform.ln()
+        weighted_score(fold(hash ^ self.seed, 0x9e37_79b9_7f4a_7c15), self.weight)
     }
+}
+
+/// Returns a score that is the highest of several with a probability proportional to `weight`.
+#[inline]
+fn weighted_score(hash: u64, weight: f64) -> f64 {
+    // Map the hash to a uniform value strictly between 0 and 1.
+    let uniform = ((hash >> 12) as f64 + 0.5) / (1_u64 << 52) as f64;
+    weight / -uniform.ln()
 }
 
 pub(in crate::compile) fn best<T>(candidates: &[Candidate<T>], client: u64) -> Option<&T> {
     let borrowed = candidates.iter().map(|candidate| Candidate {
         seed: candidate.seed,
         address_seed: candidate.address_seed,
+        address_weight: candidate.address_weight,
         weight: candidate.weight,
         value: &candidate.value,
     });
@@ -75,7 +98,7 @@ pub(in crate::compile) fn best_of<T>(
 ) -> Option<T> {
     let scored = candidates.map(|candidate| (candidate.score(client), candidate));
     let best = scored.max_by(|(a, one), (b, other)| {
-        a.total_cmp(b).then_with(|| one.address_score(client).cmp(&other.address_score(client)))
+        a.total_cmp(b).then_with(|| one.compare_addresses(other, client))
     });
     best.map(|(_, best)| best.value)
 }
@@ -150,7 +173,8 @@ mod tests {
     fn addresses_share_the_clients_of_their_endpoint() {
         let candidates = |addresses: &[u8]| {
             let at = |last: &u8| Target::Address([192, 0, 2, *last].into());
-            let host = addresses.iter().map(|last| Candidate::new("lb", 1.0, *last).at(&at(last)));
+            let host =
+                addresses.iter().map(|last| Candidate::new("lb", 1.0, *last).at(&at(last), 1));
             host.chain([Candidate::new("other", 1.0, 0)]).collect::<Vec<_>>()
         };
         let (three, two, mut counts) = (candidates(&[1, 2, 3]), candidates(&[1, 3]), [0_u64; 4]);

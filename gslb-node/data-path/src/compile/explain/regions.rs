@@ -6,7 +6,7 @@ use crate::compile::decision::answer_source::{Decider, Outcome};
 use crate::compile::decision::class_answers::ClassAnswers;
 use crate::compile::decision::client_hash::StickyClient;
 use crate::compile::pool::pool_view::{Kind, PoolView};
-use crate::compile::pool::rulings::Service;
+use crate::compile::pool::rulings::{Grade, Service};
 use crate::steer::blend::WHOLE;
 use crate::steer::{Avoidance, Part, Ranks, RegionStatus, Serving, shares};
 use gslb_api::{
@@ -116,6 +116,28 @@ impl<'v> Chosen<'v> {
 
     fn parts(&self, kind: Kind) -> &[Part] {
         if kind == Kind::V6 { &self.v6 } else { &self.v4 }
+    }
+
+    /// Returns the shares of a region's endpoints in its clients of each record type, if the weights make them unequal.
+    fn unequal_shares(&self, region: usize) -> Vec<(&Endpoint, f64)> {
+        let mut shares = Vec::new();
+        if self.answers_all || self.assigned.iter().any(Option::is_some) {
+            return shares;
+        }
+        for kind in [Kind::V4, Kind::V6, Kind::Alias] {
+            let mut choices = self.parts(kind).iter().map(|part| &part.choice);
+            let choice =
+                choices.find(|choice| choice.candidates.iter().any(|c| c.region == region));
+            let Some(choice) = choice else { continue };
+            let served = self.view.served_endpoints(region, choice.basis, kind);
+            let weights = self.view.weights_of(&served);
+            if weights.iter().min() != weights.iter().max() {
+                let total: f64 = weights.iter().copied().map(f64::from).sum();
+                let fractions = weights.iter().map(|weight| f64::from(*weight) / total);
+                shares.extend(served.into_iter().zip(fractions));
+            }
+        }
+        shares
     }
 
     /// Returns a region's endpoints that can appear in an A, AAAA or CNAME answer.
@@ -284,6 +306,11 @@ fn family_exclusion_reason(
         .then(|| format!("has no {family} endpoint that is {lacks}, so it gets no {rtype} queries"))
 }
 
+/// Returns whether an endpoint counts as failed, although its nested name returns working addresses.
+fn is_working_reserve(grade: Grade) -> bool {
+    grade.is_reserve && grade.service != Service::Failing
+}
+
 /// Describes the current state of a pool's regions. The traffic shares and the served endpoints come from `chosen`.
 /// They may reflect an earlier state of the pool, such as the last state in which a region was up.
 pub(super) fn regions(
@@ -298,6 +325,7 @@ pub(super) fn regions(
     let (checks, serving) = (Checks::from_state(state), view.serving(chosen.query_kind));
     let region = |(n, (region, status)): (usize, (&Arc<Region>, &RegionStatus))| {
         let served = chosen.endpoints(n);
+        let unequal_shares = chosen.unequal_shares(n);
         let here = || view.endpoints_in(n).map(|(endpoint, _)| endpoint);
         let endpoints = view.endpoints_in(n).map(|(e, _)| {
             let (endpoint_state, reason) = state_in_name(state, view, e);
@@ -308,9 +336,7 @@ pub(super) fn regions(
             let failing = fails && endpoint_state == EndpointState::Up;
             let state_name = match endpoint_state {
                 _ if failing => "failing".to_owned(),
-                _ if grade.is_reserve && grade.service != Service::Failing => {
-                    EndpointState::Up.to_string()
-                }
+                _ if is_working_reserve(grade) => EndpointState::Up.to_string(),
                 other => other.to_string(),
             };
             ExplainedEndpoint {
@@ -318,6 +344,7 @@ pub(super) fn regions(
                 id: e.id.to_string(),
                 target: e.target.to_string(),
                 weight: e.weight,
+                share: unequal_shares.iter().find(|(own, _)| *own == e).map(|(_, share)| *share),
                 state: match exclusion.filter(|_| endpoint_state == EndpointState::Up) {
                     _ if frozen_ids.contains(&e.id) && endpoint_state != EndpointState::Sick => {
                         format!("{state_name} (frozen by the brake)")

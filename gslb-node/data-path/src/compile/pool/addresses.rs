@@ -3,6 +3,7 @@
 //! In a resolved pool, such an endpoint has one entry for each address. The entries share the endpoint's ID and weight.
 
 use super::pool_view::PoolView;
+use super::rulings::Rulings;
 use gslb_model::pool::Families;
 use gslb_model::{Endpoint, EndpointId, Pool};
 use gslb_state::{EndpointState, State};
@@ -51,27 +52,43 @@ pub(super) fn with_split_weights(resolved: &Pool) -> Arc<Pool> {
     Arc::new(pool)
 }
 
-/// Returns the relative weights of served entries. The addresses of one endpoint share its weight equally.
-pub(super) fn address_weights(served: &[&Endpoint]) -> Vec<u16> {
-    let endpoints = || served.chunk_by(|one, other| one.id == other.id);
-    if endpoints().all(|entries| entries.len() == 1) {
+/// The largest weight of an address before common factors are removed. Its many divisors keep the usual ratios exact.
+const ADDRESS_WEIGHT_MAX: f64 = 55_440.0;
+
+/// Returns the relative weights of served entries. The addresses of one endpoint divide its weight among themselves, in
+/// the ratio of their [`Rulings::address_weight`].
+pub(super) fn address_weights(served: &[&Endpoint], rulings: &Rulings) -> Vec<u16> {
+    let endpoints = served.chunk_by(|one, other| one.id == other.id);
+    if endpoints.clone().all(|entries| entries.len() == 1) {
         return served.iter().map(|entry| entry.weight).collect();
     }
+
     // If all endpoints have weight 0, they count equally.
-    let largest = served.iter().map(|entry| entry.weight).max().unwrap_or(0);
-    let weight_of = |entry: &Endpoint| if largest == 0 { 1 } else { usize::from(entry.weight) };
-    // Scale the weights by a multiple of every number of addresses, so that the division is exact if the result fits.
-    let scale_max = usize::from(u16::MAX / largest.max(1));
-    let scale = endpoints().fold(1, |scale, entries| {
-        let mut multiples = (scale..=scale_max).step_by(scale);
-        multiples.find(|multiple| multiple % entries.len() == 0).unwrap_or(scale_max)
-    });
-    let mut weights = Vec::with_capacity(served.len());
-    for entries in endpoints() {
-        let parts = entries.iter().map(|entry| (weight_of(entry) * scale).div_ceil(entries.len()));
-        weights.extend(parts.map(|part| u16::try_from(part).unwrap_or(u16::MAX)));
+    let is_weighted = served.iter().any(|entry| entry.weight > 0);
+    let mut parts = Vec::with_capacity(served.len());
+    for entries in endpoints {
+        let total: f64 = entries.iter().map(|entry| rulings.address_weight(entry).get()).sum();
+        for entry in entries {
+            let weight = if is_weighted { f64::from(entry.weight) } else { 1.0 };
+            parts.push(weight * rulings.address_weight(entry).get() / total);
+        }
     }
-    weights
+    whole_numbers(&parts)
+}
+
+/// Returns the smallest whole numbers that have the ratios of `parts`. They are rounded up, so that a small part keeps
+/// a share and the total allows as large an answer as the exact ratios do.
+fn whole_numbers(parts: &[f64]) -> Vec<u16> {
+    // A floating-point error must not round a whole number up.
+    const WITHOUT_ERROR: f64 = 1.0 - 1e-9;
+    let scale = ADDRESS_WEIGHT_MAX * WITHOUT_ERROR / parts.iter().copied().fold(0.0, f64::max);
+    let scaled: Vec<u16> = parts.iter().map(|part| (part * scale).ceil() as u16).collect();
+    let divisor = scaled.iter().copied().fold(0, greatest_common_divisor).max(1);
+    scaled.into_iter().map(|weight| weight / divisor).collect()
+}
+
+fn greatest_common_divisor(one: u16, other: u16) -> u16 {
+    if other == 0 { one } else { greatest_common_divisor(other, one % other) }
 }
 
 /// Returns the address families of a name with these pools, if its aliases are resolved. A fallback adds none. The name
@@ -194,7 +211,8 @@ mod tests {
     fn weights_that_cannot_be_scaled_exactly_stay_close() {
         let state = tests::state(&traffic_file().replace("weight = 1\n", "weight = 1000\n"));
         let [one, other, _] = &state.config.pools["lb"].endpoints[..] else { panic!() };
-        let weights = address_weights(&[vec![one; 31], vec![other; 29]].concat());
+        let weights =
+            address_weights(&[vec![one; 31], vec![other; 29]].concat(), &Rulings::default());
         let sums = [&weights[..31], &weights[31..]].map(|it| it.iter().map(|w| u32::from(*w)));
         let [first, second] = sums.map(Iterator::sum::<u32>);
         assert!(first.abs_diff(second) * 1_000 < first, "{first} {second}");
@@ -220,8 +238,8 @@ mod tests {
         let mut finished = upgraded.dry_run(finish).unwrap();
         for (state, is_old) in [(&mut upgraded, true), (&mut finished, false)] {
             *state = with_host(state, &ALL, &[]);
-            let split = "192.0.2.1*2 192.0.2.2*2 192.0.2.3*2 198.51.100.1*9";
-            assert_eq!(served(state, Basis::Up) == split, is_old);
+            let weighted = "192.0.2.1*1 192.0.2.2*1 192.0.2.3*1 198.51.100.1*3";
+            assert_eq!(served(state, Basis::Up), weighted);
             tests::set_health(state, &["f2"], false);
             assert_eq!(view(state).status[0].up, is_old);
         }

@@ -2,6 +2,7 @@
 
 use super::addresses::{address_states, address_weights, endpoint_states, with_split_weights};
 use super::degraded::group_avoidance;
+use super::families::Ipv6Rule;
 use super::partial_weight::Capacity;
 use super::rulings::{Grade, Rulings, Service};
 use crate::compile::candidates::rulings_of_pool;
@@ -25,8 +26,6 @@ pub struct PoolView {
     members: Vec<Vec<usize>>,
     /// Whether alias endpoints are resolved to addresses, so that the answer is never a CNAME.
     pub(super) is_resolved: bool,
-    /// Whether each address behind a host name has only a part of the endpoint's weight.
-    has_split_weights: bool,
     /// Whether the answers may change soon, in which case they get the minimum TTL.
     pub is_unsettled: bool,
     pub(super) sheds_errors: bool,
@@ -35,6 +34,7 @@ pub struct PoolView {
     pub last_good: Option<Arc<Self>>,
     /// Whether only the chosen region serves clients.
     pub is_single_site: bool,
+    pub(in crate::compile) ipv6: Ipv6Rule,
 }
 
 impl PoolView {
@@ -107,10 +107,10 @@ impl PoolView {
             rulings,
             members,
             is_resolved: false,
-            has_split_weights: false,
             is_unsettled,
             last_good: None,
             is_single_site: false,
+            ipv6: Ipv6Rule::Separate,
         }
     }
 
@@ -158,7 +158,7 @@ impl PoolView {
             // Count an address in the state of its endpoint, as releases without a health per address did.
             let whole = endpoint_states((&self.pool, &self.states), &pool);
             let counted = Self::with_states(state, &with_split_weights(&pool), whole, self.rulings);
-            return Self { states, is_resolved: true, has_split_weights: true, ..counted };
+            return Self { pool, states, is_resolved: true, ..counted };
         }
         let members = members(&pool, &self.regions);
         Self { pool, states, members, is_resolved: true, ..self }
@@ -166,10 +166,7 @@ impl PoolView {
 
     /// Returns the relative weights of entries that `served_endpoints` returned.
     pub(crate) fn weights_of(&self, served: &[&Endpoint]) -> Vec<u16> {
-        match self.has_split_weights {
-            true => served.iter().map(|entry| entry.weight).collect(),
-            false => address_weights(served),
-        }
+        address_weights(served, &self.rulings)
     }
 
     /// Returns the endpoints of the region at this index of `regions`, with their states.
@@ -218,7 +215,7 @@ impl PoolView {
     ///
     /// Endpoints with weight 0 are returned only if there are no others.
     pub fn served_endpoints(&self, region: usize, basis: Basis, kind: Kind) -> Vec<&Endpoint> {
-        if kind == Kind::Alias && self.is_resolved {
+        if (kind == Kind::Alias && self.is_resolved) || (kind == Kind::V6 && self.denies_ipv6()) {
             return Vec::new();
         }
         let of_kind: Vec<(&Endpoint, EndpointState)> =

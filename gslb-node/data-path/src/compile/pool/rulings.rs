@@ -62,11 +62,32 @@ impl Grade {
     }
 }
 
+/// The weight of an address relative to the others of its family behind the same alias. It is positive and finite.
+///
+/// The field has the bits of an `f64`, so that rulings can be compared and hashed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct AddressWeight(u64);
+
+impl AddressWeight {
+    /// The weight of each address of an external host name, and of the likeliest address of a steered name.
+    pub(crate) const FULL: Self = Self::new(1.0);
+
+    pub(crate) const fn new(weight: f64) -> Self {
+        Self(weight.to_bits())
+    }
+
+    pub(crate) fn get(self) -> f64 {
+        f64::from_bits(self.0)
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Ruling {
     pub(crate) whole: Grade,
     /// The addresses that replace the endpoint, if it is a flattened alias.
     pub(crate) addresses: BTreeMap<IpAddr, Grade>,
+    /// The weights of those `addresses` whose weight is not [`AddressWeight::FULL`].
+    pub(crate) weights: BTreeMap<IpAddr, AddressWeight>,
     pub(crate) nesting: Nesting,
 }
 
@@ -92,6 +113,17 @@ impl Rulings {
             Target::Address(address) => *ruling.addresses.get(address).unwrap_or(&ruling.whole),
             Target::Alias(_) => ruling.whole,
         }
+    }
+
+    /// Returns the weight of an entry of a resolved pool among the entries of its endpoint.
+    pub(super) fn address_weight(&self, entry: &Endpoint) -> AddressWeight {
+        if let Target::Address(address) = &entry.target
+            && let Some(ruling) = self.0.get(&entry.id)
+            && let Some(weight) = ruling.weights.get(address)
+        {
+            return *weight;
+        }
+        AddressWeight::FULL
     }
 
     /// Returns the final region of an entry of a resolved pool, if it differs from the region of the entry's alias.

@@ -16,7 +16,7 @@ use std::net::IpAddr;
 pub type SteeredRecords = BTreeMap<DnsName, Records>;
 
 impl Published {
-    /// Returns the records that `client` gets for each steered name, using the most likely answer where weights apply.
+    /// Returns the records that `client` gets for each steered name, from the most likely region where weights apply.
     /// `config` must be the configuration of this serving set.
     pub fn steered_records(&self, config: &Config, client: IpAddr) -> SteeredRecords {
         let mut zones: BTreeMap<&DnsName, RecordsBuilder> = BTreeMap::new();
@@ -61,7 +61,8 @@ impl Published {
         let drawn = table.likeliest(class).or_else(|| table.ranked()?.likeliest(client, qtype))?;
         let answer =
             member.map_or(drawn, |member| member.in_name(drawn)).answers.for_qtype(qtype)?;
-        let (_, (rtype, ttl), rdatas) = steered.bodies.rrset(answer)?;
+        let region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
+        let (_, (rtype, ttl), rdatas) = steered.bodies.rrset_for_secondaries(answer, region)?;
         Some(
             rdatas
                 .into_iter()

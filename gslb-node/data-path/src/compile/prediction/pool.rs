@@ -2,16 +2,15 @@
 
 use super::Answer;
 use super::answer::AnswerQuality;
-use crate::compile::decision::sample::{SHARE_SCALE, subsets};
+use crate::compile::decision::sample::{AnswerSize, SHARE_SCALE, subsets};
 use crate::compile::pool::rulings::{Grade, Service};
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AllDownAnswer, AnswerSource, Decider, Outcome};
 use crate::steer::{Basis, Classifier, Part, Ranks, RegionStatus, Serving, Stages, shares};
-use gslb_model::limits::ANSWERS_MAX;
 use gslb_model::{AllDown, Client, Endpoint, Fallback, Policy, RegionId, Target};
 use gslb_state::State;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::IpAddr;
 use std::rc::Rc;
 use std::slice;
@@ -63,7 +62,8 @@ impl SteeredPool {
 pub(super) struct Decision {
     /// The region choices for A queries, and for AAAA queries if those differ.
     parts: Vec<Vec<Part>>,
-    shares: Shares,
+    /// The shares that result from each element of `parts`.
+    shares: Vec<Shares>,
     /// The behaviour that applies because no region in the clients' fence is up.
     fenced: Option<AllDownAnswer>,
 }
@@ -119,9 +119,27 @@ impl PoolOutlook {
         allowed
     }
 
-    /// Returns the shares of the regions in the answers to a class.
-    pub(super) fn shares(&self, ranks: &Ranks) -> Shares {
-        Arc::clone(&self.decision(ranks).shares)
+    /// Returns the shares of the regions to which the A or the AAAA queries of a class are steered.
+    pub(super) fn shares(&self, ranks: &Ranks, family: Kind) -> Shares {
+        let shares = &self.decision(ranks).shares;
+        let of_family = if family == Kind::V6 { shares.last() } else { shares.first() };
+        of_family.cloned().unwrap_or_default()
+    }
+
+    /// Returns the regions to which the AAAA queries of a class are steered, and which answer them with NODATA.
+    pub(super) fn regions_without_aaaa(&self, ranks: &Ranks) -> Vec<&RegionId> {
+        let view = self.served_view();
+        let mut regions = Vec::new();
+        for Part { choice, .. } in self.decision(ranks).parts_for(Kind::V6) {
+            for candidate in &choice.candidates {
+                let lacks =
+                    |kind| view.served_endpoints(candidate.region, choice.basis, kind).is_empty();
+                if lacks(Kind::V6) && lacks(Kind::Alias) {
+                    regions.extend(view.regions.get(candidate.region).map(|region| &region.id));
+                }
+            }
+        }
+        regions
     }
 
     /// Returns the answer to a class for one kind of record.
@@ -170,7 +188,7 @@ impl PoolOutlook {
     /// appears once for each choice that gives it a share.
     fn endpoint_shares(&self, parts: &[Part], kind: Kind) -> Vec<(&Endpoint, f64)> {
         let view = self.served_view();
-        let answers_max = self.answers_max(kind);
+        let size = self.answer_size(kind);
         let whole = parts.iter().map(|part| part.part).sum::<u64>().max(1) as f64;
 
         let mut endpoints = Vec::new();
@@ -179,7 +197,8 @@ impl PoolOutlook {
                 for (served, fraction) in endpoint_sets(view, &regions, part.choice.basis, kind) {
                     let set_share = regions_share * fraction * part.part as f64 / whole;
                     let weights = view.weights_of(&served);
-                    let within_set = shares_in_answers(&served, &weights, answers_max);
+                    let within_set =
+                        shares_in_answers(&served, &weights, size.for_weights(&weights));
                     for (endpoint, share) in served.into_iter().zip(within_set) {
                         endpoints.push((endpoint, share * set_share));
                     }
@@ -190,12 +209,13 @@ impl PoolOutlook {
         endpoints
     }
 
-    /// Returns the maximum number of records in one answer.
-    fn answers_max(&self, kind: Kind) -> u8 {
+    fn answer_size(&self, kind: Kind) -> AnswerSize {
+        let mut size = AnswerSize::new(self.source.policy.as_deref());
+        size.is_filled = self.steering_policy().is_some_and(Policy::answers_all);
         if kind == Kind::Alias || self.steering_policy().is_some_and(Policy::is_sticky) {
-            return 1;
+            size.max = 1;
         }
-        self.source.policy.as_ref().map_or(ANSWERS_MAX, |policy| policy.max_answers)
+        size
     }
 
     /// Returns the positions of the regions that answer together, each set with its share of a choice.
@@ -241,24 +261,19 @@ impl PoolOutlook {
         let parts: Vec<Vec<Part>> =
             kinds.iter().take(2).map(|kind| decider.parts(ranks, *kind)).collect();
 
-        // The families count equally, because most clients query both.
-        let mut by_region: BTreeMap<RegionId, f64> = BTreeMap::new();
+        let mut by_family = Vec::new();
         for family_parts in &parts {
-            for (position, share) in shares(family_parts) {
-                let Some(region) = pool.view.regions.get(position) else { continue };
-                *by_region.entry(region.id.clone()).or_default() += share / parts.len() as f64;
-            }
+            let by_region = shares(family_parts).into_iter().filter_map(|(position, share)| {
+                Some((pool.view.regions.get(position)?.id.clone(), share))
+            });
+            by_family.push(by_region.collect());
         }
 
         // Without a substitute answer, fenced clients get their own regions even while these are down.
         let is_cut_off = self.all_down.is_none()
             && decider.policy.is_some_and(Policy::has_fence)
             && !self.allowed(ranks).iter().any(|(_, status)| status.up);
-        Decision {
-            parts,
-            shares: by_region.into_iter().collect(),
-            fenced: is_cut_off.then_some(AllDownAnswer::All),
-        }
+        Decision { parts, shares: by_family, fenced: is_cut_off.then_some(AllDownAnswer::All) }
     }
 
     /// Returns whether both outlooks choose the same regions for every class, regardless of their endpoints.
@@ -295,11 +310,17 @@ fn endpoint_sets<'v>(
     [(regular, 1.0 - trial_share), (on_trial, trial_share)]
 }
 
-/// Returns the share of each endpoint in answers with at most `answers_max` addresses. The addresses of one answer
-/// count equally, so weights have no effect if all endpoints fit.
-fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> Vec<f64> {
+/// Returns the share of each endpoint in answers with `size` records. The records of one answer count equally.
+fn shares_in_answers(served: &[&Endpoint], weights: &[u16], size: usize) -> Vec<f64> {
+    // Avoid the rounding of the subsets where possible. It would make equal weights unequal in a flattened alias.
+    let total: f64 = weights.iter().copied().map(f64::from).sum();
+    let fits = |weight: &u16| f64::from(*weight) * size as f64 <= total;
+    if total > 0.0 && weights.iter().all(fits) && (size == 1 || has_distinct_targets(served)) {
+        return weights.iter().map(|weight| f64::from(*weight) / total).collect();
+    }
+
     let mut shares = vec![0.0; served.len()];
-    for (subset, part) in subsets(weights, answers_max.into()) {
+    for (subset, part) in subsets(weights, size) {
         // Endpoints with the same target make one record, and divide its share among themselves.
         let copies = copies_of_targets(served, &subset);
         let records: f64 = copies.iter().map(|count| 1.0 / count).sum();
@@ -312,6 +333,11 @@ fn shares_in_answers(served: &[&Endpoint], weights: &[u16], answers_max: u8) -> 
         }
     }
     shares
+}
+
+fn has_distinct_targets(served: &[&Endpoint]) -> bool {
+    let mut seen = BTreeSet::new();
+    served.iter().all(|endpoint| seen.insert(&endpoint.target))
 }
 
 /// Counts for each endpoint in `subset` how many endpoints there have its target. `subset` has positions in `served`.

@@ -3,7 +3,7 @@
 use super::{ClientClass, Outlook, share_of};
 use crate::compile::pool_view::Kind;
 use geo::{Continent, Place, Prefix, Selector};
-use gslb_model::{Client, EndpointId, Filter, GeoRule, Region, RegionId, Target};
+use gslb_model::{Client, Endpoint, EndpointId, Filter, GeoRule, Region, RegionId, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::LazyLock;
@@ -144,8 +144,36 @@ impl<'p> SampleClient<'p> {
     }
 }
 
-/// The largest share that an endpoint has in the answers to any client, by its ID and address.
-type LargestShares<'o> = BTreeMap<(&'o EndpointId, Option<IpAddr>), f64>;
+/// The largest share that an endpoint has in the answers to any client.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::compile) struct LargestShare {
+    pub(in crate::compile) absolute: f64,
+    /// The share as a fraction of that of the same client's likeliest endpoint. If all clients get the same answers,
+    /// these fractions have the ratios of the shares. The best endpoints of each location have 1.
+    pub(in crate::compile) relative: f64,
+}
+
+impl LargestShare {
+    const NEGLIGIBLE: Self = Self { absolute: 0.0, relative: 1e-9 };
+}
+
+/// The ID of an endpoint, and its address unless it is a CNAME.
+type EndpointKey<'o> = (&'o EndpointId, Option<IpAddr>);
+
+type LargestShares<'o> = BTreeMap<EndpointKey<'o>, LargestShare>;
+
+/// Adds up the shares of each endpoint, which appears once for each choice of regions that gives it a share.
+fn shares_by_address<'o>(endpoints: &[(&'o Endpoint, f64)]) -> BTreeMap<EndpointKey<'o>, f64> {
+    let mut sums = BTreeMap::new();
+    for &(endpoint, share) in endpoints {
+        let address = match endpoint.target {
+            Target::Address(address) => Some(address),
+            Target::Alias(_) => None,
+        };
+        *sums.entry((&endpoint.id, address)).or_default() += share;
+    }
+    sums
+}
 
 impl Outlook {
     /// Returns the ranks of clients that together reach every region that any client gets.
@@ -215,17 +243,25 @@ impl Outlook {
 
     /// Returns the endpoints that some client gets, and the fallback addresses that some client gets.
     pub(in crate::compile) fn largest_shares(&self) -> (LargestShares<'_>, BTreeSet<IpAddr>) {
+        // The rules of `weighted` are exceptions for a few clients, so they must not change the usual ratios.
+        let is_by_location = filters(self)
+            .any(|filter| filter.depends_on_location() && !matches!(filter, Filter::Weights(_)));
+        let usual_class = self.ranks(&SampleClient::default());
+
         let mut shares = LargestShares::new();
         let mut fallback = BTreeSet::new();
-        for answer in self.sample_ranks().iter().flat_map(|class| self.answers(class)) {
-            fallback.extend(answer.addresses);
-            for (endpoint, share) in answer.endpoints {
-                let address = match endpoint.target {
-                    Target::Address(address) => Some(address),
-                    Target::Alias(_) => None,
-                };
-                let largest = shares.entry((&endpoint.id, address)).or_default();
-                *largest = share.max(*largest);
+        for class in self.sample_ranks() {
+            for answer in self.answers(&class) {
+                let sums = shares_by_address(&answer.endpoints);
+                let likeliest = sums.values().copied().fold(0.0, f64::max);
+                for (key, share) in sums {
+                    let largest = shares.entry(key).or_insert(LargestShare::NEGLIGIBLE);
+                    largest.absolute = largest.absolute.max(share);
+                    if is_by_location || class == usual_class {
+                        largest.relative = largest.relative.max(share / likeliest);
+                    }
+                }
+                fallback.extend(answer.addresses);
             }
         }
         (shares, fallback)

@@ -49,12 +49,14 @@ impl Client {
             let weighted = given.map(|endpoint| (endpoint.target.clone(), endpoint.weight.into()));
             answers.push((weighted.collect(), region.share));
         }
-        if explained.steps.iter().any(|step| step.filter.as_str() == "all") {
+        let answers_all = explained.steps.iter().any(|step| step.filter.as_str() == "all");
+        if answers_all {
             answers = vec![(answers.into_iter().flat_map(|(all, _)| all).collect(), 1.0)];
         }
 
         for (candidates, answer_share) in answers {
-            for (target, share) in draw(candidates, explained.max_answers.into()) {
+            let has_all = answers_all && candidates.len() <= explained.max_answers.into();
+            for (target, share) in draw(candidates, has_all) {
                 add_scaled(&mut shares, self.follow(state, &target), answer_share * share);
             }
         }
@@ -78,10 +80,10 @@ impl Client {
     }
 }
 
-/// Returns the share of each candidate. Weights have no effect if all candidates fit into the answer.
-fn draw(mut candidates: Candidates, max_answers: usize) -> Candidates {
+/// Returns the share of each candidate. Weights have no effect if the answer `has_all` candidates.
+fn draw(mut candidates: Candidates, has_all: bool) -> Candidates {
     let has_weights = candidates.iter().any(|(_, weight)| *weight > 0.0);
-    if candidates.len() <= max_answers || !has_weights {
+    if has_all || !has_weights {
         for (_, weight) in &mut candidates {
             *weight = 1.0;
         }

@@ -146,9 +146,10 @@ fn tier(shape: &Shape, members: &[Ranked<'_>], size: usize) -> Tier {
     let mut tier = Tier::default();
     for group in groups.values() {
         let servers: BTreeSet<usize> = group.iter().map(|entry| entry.1.server).collect();
-        let own = |member: &Member| match servers.len() > size || shape.partial_weight {
-            true => member.weight.unwrap_or(100).max(1) as f64,
-            false => 1.0,
+        // Only the filter `all` ignores the weights, and only while all servers fit into its answer.
+        let is_weighted = !is_one_answer || servers.len() > size || shape.partial_weight;
+        let own = |member: &Member| {
+            if is_weighted { member.weight.unwrap_or(100).max(1) as f64 } else { 1.0 }
         };
         let total: f64 = group.iter().map(|entry| own(entry.1)).sum();
         for (at, member, weight) in group {

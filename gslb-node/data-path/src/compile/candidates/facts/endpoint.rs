@@ -2,7 +2,7 @@
 
 use super::{Facts, Guard, Home, Role, UnconfirmedFailure, UsedPool, Withdrawal};
 use crate::compile::candidates::exceptions;
-use crate::compile::pool::rulings::Grade;
+use crate::compile::pool::rulings::{AddressWeight, Grade};
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, Pool, RegionId};
 use gslb_state::health::AvoidedEndpoints;
@@ -125,6 +125,7 @@ impl<'s> PoolReader<'s> {
             final_region: Some(&entry.region),
             is_nested: false,
             is_offered: true,
+            weight: AddressWeight::FULL,
             check: pool.monitor_of(entry),
             passes: has_passed && !is_held,
             failed_ms,

@@ -12,7 +12,7 @@ mod nested;
 pub(super) use endpoint::{endpoints, needs_judging};
 
 use super::Cause;
-use crate::compile::pool::rulings::Grade;
+use crate::compile::pool::rulings::{AddressWeight, Grade};
 use crate::steer::Avoidance;
 use gslb_model::{Endpoint, MonitorId, Pool, PoolId, RegionId};
 use gslb_state::health::{FailureKind, HeldFailure};
@@ -103,6 +103,8 @@ pub(super) struct Facts<'s> {
     pub(super) is_nested: bool,
     /// Whether every nested name on the way gives the candidate to some client.
     pub(super) is_offered: bool,
+    /// The weight that the nested names on the way give the candidate, among those behind `entry`.
+    pub(super) weight: AddressWeight,
 
     // The results of its check.
     pub(super) check: Option<&'s MonitorId>,

@@ -5,7 +5,7 @@ use crate::compile::Group;
 use crate::compile::candidates::candidate::Candidate;
 use crate::compile::candidates::evaluation::Evaluation;
 use crate::compile::pool::addresses::resolved_families;
-use crate::compile::pool::rulings::Grade;
+use crate::compile::pool::rulings::{AddressWeight, Grade};
 use crate::compile::pool_view::Kind;
 use crate::compile::prediction::Outlook;
 use crate::steer::{Avoidance, RegionStatus, TRIAL_PER_MILLE};
@@ -62,11 +62,21 @@ impl<'s> Evaluation<'s, '_> {
 
         let inner_name = InnerName::new(state, alias, &decided.candidates, flattens);
         let mut found = Vec::new();
-        for candidate in &decided.candidates {
-            let facts = candidate.as_facts();
-            let id = &facts.entry.id;
-            let share = shares.get(&(id, facts.address)).or_else(|| shares.get(&(id, None)));
-            found.push(inner_name.offer(facts, region_of(&outlook, &facts)?, share.copied()));
+        for behind in decided.candidates.chunk_by(|a, b| a.facts().entry.id == b.facts().entry.id) {
+            for candidate in behind {
+                let mut facts = candidate.as_facts();
+                let id = &facts.entry.id;
+                let mut share = None;
+                if let Some(own) = shares.get(&(id, facts.address)) {
+                    facts.weight = AddressWeight::new(own.relative);
+                    share = Some(own.absolute);
+                } else if let Some(cname) = shares.get(&(id, None)) {
+                    facts.weight =
+                        AddressWeight::new(cname.relative * part_of_cname(&facts, behind));
+                    share = Some(cname.absolute);
+                }
+                found.push(inner_name.offer(facts, region_of(&outlook, &facts)?, share));
+            }
         }
 
         // The dial of an alias covers both families, so it cannot move the clients of only one. A withdrawal can.
@@ -92,6 +102,18 @@ impl<'s> Evaluation<'s, '_> {
 fn has_fence(state: &State, name: &SteeredName) -> bool {
     let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
     policy.is_some_and(|policy| policy.has_fence())
+}
+
+/// Returns the part of a CNAME's clients that a candidate gets. `behind` has all candidates behind that CNAME.
+fn part_of_cname(facts: &Facts<'_>, behind: &[Candidate<'_>]) -> f64 {
+    let mut total = 0.0;
+    for other in behind.iter().filter(|other| other.is_up()).map(Candidate::facts) {
+        if other.is_offered && other.is_ipv6() == facts.is_ipv6() {
+            total += other.weight.get();
+        }
+    }
+    // The total may lack the candidate itself, if that has failed.
+    facts.weight.get() / total.max(facts.weight.get())
 }
 
 /// Returns the status of a candidate's region in the inner name.
@@ -225,6 +247,7 @@ impl Facts<'_> {
             address: self.address,
             final_region: self.final_region,
             is_offered: self.is_offered,
+            weight: self.weight,
             hides_failure: alias.hides_failure || self.hides_failure,
             ..*alias
         }
