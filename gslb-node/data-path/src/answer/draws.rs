@@ -91,7 +91,7 @@ impl Draws {
     }
 
     /// Returns a number that is uniformly distributed over `u64`.
-    #[inline]
+    #[inline(always)]
     pub(super) fn next(&mut self, draw: Draw) -> u64 {
         let seed = mix(draw.key ^ draw.client, draw.now_s / WINDOW_S);
         let number = self.sequence_number(mix(seed, draw.qtype.into()));
@@ -100,7 +100,7 @@ impl Draws {
         mix(mix(seed, number.into()), seed)
     }
 
-    #[inline]
+    #[inline(always)]
     fn sequence_number(&mut self, hash: u64) -> u16 {
         // Set the lowest bit of the hash tag, because tag 0 marks an unused table entry.
         let (index, tag) = (hash as usize, (hash >> 32) as u32 | 1);

@@ -12,6 +12,7 @@ use crate::compile::sticky::StickyRow;
 use crate::compile::{
     AnswerId, Answers, Destination, Drawn, Published, Steered, SteeredId, WeightedAnswer,
 };
+use crate::demand::{ClientPrefix, SampledQuery};
 use crate::wire::code::{rcode, rtype};
 use crate::wire::edns::Edns;
 use geo::Prefix;
@@ -50,22 +51,14 @@ pub(super) fn steer<'a>(
         (Answers::Nodata { .. } | Answers::Servfail, _) => None,
     };
     let mut region = if qtype == rtype::AAAA { drawn.aaaa_region } else { drawn.region };
-    match answer.and_then(|id| steered.bodies.destination(id)) {
-        None => worker.counters.count_region(region),
-        // The sample keeps the region of the alias, because a drill of only this pool does not see the next query.
-        Some(Destination::NestedName) => worker.counters.count_region(WeightedAnswer::NO_REGION),
-        Some(Destination::Addresses(regions)) => {
-            region = region_of_any_address(worker, regions).unwrap_or(region);
-            worker.counters.count_region(region);
-        }
+    if steered.bodies.has_destinations() {
+        region = count_at_destination(worker, steered, answer, region);
+    } else {
+        worker.counters.count_region(region);
     }
-    worker.maybe_sample(
-        steered.key,
-        subnet.map_or(meta.source, |(address, _)| address),
-        &meta.source,
-        qtype,
-        region,
-    );
+    if worker.is_sample_due() {
+        sample(worker, steered, qtype, region, edns, meta);
+    }
     let mut reply = match answer {
         Some(id) => Reply::body(steered.bodies.get(id), scope),
         None => match denial(steered, drawn.answers) {
@@ -77,8 +70,49 @@ pub(super) fn steer<'a>(
     (reply, answer)
 }
 
-/// Returns the region of a random address in an answer, because clients spread over all of its addresses.
+/// Counts an answer of a name that has aliases to steered names. Returns the region for the query's sample.
 #[cold]
+#[inline(never)]
+fn count_at_destination(
+    worker: &mut Worker,
+    steered: &Steered,
+    answer: Option<AnswerId>,
+    mut region: u16,
+) -> u16 {
+    match answer.and_then(|id| steered.bodies.destination(id)) {
+        None => worker.counters.count_region(region),
+        // The sample keeps the region of the alias, because a drill of only this pool does not see the next query.
+        Some(Destination::NestedName) => worker.counters.count_region(WeightedAnswer::NO_REGION),
+        Some(Destination::Addresses(regions)) => {
+            region = region_of_any_address(worker, regions).unwrap_or(region);
+            worker.counters.count_region(region);
+        }
+    }
+    region
+}
+
+/// Samples a query. It reads the client's address again, so that other queries need not keep that address in registers.
+#[cold]
+#[inline(never)]
+fn sample(
+    worker: &mut Worker,
+    steered: &Steered,
+    qtype: u16,
+    region: u16,
+    edns: Option<&Edns>,
+    meta: &Meta,
+) {
+    let client = edns.and_then(Edns::client_prefix).map_or(meta.source, |(address, _)| address);
+    worker.push_sample(&SampledQuery {
+        name: steered.key,
+        client: ClientPrefix::from_address(client),
+        source: ClientPrefix::from_address(meta.source),
+        qtype,
+        region,
+    });
+}
+
+/// Returns the region of a random address in an answer, because clients spread over all of its addresses.
 fn region_of_any_address(worker: &mut Worker, regions: &[Option<u16>]) -> Option<u16> {
     let position = (worker.next_turn() as usize).checked_rem(regions.len())?;
     *regions.get(position)?

@@ -8,8 +8,7 @@ use super::parsed_query::ParsedQuery;
 use super::question_ring::QuestionRing;
 use super::redirect;
 use super::sampled_queries::SampleRing;
-use crate::demand::{ClientPrefix, SampledQuery};
-use std::net::IpAddr;
+use crate::demand::SampledQuery;
 use std::slice;
 use std::sync::Arc;
 
@@ -30,7 +29,7 @@ pub struct Worker {
     pub(super) cookies: Cookies,
     samples: Arc<SampleRing>,
     questions: Option<Arc<QuestionRing>>,
-    /// Number of steered queries until the next sample.
+    /// Number of steered queries until the next sample, at least 1.
     until_sample: u32,
     turn: u32,
 }
@@ -93,33 +92,17 @@ impl Worker {
         }
     }
 
-    /// Counts a steered query, and samples it if the next sample is due.
-    #[inline]
-    pub(super) fn maybe_sample(
-        &mut self,
-        name: u64,
-        client: IpAddr,
-        source: &IpAddr,
-        qtype: u16,
-        region: u16,
-    ) {
-        self.until_sample = self.until_sample.saturating_sub(1);
-        if self.until_sample == 0 {
-            self.push_sample(&SampledQuery {
-                name,
-                client: ClientPrefix::from_address(client),
-                source: ClientPrefix::from_address(*source),
-                qtype,
-                region,
-            });
-        }
+    /// Counts a steered query. If it returns `true`, the caller must pass the query to [`Self::push_sample`].
+    #[inline(always)]
+    pub(super) fn is_sample_due(&mut self) -> bool {
+        self.until_sample = self.until_sample.wrapping_sub(1);
+        self.until_sample == 0
     }
 
-    #[cold]
-    fn push_sample(&mut self, sampled: &SampledQuery) {
+    pub(super) fn push_sample(&mut self, sampled: &SampledQuery) {
         let turn = self.next_turn();
         self.until_sample = match self.samples.distance(turn) {
-            Some(distance) if self.samples.push(sampled) => distance,
+            Some(distance) if self.samples.push(sampled) => distance.max(1),
             // Sampling is disabled or the ring is full, so retry later.
             _ => SAMPLING_RETRY_QUERIES,
         };

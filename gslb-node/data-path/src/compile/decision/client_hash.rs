@@ -14,7 +14,7 @@ pub(in crate::compile) fn draw_key(state: &State) -> u64 {
     u64::from(state.draw_history()).wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
-#[inline]
+#[inline(always)]
 pub(crate) fn client(address: IpAddr, length: u8) -> u64 {
     let bits = match address {
         IpAddr::V4(v4) => u128::from(v4.to_bits()) | 1 << 64,
