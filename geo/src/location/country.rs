@@ -88,6 +88,12 @@ fn parse_row(line: &'static str) -> Option<(Country, Row)> {
 }
 
 impl Country {
+    /// Returns the location of the country, with its continent and population centre.
+    #[must_use]
+    pub fn place(self) -> Place {
+        complete(&Place { country: Some(self), ..Place::default() })
+    }
+
     /// Returns whether the code is assigned to a country, either by ISO 3166-1 or by GeoIP databases (XK for Kosovo).
     #[must_use]
     pub fn is_assigned(self) -> bool {
@@ -134,8 +140,7 @@ impl Country {
 pub fn all() -> Vec<Place> {
     let mut countries: Vec<Country> = rows().keys().copied().collect();
     countries.sort_unstable();
-    let country_place = |country| complete(&Place { country: Some(country), ..Place::default() });
-    countries.into_iter().map(country_place).collect()
+    countries.into_iter().map(Country::place).collect()
 }
 
 /// Returns a copy of the location with missing fields filled in from the country table: the continent, and the

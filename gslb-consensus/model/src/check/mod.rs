@@ -9,6 +9,7 @@ mod families;
 mod fences;
 mod held_fallbacks;
 mod host_names;
+mod idle_rules;
 mod names;
 mod pool_groups;
 mod pool_weights;
@@ -21,6 +22,7 @@ mod unmonitored_failover;
 mod unmonitored_limits;
 mod whole;
 
+pub use idle_rules::{declared_weights, idle_rules};
 pub use risks::{aliases_to_sources, opened_pools, risks};
 pub use unmonitored_failover::{forgotten_monitors, unmonitored_failovers};
 pub use whole::{check, check_new, check_next, notes, warnings};

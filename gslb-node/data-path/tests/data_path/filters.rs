@@ -110,6 +110,29 @@ fn set(addresses: &[&str]) -> BTreeSet<String> {
     addresses.iter().map(ToString::to_string).collect()
 }
 
+/// The preview advises these forms for a rule that prefers a region with the weight 0.
+#[test]
+fn only_testers_get_a_new_region() {
+    let subnet = r#"filters = [
+        { kind = "subnet", rules = [{ prefixes = "11.0.1.0/24", regions = "sin" }] },
+        { kind = "failover", tiers = [{ regions = ["fra", "iad"] }] },
+        { kind = "weighted" },
+    ]"#;
+    let weighted = r#"filters = [{ kind = "weighted", rules = [
+        { clients = "11.0.1.0/24", weights = { fra = 0, iad = 0, sin = 1 } },
+        { clients = "*", weights = { sin = 0 } },
+    ] }]"#;
+    for policy in [subnet, weighted] {
+        let mut world = World::new(policy);
+        let mut addresses_of = |client: &str| -> BTreeSet<String> {
+            (0..200).flat_map(|_| world.ask(client, rtype::A).0).collect()
+        };
+        assert_eq!(addresses_of("11.0.1.0/24"), set(&["192.0.2.31"]), "{policy}");
+        let others = set(&["192.0.2.11", "192.0.2.12", "192.0.2.21"]);
+        assert_eq!(addresses_of("11.0.2.0/24"), others, "{policy}");
+    }
+}
+
 #[test]
 fn sticky_clients_move_only_when_endpoint_fails() {
     let mut world = World::new("filters = [{ kind = \"sticky\" }]");

@@ -11,7 +11,7 @@ use gslb_model::document::Extent;
 use gslb_model::document::{self, Document, ToleratedErrors};
 use gslb_model::error::lines;
 use gslb_model::zone::type_mnemonic;
-use gslb_model::{Config, DnsName, Fault, check};
+use gslb_model::{Config, DnsName, Fault, PoolId, check};
 use serde::Serialize;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
@@ -193,6 +193,10 @@ fn check_file(
     // Only --against shows whether a pool is new or changed.
     let list = if *current == Config::default() { &mut notes } else { &mut errors };
     list.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, forgotten));
+    if zone.is_none() {
+        let idle = idle_rules(&config, &declared);
+        notes.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, idle));
+    }
 
     let config = Arc::new(config);
     let mut found = if app.is_some() { Vec::new() } else { broken_targets(&config, zone) };
@@ -202,6 +206,12 @@ fn check_file(
     found.extend(check::risks(current, &config));
     warnings.extend(document::locate(&text, Some(&shown_name(file)), &sources, &config, found));
     Diagnostics { errors, warnings, notes }
+}
+
+/// Returns the notes on rules that cannot act in the pools of a file. `whole` also has the objects of the other files.
+fn idle_rules(whole: &Config, declared: &Config) -> Vec<Fault> {
+    let is_declared = |pool: &PoolId| declared.pools.contains_key(pool);
+    check::idle_rules(whole, &|pool| check::declared_weights(whole, pool), &is_declared)
 }
 
 /// Gives a diagnostic a file name that an editor can open from the working directory. The parser names a zone file as
