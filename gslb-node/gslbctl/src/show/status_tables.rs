@@ -175,13 +175,12 @@ fn has_runtime_weight(region: &RegionStatus) -> bool {
     region.runtime.is_some() || region.pools.iter().any(|pool| pool.runtime.is_some())
 }
 
-/// Builds the cell with the share of a region's requests that fail.
+/// Builds the cell with the share of the requests that fail in the region's worst pool.
 fn errors(region: &RegionStatus) -> Cell {
     let tone = if region.failing_requests.is_some() { Tone::Bad } else { Tone::Plain };
-    match (region.errors_permille(), region.failing_requests) {
-        (Some(permille), _) => Cell::new(tone, format_per_mille(permille)),
-        (None, Some(percent)) => Cell::new(tone, format!("{percent:.1} %")),
-        (None, None) => "-".into(),
+    match region.errors_permille() {
+        Some(permille) => Cell::new(tone, format_per_mille(permille)),
+        None => "-".into(),
     }
 }
 

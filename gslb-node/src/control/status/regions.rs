@@ -243,15 +243,21 @@ fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> 
     pools.filter_map(RegionRequests::failing_ratio).reduce(f64::max).map(to_percent)
 }
 
-/// Returns the present percentage of failed requests at all load balancers of a region, or `None` if this node reads
-/// none of them.
+/// Returns the present percentage of failed requests in the worst pool of a region, or `None` if this node reads none
+/// of its load balancers.
 fn failed_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
-    let pools = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
-    let mut balancers = pools.flat_map(|requests| requests.balancers.values()).peekable();
-    balancers.peek()?;
+    let mut by_pool: Vec<RequestRate> = Vec::new();
+    for requests in current.requests.regions.values().filter_map(|of_pool| of_pool.get(region)) {
+        by_pool.push(requests.balancers.values().map(|balancer| balancer.rate).sum());
+    }
+    (!by_pool.is_empty()).then(|| to_percent(worst_ratio(&by_pool)))
+}
 
-    let total: RequestRate = balancers.map(|balancer| balancer.rate).sum();
-    Some(to_percent(total.ratio()))
+/// Returns the highest share of failed requests. The pools count together if none has enough requests for a share of
+/// its own.
+fn worst_ratio(by_pool: &[RequestRate]) -> f64 {
+    let worst = by_pool.iter().filter_map(RequestRate::failed_ratio).reduce(f64::max);
+    worst.unwrap_or_else(|| by_pool.iter().copied().sum::<RequestRate>().ratio())
 }
 
 /// Returns the pools of the applications that have an incident of their own.
@@ -408,6 +414,19 @@ fn round_to_tenth(value: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn busy_pool_does_not_hide_the_errors_of_another() {
+        let rate = |per_second, failed_per_second, counted| RequestRate {
+            per_second,
+            failed_per_second,
+            counted,
+        };
+        let busy = rate(990.0, 0.0, 9_900);
+        assert_eq!(worst_ratio(&[busy, rate(10.0, 5.0, 100)]), 0.5);
+        assert_eq!(worst_ratio(&[busy, rate(1.0, 1.0, 1)]), 0.0, "one request proves nothing");
+        assert_eq!(worst_ratio(&[rate(3.0, 0.0, 15), rate(1.0, 1.0, 5)]), 0.25);
+    }
 
     #[test]
     fn shares_round_to_nearest_tenth() {
