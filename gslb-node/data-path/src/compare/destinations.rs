@@ -83,8 +83,9 @@ pub(super) fn moved_shares(
 ) -> Vec<(DnsName, Moved)> {
     let (failing, mut known, mut lines) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
     let planned = tally.as_planned();
-    for ((key, client, rate), (_, relocated, _)) in tally.lines().zip(planned.lines()) {
-        lines.entry(key).or_insert_with(Vec::new).push((client, relocated, rate));
+    for (line, relocated) in tally.lines().zip(planned.lines()) {
+        let of_name = lines.entry(line.name).or_insert_with(Vec::new);
+        of_name.push((line.client, relocated.client, line.rate));
     }
 
     let [mut before, mut after] = states.map(|state| Resolver::new(state, &failing));
@@ -587,8 +588,8 @@ mod tests {
     }
 
     #[test]
-    fn endpoint_weights_count_only_if_an_answer_omits_addresses() {
-        for (answers_max, heavy) in [(8, 0.5), (1, 0.9)] {
+    fn endpoint_weights_count_for_any_answer_size() {
+        for answers_max in [8, 1] {
             let mut file = file("spare 60 A 192.0.2.1");
             file.pool("pair");
             file.endpoint("heavy", "fra").address("198.51.100.1").value("weight", 900);
@@ -599,7 +600,7 @@ mod tests {
             let (name, place) = ("pair.g.example".parse().unwrap(), geo::Place::default());
             let shares = final_shares(&as_served(&state(file)), &name, (&place).into(), Kind::V4);
             let share = shares[&Destination::Working(Target::Address([198, 51, 100, 1].into()))];
-            assert!((share - heavy).abs() < 1e-3, "{answers_max}: {shares:?}");
+            assert!((share - 0.9).abs() < 1e-3, "{answers_max}: {shares:?}");
         }
     }
 }

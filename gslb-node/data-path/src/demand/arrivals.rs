@@ -11,8 +11,8 @@ pub struct Arrivals(BTreeMap<(Option<Country>, u64), f64>);
 
 impl Arrivals {
     pub fn add(&mut self, node: u64, tally: &Tally) {
-        for (_, client, queries) in tally.lines() {
-            *self.0.entry((client.place.country, node)).or_default() += queries;
+        for line in tally.lines() {
+            *self.0.entry((line.client.place.country, node)).or_default() += line.rate;
         }
     }
 

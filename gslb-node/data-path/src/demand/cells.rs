@@ -2,8 +2,9 @@
 
 use super::projector::Projector;
 use super::shift::{Shift, Shifts};
-use super::tally::Tally;
+use super::tally::{Queries, Tally};
 use crate::compile::pool_view::PoolView;
+use crate::compile::prediction::{MixedRate, QueryMix};
 use crate::compile::{Group, GroupKey, changed_pools, names_by_group};
 use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Shares};
@@ -41,11 +42,11 @@ impl Cells {
     /// Groups the measured demand by the pools, policies and client classes of `state`.
     pub fn new(tally: &Tally, state: &State) -> Self {
         let (mut projector, detours) = (Projector::new(state), state.continents_with_detours());
-        let mut sums: HashMap<Group<'_>, HashMap<ClientClass, f64>> = HashMap::new();
-        for (name, client, rate) in tally.direct_lines() {
+        let mut sums: HashMap<Group<'_>, HashMap<ClientClass, MixedRate>> = HashMap::new();
+        for Queries { name, client, mix, rate } in tally.direct_lines() {
             if let Some((group, mut class)) = projector.ranks(name, client) {
                 class.continent.take_if(|it| !detours.contains(it));
-                *sums.entry(group).or_default().entry(class).or_default() += rate;
+                sums.entry(group).or_default().entry(class).or_default().add(rate, mix);
             }
         }
         let groups = sums
@@ -71,15 +72,17 @@ impl Cells {
             });
             let (key, classifiers): (Vec<_>, Vec<_>) = by_group.unzip();
             let classes = ranked.entry(key).or_insert_with(|| {
-                let mut sums: HashMap<ClientClass, f64> = HashMap::new();
+                let mut sums: HashMap<ClientClass, MixedRate> = HashMap::new();
                 for location in &countries {
                     let mut all = classifiers.iter().map(|by_pool| {
                         join_ranks(&Vec::from_iter(by_pool.iter().map(|it| it.ranks(location))))
                     });
                     let (ranks, nested) = (all.next().unwrap_or_default(), all.collect());
                     let continent = location.continent.filter(|it| detours.contains(it));
-                    *sums.entry(ClientClass { ranks, continent, nested }).or_default() +=
-                        1.0 / countries.len() as f64;
+                    let mix = QueryMix::default();
+                    let sum =
+                        sums.entry(ClientClass { ranks, continent, nested, mix }).or_default();
+                    sum.add(1.0 / countries.len() as f64, mix);
                 }
                 cells(sums)
             });
@@ -212,10 +215,8 @@ impl Cells {
         let (cells, mut shares) = (self.classes_of(group), BTreeMap::new());
         let queries: f64 = cells.iter().map(|(_, rate)| rate).sum();
         for (ranks, rate) in cells.iter().filter(|_| queries > 0.0) {
-            for (pool, _, share) in
-                outlook.answers(ranks).iter().take(1).flat_map(|it| it.endpoints_in_pools())
-            {
-                *shares.entry(pool.id.clone()).or_default() += share * rate / queries;
+            for (pool, share) in outlook.pool_shares(ranks) {
+                *shares.entry(pool.clone()).or_default() += share * rate / queries;
             }
         }
         shares
@@ -271,8 +272,11 @@ fn add_shares(loads: &mut Loads, shares: &Shares, rate: f64) {
 
 /// Converts the query rates of client classes into cells. The cells are sorted, so that floating-point sums over them
 /// are reproducible.
-fn cells(classes: HashMap<ClientClass, f64>) -> Vec<Cell> {
-    let mut cells: Vec<Cell> = classes.into_iter().collect();
+fn cells(classes: HashMap<ClientClass, MixedRate>) -> Vec<Cell> {
+    let mut cells = Vec::with_capacity(classes.len());
+    for (class, sum) in classes {
+        cells.push((ClientClass { mix: sum.mix(), ..class }, sum.total));
+    }
     cells.sort_unstable_by(|a, b| a.0.cmp(&b.0));
     cells
 }

@@ -149,18 +149,17 @@ impl GroupAnswers {
 
     /// Adds the answers for one class of clients, which sends `queries` per second.
     fn add_answers(&mut self, now: &Outlook, class: &ClientClass, queries: f64, checks: &Checks) {
-        // A dual-stack client queries all address families.
-        let answers = now.answers(class);
-        for answer in &answers {
-            self.rates.count(answer, checks, queries / answers.len() as f64);
+        let answers = now.used_answers(class);
+        for (answer, part) in &answers {
+            self.rates.count(answer, checks, queries * part);
         }
 
         // An endpoint behind a broken path passes its checks.
         let usual = match class.continent {
-            Some(_) => now.answers(&ClientClass { continent: None, ..class.clone() }),
+            Some(_) => now.used_answers(&ClientClass { continent: None, ..class.clone() }),
             None => answers,
         };
-        for answer in usual {
+        for (answer, _) in usual {
             for ((endpoint, _), (quality, _)) in
                 answer.endpoints.iter().zip(answer.qualities(checks))
             {

@@ -2,7 +2,7 @@
 
 use super::projector::Projector;
 use super::shift::country_code;
-use super::tally::Tally;
+use super::tally::{Queries, Tally};
 use crate::outlook::{baseline_state, share_of};
 use gslb_api::TrafficFlow;
 use gslb_model::RegionId;
@@ -24,11 +24,11 @@ pub fn flows(tally: &Tally, state: &State) -> Flows {
     let (mut now, mut before) = (Projector::new(state), Projector::new(&baseline));
     let (mut all, mut sums) = (0.0, BTreeMap::<(String, RegionId), (f64, f64)>::new());
     let mut by_name = BTreeMap::<u64, f64>::new();
-    for (name, client, rate) in tally.direct_lines() {
-        let Some(shares) = now.shares(name, client) else { continue };
+    for Queries { name, client, mix, rate } in tally.direct_lines() {
+        let Some(shares) = now.shares(name, client, mix) else { continue };
         all += rate;
         *by_name.entry(name).or_default() += rate;
-        let baseline_shares = before.shares(name, client).unwrap_or_default();
+        let baseline_shares = before.shares(name, client, mix).unwrap_or_default();
         for (region, share) in shares.iter().filter(|(_, share)| *share > 0.0) {
             let country = country_code(client.place.country);
             let (queries, away) = sums.entry((country, region.clone())).or_default();

@@ -4,7 +4,8 @@
 //! queries for the outer names, and deducted from the measured ones.
 
 use super::projector::Projector;
-use super::tally::Tally;
+use super::tally::{Queries, Tally};
+use crate::outlook::ClientClass;
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -12,9 +13,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub(super) fn direct_rates(tally: &Tally, state: &State) -> Vec<f64> {
     let mut projector = Projector::new(state);
     let (lines, outer_names) = (Vec::from_iter(tally.lines()), projector.outer_names());
-    let mut rates = Vec::from_iter(lines.iter().map(|(.., rate)| *rate));
+    let mut rates = Vec::from_iter(lines.iter().map(|line| line.rate));
     let (mut by_name, mut by_place) = (HashMap::<_, Vec<_>>::new(), HashMap::<_, Vec<_>>::new());
-    for (at, (name, client, _)) in lines.iter().enumerate().filter(|_| !outer_names.is_empty()) {
+    for (at, Queries { name, client, .. }) in
+        lines.iter().enumerate().filter(|_| !outer_names.is_empty())
+    {
         by_name.entry(*name).or_default().push(at);
         by_place.entry((*name, client.place)).or_default().push(at);
     }
@@ -30,13 +33,14 @@ pub(super) fn direct_rates(tally: &Tally, state: &State) -> Vec<f64> {
         for (_, name, own, behind) in level {
             let Some((_, outlook)) = projector.outlook(*name) else { continue };
             for at in *own {
-                let Some(((_, client, _), &rate)) = lines.get(*at).zip(rates.get(*at)) else {
+                let Some((line, &rate)) = lines.get(*at).zip(rates.get(*at)) else {
                     continue;
                 };
-                for step in outlook.steps(&outlook.ranks(*client)).0 {
+                let class = ClientClass { mix: line.mix, ..outlook.ranks(line.client) };
+                for step in outlook.steps(&class).0 {
                     let Some(key) = step.key.filter(|key| key != name) else { continue };
                     let same_place =
-                        by_place.get(&(key, client.place)).map_or(&[][..], Vec::as_slice);
+                        by_place.get(&(key, line.client.place)).map_or(&[][..], Vec::as_slice);
                     *unmatched.entry((key, behind)).or_default() +=
                         deduct(&mut rates, same_place, rate * step.part);
                 }

@@ -2,7 +2,7 @@
 
 use super::projector::Projector;
 use super::shift::{Shift, country_code};
-use super::tally::Tally;
+use super::tally::{Queries, Tally};
 use gslb_api::Forecast;
 use gslb_api::{PoolForecast, RegionLoad};
 use gslb_state::ServedState;
@@ -15,10 +15,10 @@ pub fn forecast(tally: &Tally, now: &ServedState, after: &ServedState) -> Foreca
     let (mut before, mut later) = (Projector::new(now), Projector::new(after));
     let (mut shift, mut moved) = (Shift::default(), BTreeMap::new());
     let planned = tally.as_planned();
-    for ((name, client, rate), (_, relocated, _)) in
-        tally.direct_lines().zip(planned.direct_lines())
-    {
-        let elsewhere = match (before.shares(name, client), later.shares(name, relocated)) {
+    for (line, relocated) in tally.direct_lines().zip(planned.direct_lines()) {
+        let Queries { name, client, mix, rate } = line;
+        let old = before.shares(name, client, mix);
+        let elsewhere = match (old, later.shares(name, relocated.client, mix)) {
             (None, None) => continue,
             (old, new) => shift.count(rate, &old.unwrap_or_default(), &new.unwrap_or_default()),
         };
@@ -44,7 +44,8 @@ fn pools(
     mut later: Projector<'_>,
 ) -> Vec<PoolForecast> {
     let mut names = BTreeMap::<_, (f64, BTreeMap<_, RegionLoad>)>::new();
-    for ((key, client, rate), (_, relocated, _)) in tally.lines().zip(planned.lines()) {
+    for (line, relocated) in tally.lines().zip(planned.lines()) {
+        let Queries { name: key, rate, .. } = line;
         let (Some(name), Some(old), Some(new)) =
             (before.name(key), before.pools(key), later.pools(key))
         else {
@@ -54,11 +55,11 @@ fn pools(
             let (queries, loads) = names.entry(name).or_default();
             *queries += rate;
             before
-                .pool_shares(key, client)
+                .pool_shares(line)
                 .into_iter()
                 .for_each(|(pool, share)| loads.entry(pool).or_default().now += share * rate);
             later
-                .pool_shares(key, relocated)
+                .pool_shares(relocated)
                 .into_iter()
                 .for_each(|(pool, share)| loads.entry(pool).or_default().after += share * rate);
         }

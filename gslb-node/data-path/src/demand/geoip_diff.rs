@@ -1,5 +1,6 @@
 //! Predicts which clients a different GeoIP database would move to other regions.
 
+use super::QueryMix;
 use super::geoip_losses::lost_geoip_data;
 use super::projector::Projector;
 use super::sample::Sample;
@@ -18,8 +19,9 @@ pub fn geoip_diff(state: &State, sample: &Sample, now: &PlaceTable, new: &PlaceT
     let (mut moved, mut moves) = (BTreeMap::new(), BTreeMap::new());
     for (query, rate) in sample.rates() {
         let locations = [now, new].map(|table| table.place_of(query.client.address()).0);
+        let mix = QueryMix::of_type(query.qtype);
         let [Some(before), Some(after)] =
-            locations.map(|location| projector.shares(query.name, location))
+            locations.map(|location| projector.shares(query.name, location, mix))
         else {
             continue;
         };

@@ -4,7 +4,7 @@
 //! region keeps the other clients in place.
 
 use super::cells::Cells;
-use crate::outlook::Outlooks;
+use crate::outlook::{Answer, Outlooks};
 use crate::steer::blend::WHOLE;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
@@ -85,17 +85,22 @@ fn loads_of_pools(cells: &Cells, state: &State, region: &RegionId) -> BTreeMap<P
         for (class, rate) in classes {
             let (steps, _) = outlook.steps(class);
             for step in steps {
-                let answers = step.outlook.answers(&step.class);
-                let Some(answer) = answers.first() else { continue };
-                for (pool, endpoint, share) in answer.endpoints_in_pools() {
-                    if endpoint.region == *region {
-                        *loads.entry(pool.id.clone()).or_default() += rate * step.part * share;
-                    }
+                for (answer, part) in step.outlook.used_answers(&step.class) {
+                    add_pools(&mut loads, &answer, region, rate * step.part * part);
                 }
             }
         }
     }
     loads
+}
+
+/// Adds the load that the endpoints of an answer get in a region, if `rate` queries per second use the answer.
+fn add_pools(loads: &mut BTreeMap<PoolId, f64>, answer: &Answer<'_>, region: &RegionId, rate: f64) {
+    for (pool, endpoint, share) in answer.endpoints_in_pools() {
+        if endpoint.region == *region {
+            *loads.entry(pool.id.clone()).or_default() += rate * share;
+        }
+    }
 }
 
 /// Returns the ratio of two loads in per mille, or `None` if there is no `whole` load. A shedding region stays in service,

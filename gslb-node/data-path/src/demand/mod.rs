@@ -20,6 +20,7 @@
 //!
 //! All figures count queries, not clients, because a resolver caches an answer for its TTL. A query that only follows
 //! the CNAME of another steered name is `followed`, and adds no load.
+//! A and AAAA answers count by the sampled **QueryMix**.
 
 mod arrivals;
 mod cells;
@@ -34,6 +35,8 @@ mod geoip_losses;
 mod host_name_tests;
 mod kept_traffic;
 mod lost_family;
+#[cfg(test)]
+mod mix_tests;
 mod name_shares;
 #[cfg(test)]
 mod nested_tests;
@@ -50,6 +53,7 @@ mod shift;
 mod spread;
 mod tally;
 
+pub use crate::compile::prediction::QueryMix;
 pub use arrivals::Arrivals;
 pub use cells::{Cells, Loads};
 pub use clients::{AffectedName, AffectedNames, ClientAnswers, ClientShares};

@@ -1,7 +1,7 @@
 //! Computes how the queries for each steered name are divided among the regions.
 
 use super::projector::Projector;
-use super::tally::Tally;
+use super::tally::{Queries, Tally};
 use crate::outlook::Shares;
 use gslb_model::{DnsName, RegionId};
 use gslb_state::State;
@@ -53,8 +53,8 @@ fn name_shares<'s>(
     mut projector: Projector<'s>,
 ) -> HashMap<&'s DnsName, RegionShares> {
     let mut sums: HashMap<&DnsName, ShareSum> = HashMap::new();
-    for (key, client, rate) in tally.lines().filter(|(_, _, rate)| *rate > 0.0) {
-        if let Some((name, shares)) = projector.name(key).zip(projector.shares(key, client)) {
+    for Queries { name: key, client, mix, rate } in tally.lines().filter(|line| line.rate > 0.0) {
+        if let Some((name, shares)) = projector.name(key).zip(projector.shares(key, client, mix)) {
             sums.entry(name).or_default().add(&shares, rate);
         }
     }

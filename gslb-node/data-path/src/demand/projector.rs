@@ -1,5 +1,7 @@
 //! Predicts the regions that a query is steered to in one state.
 
+use super::QueryMix;
+use super::tally::Queries;
 use crate::compile::{Group, Steered, names_with_groups};
 use crate::outlook::ClientClass;
 use crate::outlook::{Outlook, Outlooks, Shares, nested_groups};
@@ -47,10 +49,14 @@ impl<'s> Projector<'s> {
     }
 
     /// Returns the region shares in the answers to a client, or `None` if the name is not steered.
-    pub fn shares<'c>(&mut self, name: u64, client: impl Into<Client<'c>>) -> Option<Shares> {
+    pub fn shares<'c>(
+        &mut self,
+        name: u64,
+        client: impl Into<Client<'c>>,
+        mix: QueryMix,
+    ) -> Option<Shares> {
         let (_, outlook) = self.outlook(name)?;
-        let ranks = outlook.ranks(client);
-        Some(outlook.shares(&ranks))
+        Some(outlook.shares(&ClientClass { mix, ..outlook.ranks(client) }))
     }
 
     /// Returns the pool, policy and region ranks that determine the answers to a client, or `None` if the
@@ -70,14 +76,10 @@ impl<'s> Projector<'s> {
     }
 
     /// Returns the pool of each endpoint in the answers to a client, with the endpoint's share.
-    pub(super) fn pool_shares(&mut self, name: u64, client: Client<'_>) -> Vec<(PoolId, f64)> {
-        let answer =
-            self.outlook(name).and_then(|(_, it)| it.answers(&it.ranks(client)).into_iter().next());
-        answer
-            .iter()
-            .flat_map(|it| it.endpoints_in_pools())
-            .map(|(pool, _, share)| (pool.id.clone(), share))
-            .collect()
+    pub(super) fn pool_shares(&mut self, line: Queries<'_>) -> Vec<(PoolId, f64)> {
+        let Some((_, outlook)) = self.outlook(line.name) else { return Vec::new() };
+        let class = ClientClass { mix: line.mix, ..outlook.ranks(line.client) };
+        outlook.pool_shares(&class).map(|(pool, share)| (pool.clone(), share)).collect()
     }
 
     pub(super) fn outlook(&mut self, name: u64) -> Option<(Group<'s>, &Outlook)> {

@@ -9,6 +9,7 @@ use super::question_counts::QuestionCounts;
 use super::regrouping::Regrouping;
 use super::sample::Sample;
 use crate::compile::overlay;
+use crate::compile::prediction::{MixedRate, QueryMix};
 use geo::{Place, PlaceTable, Prefix};
 use gslb_model::Client;
 use gslb_state::State;
@@ -40,7 +41,8 @@ pub struct Tally {
 }
 
 /// The wire layout of a tally: its serialized fields, an unused list that 0.9 expects, `questions`, the `network` of
-/// each line, and `sources`. The `planned_place` of each line follows.
+/// each line, and `sources`. The `planned_place` of each line follows, and then the `mix` of each line,
+/// which 0.9 lacks.
 type Encoded = (Tally, Vec<(u64, f64)>, Vec<QuestionRate>, Vec<Option<Prefix>>, Vec<SourceRate>);
 
 /// The queries for one name from one location.
@@ -57,6 +59,20 @@ struct Line {
     planned_place: Option<Place>,
     /// Queries per second.
     queries: f64,
+    /// The mix of query types. It is also encoded separately.
+    #[serde(skip)]
+    mix: QueryMix,
+}
+
+/// One line of a tally, in the form that predictions use.
+#[derive(Clone, Copy)]
+pub(crate) struct Queries<'t> {
+    /// The statistics key of the name.
+    pub(crate) name: u64,
+    pub(crate) client: Client<'t>,
+    pub(crate) mix: QueryMix,
+    /// Queries per second.
+    pub(crate) rate: f64,
 }
 
 impl Tally {
@@ -95,22 +111,22 @@ impl Tally {
         let sources = source_rates(sample, state);
         let sample = sample.load();
 
-        let mut sums: HashMap<Key<'_>, f64> = HashMap::new();
+        let mut sums: HashMap<Key<'_>, MixedRate> = HashMap::new();
         for (sampled, rate) in sample.rates() {
             let address = sampled.client.address();
             let (place, _) = geoip.place_of(address);
             let planned = planned_place(address).filter(|planned| planned != place);
-            *sums
-                .entry((sampled.name, place, networks.matching(&sampled), planned))
-                .or_default() += rate;
+            let key = (sampled.name, place, networks.matching(&sampled), planned);
+            sums.entry(key).or_default().add(rate, QueryMix::of_type(sampled.qtype));
         }
 
-        let line = |((name, place, network, planned_place), queries): (Key<'_>, f64)| Line {
+        let line = |((name, place, network, planned_place), sum): (Key<'_>, MixedRate)| Line {
             name,
             place: place.clone(),
             network,
             planned_place,
-            queries,
+            queries: sum.total,
+            mix: sum.mix(),
         };
         Self {
             covers_s: sample.covers_s(),
@@ -153,7 +169,8 @@ impl Tally {
         let unused: Vec<(u64, f64)> = Vec::new();
         let planned: Vec<&Option<Place>> =
             self.lines.iter().map(|line| &line.planned_place).collect();
-        postcard::to_vec(&(self, unused, &self.questions, networks, &self.sources, planned))
+        let mixes: Vec<QueryMix> = self.lines.iter().map(|line| line.mix).collect();
+        postcard::to_vec(&(self, unused, &self.questions, networks, &self.sources, planned, mixes))
             .unwrap_or_default()
     }
 
@@ -165,9 +182,14 @@ impl Tally {
             line.network = network;
         }
 
-        let planned: Vec<Option<Place>> = postcard::from_bytes(rest).ok()?;
+        let (planned, rest): (Vec<Option<Place>>, _) = postcard::take_from_bytes(rest).ok()?;
         for (line, place) in tally.lines.iter_mut().zip(planned) {
             line.planned_place = place;
+        }
+
+        let mixes: Vec<QueryMix> = postcard::from_bytes(rest).unwrap_or_default();
+        for (line, mix) in tally.lines.iter_mut().zip(mixes) {
+            line.mix = mix;
         }
         Some(Self { questions, sources, ..tally })
     }
@@ -240,11 +262,10 @@ impl Tally {
     }
 
     /// Like `lines`, but omits the queries that follow the CNAME of a steered name, so that each client counts once.
-    pub(super) fn direct_lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
-        let lines = self.lines().enumerate();
-        lines.filter_map(|(at, (name, client, rate))| match self.direct.get(at) {
-            Some(direct) => (*direct > 0.0).then_some((name, client, *direct)),
-            None => Some((name, client, rate)),
+    pub(super) fn direct_lines(&self) -> impl Iterator<Item = Queries<'_>> {
+        self.lines().enumerate().filter_map(|(at, line)| match self.direct.get(at) {
+            Some(&rate) => (rate > 0.0).then_some(Queries { rate, ..line }),
+            None => Some(line),
         })
     }
 
@@ -256,11 +277,10 @@ impl Tally {
         rates
     }
 
-    /// Returns each entry of the tally as a name key, a client and its queries per second.
-    pub(crate) fn lines(&self) -> impl Iterator<Item = (u64, Client<'_>, f64)> {
+    pub(crate) fn lines(&self) -> impl Iterator<Item = Queries<'_>> {
         self.lines.iter().map(|line| {
             let client = Client { network: line.network, ..Client::from(&line.place) };
-            (line.name, client, line.queries)
+            Queries { name: line.name, client, mix: line.mix, rate: line.queries }
         })
     }
 }
@@ -275,11 +295,11 @@ mod tests {
 
     fn line(name: u64, country: &str, queries: f64) -> Line {
         let place = Place { country: Some(country.parse().unwrap()), ..Place::default() };
-        Line { name, place, network: None, planned_place: None, queries }
+        Line { name, place, network: None, planned_place: None, queries, mix: QueryMix::ONLY_A }
     }
 
     fn rate(tally: &Tally, fits: impl Fn(u64, &str) -> bool) -> f64 {
-        let matching_rate = |(name, client, rate): (u64, Client<'_>, f64)| {
+        let matching_rate = |Queries { name, client, rate, .. }: Queries<'_>| {
             fits(name, client.place.country.unwrap().as_str()).then_some(rate)
         };
         tally.lines().filter_map(matching_rate).sum()
@@ -291,7 +311,7 @@ mod tests {
         let mut sample = Sample::default();
         sample.add(1, 60, &[sampled(1, 1), sampled(1, 2), sampled(2, 3)]);
         let tally = Tally::new(&sample, &PlaceTable::empty());
-        let mut lines: Vec<_> = tally.lines().map(|(name, _, rate)| (name, rate)).collect();
+        let mut lines: Vec<_> = tally.lines().map(|line| (line.name, line.rate)).collect();
         lines.sort_by_key(|line| line.0);
         assert_eq!(lines, [(1, 40.0), (2, 20.0)]);
         assert_eq!((tally.covers_s, tally.samples, tally.seen), (1, 3, 60));
@@ -360,7 +380,7 @@ mod tests {
         for (rates, expected) in [([150, 50], 200.0), ([100, 0], 100.0)] {
             let mut all = Tally::default();
             rates.into_iter().for_each(|rate| all.add(node(rate)));
-            let total: f64 = all.lines().map(|(_, _, rate)| rate).sum();
+            let total: f64 = all.lines().map(|line| line.rate).sum();
             assert!((total - expected).abs() < 3.0, "{rates:?}: {total}");
         }
     }

@@ -2,7 +2,7 @@
 
 use super::nested::{Nested, nested_groups};
 use super::pool::PoolOutlook;
-use super::{Answer, Lineups, Shares};
+use super::{Answer, Lineups, QueryMix, Shares};
 use crate::compile::pool::addresses::resolved_families;
 use crate::compile::pool::rulings::Rulings;
 use crate::compile::pool_view::Kind;
@@ -43,6 +43,7 @@ pub struct ClientClass {
     pub continent: Option<Continent>,
     /// The ranks in each nested name that the outlook follows.
     pub nested: Vec<Ranks>,
+    pub mix: QueryMix,
 }
 
 /// One pool of a group.
@@ -134,6 +135,7 @@ impl Outlook {
     pub fn eligible(state: &State, group: Group<'_>) -> Option<Self> {
         let mut lineup = group.lineup(state)?;
         lineup.detours.clear();
+        lineup.allow_ipv6();
         for pool in &mut lineup.pools {
             if let Some(policy) = &mut pool.source.policy {
                 *policy = Arc::new(with_only_fences(policy));
@@ -206,7 +208,7 @@ impl Outlook {
         self.sources().any(|source| source.view.is_up())
     }
 
-    /// Ranks the regions for a client, and returns its class.
+    /// Ranks the regions for a client, and returns its class with the default mix of queries.
     pub fn ranks<'c>(&self, client: impl Into<Client<'c>>) -> ClientClass {
         let client = client.into();
         let ranks = match self.members.as_slice() {
@@ -218,7 +220,7 @@ impl Outlook {
             }
         };
         let nested = self.nested.iter().map(|name| name.outlook.ranks(client).ranks).collect();
-        ClientClass { ranks, continent: client.place.continent, nested }
+        ClientClass { ranks, continent: client.place.continent, nested, mix: QueryMix::default() }
     }
 
     /// Returns the outlook for the continent of a class, or `None` if that continent has no detour.
@@ -291,31 +293,56 @@ impl Outlook {
         }
         if let [only] = self.members.as_slice()
             && self.ipv4_fallback.is_none()
+            && let shares = only.outlook.shares(&class.ranks, Kind::V4)
+            && Arc::ptr_eq(&shares, &only.outlook.shares(&class.ranks, Kind::V6))
         {
-            return only.outlook.shares(&class.ranks);
+            return shares;
+        }
+        self.mixed_shares(class)
+    }
+
+    /// Returns the shares of the regions for a class whose A and AAAA queries may be steered differently.
+    fn mixed_shares(&self, class: &ClientClass) -> Shares {
+        let mut for_a = Vec::new();
+        for pool in self.chosen_pools(&class.ranks, Kind::V4) {
+            for (region, share) in pool.outlook.shares(&pool.ranks, Kind::V4).iter() {
+                for_a.push((region.clone(), share * pool.part));
+            }
         }
 
-        let families = self.families();
+        let mut for_aaaa = Vec::new();
+        let mut denied = 0.0;
+        for pool in self.chosen_pools(&class.ranks, Kind::V6) {
+            let denying = pool.outlook.regions_without_aaaa(&pool.ranks);
+            for (region, share) in pool.outlook.shares(&pool.ranks, Kind::V6).iter() {
+                if denying.contains(&region) {
+                    denied += share * pool.part;
+                } else {
+                    for_aaaa.push((region.clone(), share * pool.part));
+                }
+            }
+        }
+
+        let factors = self.effective_mix(class).factors(denied);
         let mut by_region: BTreeMap<RegionId, f64> = BTreeMap::new();
-        for &family in families {
-            for pool in self.chosen_pools(&class.ranks, family) {
-                for (region, share) in pool.outlook.shares(&pool.ranks).iter() {
-                    *by_region.entry(region.clone()).or_default() +=
-                        share * pool.part / families.len() as f64;
+        for (shares, factor) in [for_a, for_aaaa].into_iter().zip(factors) {
+            if factor > 0.0 {
+                for (region, share) in shares {
+                    *by_region.entry(region).or_default() += share * factor;
                 }
             }
         }
         by_region.into_iter().collect()
     }
 
-    /// Returns the address families that count for the shares. A family without addresses sends no client to any region.
-    fn families(&self) -> &'static [Kind] {
+    /// Returns the mix of a class, unless the names have only one address family, which all clients then use.
+    fn effective_mix(&self, class: &ClientClass) -> QueryMix {
         if self.has_only(Kind::V4) {
-            &[Kind::V4]
+            QueryMix::ONLY_A
         } else if self.has_only(Kind::V6) {
-            &[Kind::V6]
+            QueryMix::ONLY_AAAA
         } else {
-            &[Kind::V4, Kind::V6]
+            class.mix
         }
     }
 
@@ -368,6 +395,42 @@ impl Outlook {
         let outlook = self.detour(class).unwrap_or(self);
         let chosen = outlook.chosen_pools(&class.ranks, family);
         chosen.iter().map(|pool| (pool.cnames_or_addresses(family), pool.part)).collect()
+    }
+
+    /// Returns the answers to the A and AAAA queries of a class, each with the fraction of the clients that use it. The
+    /// fraction can be 0. A client that gets no records of one family uses the other.
+    pub(crate) fn used_answers(&self, class: &ClientClass) -> Vec<(Answer<'_>, f64)> {
+        let for_a = self.answers_by_pool(class, Kind::V4);
+        let has_only_cnames = self.missing_family.is_none() && self.has_only(Kind::Alias);
+        if has_only_cnames || self.has_only(Kind::V4) {
+            return for_a;
+        }
+        let mut for_aaaa = self.answers_by_pool(class, Kind::V6);
+        if !for_a.iter().any(|(answer, _)| has_records(answer)) {
+            return for_aaaa;
+        }
+
+        for_aaaa.retain(|(answer, _)| has_records(answer));
+        let answered: f64 = for_aaaa.iter().map(|(_, part)| part).sum();
+        let factors = self.effective_mix(class).factors(1.0 - answered);
+        let mut used = Vec::new();
+        for (answers, factor) in [for_a, for_aaaa].into_iter().zip(factors) {
+            used.extend(answers.into_iter().map(|(answer, part)| (answer, part * factor)));
+        }
+        used
+    }
+
+    /// Returns the pool of each endpoint that the clients of a class use, with the endpoint's share.
+    pub(crate) fn pool_shares(
+        &self,
+        class: &ClientClass,
+    ) -> impl Iterator<Item = (&PoolId, f64)> + use<'_> {
+        let mut shares = Vec::new();
+        for (answer, part) in self.used_answers(class) {
+            let endpoints = answer.endpoints_in_pools();
+            shares.extend(endpoints.map(|(pool, _, share)| (&pool.id, share * part)));
+        }
+        shares.into_iter().filter(|(_, share)| *share > 0.0)
     }
 }
 

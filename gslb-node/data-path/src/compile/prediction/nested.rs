@@ -3,7 +3,6 @@
 
 use super::{ClientClass, Outlook, Shares};
 use crate::compile::pool::rulings::Rulings;
-use crate::compile::pool_view::Kind;
 use crate::compile::{Group, Steered};
 use gslb_model::{DnsName, Endpoint, Pool, RegionId, Target};
 use gslb_state::State;
@@ -134,6 +133,7 @@ impl Outlook {
                 ranks: class.nested.get(position).cloned().unwrap_or_default(),
                 continent: class.continent,
                 nested: Vec::new(),
+                mix: class.mix,
             };
             steps.push(Step {
                 key: Some(name.key),
@@ -152,11 +152,13 @@ impl Outlook {
         }
 
         let mut departures = Vec::new();
-        for (answer, pool_part) in step.outlook.answers_by_pool(&step.class, Kind::V4) {
+        for (answer, answer_part) in step.outlook.used_answers(&step.class) {
             for (endpoint, share) in answer.endpoints {
                 let Some(position) = self.position_of(endpoint) else { continue };
-                let part = step.part * pool_part * share;
-                departures.push(Departure { position, region: &endpoint.region, part });
+                let part = step.part * answer_part * share;
+                if part > 0.0 {
+                    departures.push(Departure { position, region: &endpoint.region, part });
+                }
             }
         }
         departures
@@ -173,15 +175,13 @@ impl Outlook {
         let outlook = self.detour(class).unwrap_or(self);
         let mut by_region: BTreeMap<&RegionId, f64> = BTreeMap::new();
         let mut total = 0.0;
-        for family in [Kind::V4, Kind::V6] {
-            for (answer, pool_part) in self.answers_by_pool(class, family) {
-                for (endpoint, share) in answer.endpoints {
-                    let moved = outlook.rulings().find_map(|rulings| rulings.moved(endpoint));
-                    if let Some(region) = moved.map_or(Some(&endpoint.region), Option::as_ref) {
-                        *by_region.entry(region).or_default() += share * pool_part;
-                    }
-                    total += share * pool_part;
+        for (answer, part) in self.used_answers(class) {
+            for (endpoint, share) in answer.endpoints {
+                let moved = outlook.rulings().find_map(|rulings| rulings.moved(endpoint));
+                if let Some(region) = moved.map_or(Some(&endpoint.region), Option::as_ref) {
+                    *by_region.entry(region).or_default() += share * part;
                 }
+                total += share * part;
             }
         }
 

@@ -3,7 +3,7 @@
 use crate::compile::explain::{Asker, Lookup, explain};
 use crate::compile::pool::pool_view::Kind;
 use crate::compile::{Compiler, Published};
-use crate::demand::Projector;
+use crate::demand::{Projector, QueryMix};
 use crate::tests::{as_served, compiled, state, with_override};
 use geo::PlaceTable;
 use gslb_state::{Generation, OverrideKind, State};
@@ -104,7 +104,9 @@ fn pools_share_a_table_that_ranks_some_classes() {
 fn forecasts_use_all_ranks() {
     let state = without_first(&line("proximity", Generation::NEWEST), 6);
     let place = geo::Place { location: geo::Point::from_degrees(0.0, 0.0), ..Default::default() };
-    let shares = Projector::new(&state).shares(compiled(&state).steered[0].key, &place).unwrap();
+    let shares = Projector::new(&state)
+        .shares(compiled(&state).steered[0].key, &place, QueryMix::ONLY_A)
+        .unwrap();
     let regions: Vec<&str> = shares.iter().map(|(id, _)| id.as_str()).collect();
     assert_eq!(regions, ["r06"]);
 }

@@ -195,7 +195,7 @@ impl Losses<'_> {
                 && let Some(remaining) = survivors.as_ref().and_then(|all| all.without(lost))
             {
                 for class in service.classes.iter().filter(|it| remaining.may_move(&it.shares)) {
-                    loss.move_class(class, &remaining.shares(&class.ranks.ranks));
+                    loss.move_class(class, &remaining.shares(class.ranks));
                 }
             } else if let Some(after) = self.outlook_without(lost, service.group) {
                 loss.unserved = unserved(outlook, &after, family);

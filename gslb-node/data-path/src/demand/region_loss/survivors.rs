@@ -5,7 +5,8 @@
 
 use crate::compile::pool_view::Kind;
 use crate::compile::{AnswerSource, Decider};
-use crate::steer::{Ranks, RegionSet, RegionStatus, Serving, Steering};
+use crate::outlook::ClientClass;
+use crate::steer::{Basis, RegionSet, RegionStatus, Serving, Steering};
 use gslb_model::{Filter, RegionId};
 
 pub(super) struct Survivors<'s> {
@@ -15,8 +16,10 @@ pub(super) struct Survivors<'s> {
     region_count: usize,
     /// The regions that are the last one up in the pool or in a fence.
     last_up: RegionSet,
-    /// The restriction of each address family that is steered separately. The families count equally, as in previews.
+    /// The restriction of each address family that is steered separately, with IPv4 first.
     families: Vec<Option<Serving>>,
+    /// The regions that answer AAAA queries with NODATA.
+    without_aaaa: RegionSet,
 }
 
 /// A pool without one of its regions.
@@ -52,7 +55,10 @@ impl<'s> Survivors<'s> {
         };
         let indexes = view.regions.iter().map(|region| all.binary_search(&&region.id).ok());
         let (indexes, last_up) = (indexes.collect::<Option<_>>()?, last_up.collect());
-        Some(Self { decider, indexes, region_count: all.len(), last_up, families })
+        let without_aaaa = (0..view.regions.len())
+            .filter(|region| view.served_endpoints(*region, Basis::Up, Kind::V6).is_empty())
+            .collect();
+        Some(Self { decider, indexes, region_count: all.len(), last_up, families, without_aaaa })
     }
 
     /// Removes the region with the index `lost`. Returns `None` if some clients would have no region left.
@@ -89,9 +95,9 @@ impl Remaining<'_> {
     }
 
     /// Returns the share of each region, by its index among all regions.
-    pub(super) fn shares(&self, ranks: &Ranks) -> Vec<f64> {
-        let Survivors { decider, indexes, region_count, .. } = self.pool;
-        let mut all = vec![0.0; *region_count];
+    pub(super) fn shares(&self, class: &ClientClass) -> Vec<f64> {
+        let Survivors { decider, indexes, region_count, without_aaaa, .. } = self.pool;
+        let mut by_family = Vec::with_capacity(self.families.len());
         for serving in &self.families {
             let steering = Steering {
                 policy: decider.policy,
@@ -100,9 +106,23 @@ impl Remaining<'_> {
                 stages: decider.stages.as_ref(),
                 serving: serving.as_ref(),
             };
-            for (index, share) in indexes.iter().zip(&steering.decide(ranks).shares()) {
+            by_family.push(steering.decide(&class.ranks).shares());
+        }
+
+        let mut factors = [1.0, 0.0];
+        if let [_, for_aaaa] = by_family.as_mut_slice() {
+            let denied = without_aaaa
+                .iter()
+                .filter_map(|region| for_aaaa.get_mut(region).map(std::mem::take))
+                .sum();
+            factors = class.mix.factors(denied);
+        }
+
+        let mut all = vec![0.0; *region_count];
+        for (shares, factor) in by_family.iter().zip(factors) {
+            for (index, share) in indexes.iter().zip(shares) {
                 if let Some(sum) = all.get_mut(*index) {
-                    *sum += share / self.families.len() as f64;
+                    *sum += share * factor;
                 }
             }
         }
