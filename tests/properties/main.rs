@@ -15,6 +15,7 @@ mod history;
 mod overrides;
 mod retries;
 mod serials;
+mod shares;
 mod status;
 mod tape;
 mod weights;

@@ -3,6 +3,7 @@
 //! ```text
 //! promises   whole services against the promises of the manual; also plays the files in `examples/`
 //! one_pool   the exact shares within one pool
+//! shares     the shares that IPv4 and dual-stack clients get, against the weights
 //! recorded   logs of each released generation, with the results of `State::apply`
 //! states     a replicated state to which tests apply commands
 //! wire       queries and responses
@@ -15,5 +16,6 @@ mod one_pool;
 pub mod promises;
 #[cfg(test)]
 mod recorded;
+pub mod shares;
 pub mod states;
 pub mod wire;
