@@ -2,6 +2,7 @@
 
 use crate::tape::Tape;
 use geo::{Continent, Point, Prefix, Selector};
+use gslb_model::FamilyTiers;
 use gslb_model::all_down::families_of;
 use gslb_model::endpoint::{ProbeAddress, ProbeHost};
 use gslb_model::latency::{ByClients, Clients, Row};
@@ -303,6 +304,8 @@ fn policy(tape: &mut Tape, number: usize, regions: &[RegionId]) -> Policy {
         all_down,
         families: Default::default(),
     };
+    policy.families =
+        *tape.pick(&[policy.default_families(), FamilyTiers::Separate, FamilyTiers::Together]);
     if policy.has_fence() && policy.all_down.pool().is_some() {
         policy.all_down = AllDown::All;
     }

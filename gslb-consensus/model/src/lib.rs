@@ -22,6 +22,7 @@
 pub mod apps;
 pub mod check;
 pub mod config;
+mod defaults;
 pub mod differing;
 pub mod digest;
 mod dns;
@@ -52,6 +53,7 @@ pub use traffic::{
 
 pub use all_down::{AllDown, Fallback};
 pub use config::Config;
+pub use defaults::NewDefault;
 pub use differing::differing;
 pub use endpoint::{Endpoint, EndpointMonitor, Target};
 pub use error::{Fault, Faults};

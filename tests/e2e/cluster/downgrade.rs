@@ -21,7 +21,8 @@ use std::process::Command;
 
 const FINISH: &str = "cluster finish-upgrade --reason CHG-7 --json";
 
-const PREVIOUS_DEFAULTS: [&str; 2] = ["degrade = \"20%\"", "redirects = 0"];
+const PREVIOUS_DEFAULTS: [&str; 3] =
+    ["degrade = \"20%\"", "redirects = 0", "families = \"separate\""];
 
 /// The entries of a data directory that 0.4 knows. A new entry needs a check that a downgrade loses nothing with it.
 /// 0.4 ignores `events` and `cache`, which hold nothing that it serves.
@@ -204,7 +205,7 @@ impl Lab {
         www().until(self.edge.dns(), steers_to(0));
     }
 
-    /// Asserts that the monitor keeps its previous defaults through an export, and gets the new ones from its file.
+    /// Asserts that the objects keep their previous defaults through an export, and get the new ones from their file.
     fn assert_next_apply_changes_the_defaults(&self) {
         let path = self.cluster.directory().join("defaults.toml");
         let previous_lines_after = |text: &str| {
@@ -213,8 +214,8 @@ impl Lab {
             let export = self.new_ctl.export();
             PREVIOUS_DEFAULTS.map(|line| export.contains(line))
         };
-        assert_eq!(previous_lines_after(&self.new_ctl.export()), [true; 2]);
-        assert_eq!(previous_lines_after(&traffic::file(&self.servers)), [false; 2]);
+        assert_eq!(previous_lines_after(&self.new_ctl.export()), [true; 3]);
+        assert_eq!(previous_lines_after(&traffic::file(&self.servers)), [false; 3]);
     }
 }
 

@@ -5,17 +5,25 @@ use crate::error::Fault;
 use crate::traffic::pool::Families;
 use std::collections::BTreeSet;
 
-/// Returns a warning for each group in which one pool lacks an address family that another pool has.
+/// Returns a warning for each group in which one pool lacks an address family that another pool has. A lack of IPv6
+/// needs none if the name then denies all AAAA queries, because its shares hold.
 pub(super) fn unequal_pools(config: &Config) -> Vec<Fault> {
     let (mut seen, mut warnings) = (BTreeSet::new(), Vec::new());
     for name in config.names.values().filter(|name| !name.pools.is_empty()) {
-        for group in name.pools_by_group().into_iter().filter(|group| seen.insert(group.clone())) {
+        let policy = name.policy.as_ref().and_then(|id| config.policies.get(id));
+        let denies_all = policy.is_none_or(|policy| {
+            policy.keeps_families_together() && !policy.is_steered_by_location()
+        });
+        for group in name.pools_by_group() {
+            if !seen.insert((group.clone(), denies_all)) {
+                continue;
+            }
             let all = config.targets_in(group.iter().copied(), None);
             for pool in group {
                 let own = config.targets_in([pool], None);
                 let effect = match own {
                     Families { alias: true, .. } => continue,
-                    Families { v6: false, .. } if all.v6 => {
+                    Families { v6: false, .. } if all.v6 && !denies_all => {
                         "no IPv6 endpoint: its share of AAAA queries gets NODATA, which a resolver caches for all of its \
                          clients"
                     }
@@ -32,7 +40,8 @@ pub(super) fn unequal_pools(config: &Config) -> Vec<Fault> {
     warnings
 }
 
-/// Returns a note for each pool in which the first failover tier of a policy lacks IPv6, while a standby has it.
+/// Returns a note for each pool in which the first failover tier of a policy lacks IPv6, while a standby has it. Only
+/// policies that steer by location get one, because the others keep the families together unless they opt out.
 pub(super) fn standbys_with_ipv6(config: &Config) -> Vec<Fault> {
     let mut warnings = Vec::new();
     for (id, policies) in config.names.index().iter() {
@@ -40,7 +49,10 @@ pub(super) fn standbys_with_ipv6(config: &Config) -> Vec<Fault> {
             continue;
         };
         let policies = policies.iter().filter_map(|policy| config.policies.get(policy));
-        for policy in policies.filter(|policy| !policy.keeps_families_together()) {
+        for policy in policies {
+            if policy.keeps_families_together() || !policy.is_steered_by_location() {
+                continue;
+            }
             let tiers = policy.failover().into_iter().flat_map(|failover| &failover.tiers);
             let mut tiers = tiers
                 .map(|tier| tier.regions.iter().map(|region| pool.families(Some(region))).sum());

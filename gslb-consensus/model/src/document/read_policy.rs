@@ -36,8 +36,13 @@ pub(super) fn policy(fields: &Fields<'_, '_>, sources: Sources<'_>) -> Option<Po
     }
     let all_down = all_down(fields);
     let known = [("separate", FamilyTiers::Separate), ("together", FamilyTiers::Together)];
-    let families = fields.choice("families", &known, FamilyTiers::Separate);
-    Some(Policy { id: id?, filters, max_answers, all_down, families })
+    let families = fields.choice("families", &known, FamilyTiers::TogetherByDefault);
+
+    let mut policy = Policy { id: id?, filters, max_answers, all_down, families };
+    if families == FamilyTiers::TogetherByDefault {
+        policy.families = policy.default_families();
+    }
+    Some(policy)
 }
 
 /// Reads `all_down`, and the fallback that `all_down = "fallback"` requires.

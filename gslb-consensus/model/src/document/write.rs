@@ -208,6 +208,8 @@ fn policy(out: &mut String, policy: &Policy) {
     );
     if policy.families == crate::FamilyTiers::Together {
         out.push_str("families = \"together\"\n");
+    } else if policy.has_previous_families() {
+        out.push_str("families = \"separate\"\n");
     }
     if policy.all_down != AllDown::All {
         let _ = writeln!(out, "all_down = {:?}", policy.all_down.keyword());

@@ -62,7 +62,7 @@ impl BalancerKind {
 }
 
 impl BalancerCheck {
-    pub(super) fn reads_default_page(&self) -> bool {
+    pub(crate) fn reads_default_page(&self) -> bool {
         self.http.path == self.program.default_location().1
     }
 

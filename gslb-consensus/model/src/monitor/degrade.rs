@@ -46,7 +46,7 @@ impl Monitor {
     }
 
     /// Returns whether `degrade` is `"auto"` if the file omits it.
-    pub(super) fn is_auto_by_default(&self) -> bool {
+    pub(crate) fn is_auto_by_default(&self) -> bool {
         is_auto_by_default(&self.check, self.invert)
     }
 

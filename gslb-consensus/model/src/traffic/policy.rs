@@ -3,7 +3,7 @@
 use super::all_down::AllDown;
 use crate::filter::{Client, Failover, Filter, Latency};
 use crate::id::{PolicyId, RegionId};
-use crate::latency::Measured;
+use crate::latency::{Clients, Measured};
 use geo::Place;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -25,14 +25,16 @@ pub struct Policy {
     pub families: FamilyTiers,
 }
 
-/// How A and AAAA queries choose their failover tier.
+/// How A and AAAA queries choose their regions. `Separate` is the value of a stored policy without the field.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FamilyTiers {
     /// Each family gets the best tier in which it has a healthy endpoint.
     #[default]
     Separate,
-    /// AAAA queries stay in the tier that IPv4 health selects, and get NODATA if that tier has no healthy IPv6 endpoint.
+    /// AAAA queries stay in the tier that IPv4 health selects, and get NODATA if IPv6 cannot serve its shares.
     Together,
+    /// Like `Together`, but the traffic file omits the setting.
+    TogetherByDefault,
 }
 
 impl FamilyTiers {
@@ -94,7 +96,31 @@ impl Policy {
 
     /// Returns whether AAAA queries stay in the tier of A queries, by the setting or because failback is manual.
     pub fn keeps_families_together(&self) -> bool {
-        self.families == FamilyTiers::Together || self.failover().is_some_and(Failover::is_manual)
+        self.families != FamilyTiers::Separate || self.has_manual_failback()
+    }
+
+    /// Returns the value of `families` if a traffic file omits it. Resolvers share a NODATA among their clients, so one
+    /// region without IPv6 must not deny it to the clients of all other locations. Manual failback ignores the value.
+    pub fn default_families(&self) -> FamilyTiers {
+        if self.is_steered_by_location() || self.has_manual_failback() {
+            FamilyTiers::Separate
+        } else {
+            FamilyTiers::TogetherByDefault
+        }
+    }
+
+    /// Returns whether the regions depend on the client. Weights for single prefixes, such as testers, do not count.
+    pub fn is_steered_by_location(&self) -> bool {
+        self.filters.iter().any(|filter| match filter {
+            Filter::Weights(rules) => {
+                rules.rows().iter().any(|row| !matches!(row.clients, Clients::Prefix(_)))
+            }
+            other => other.depends_on_location(),
+        })
+    }
+
+    pub fn has_manual_failback(&self) -> bool {
+        self.failover().is_some_and(Failover::is_manual)
     }
 
     /// Returns the policy's first `failover` filter, if any.

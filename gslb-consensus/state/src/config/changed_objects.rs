@@ -1,7 +1,7 @@
 //! Lists the objects that differ between two configurations, for authorization and the audit trail.
 
 use crate::command::change::or_none;
-use crate::old_logs::monitor_texts::omit_previous_defaults;
+use crate::old_logs::default_texts::omit_previous_defaults;
 use crate::{OldFeature, State};
 use gslb_model::limits::AUDIT_TEXT_MAX;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Feature, Pool, RegionId, differing, document};

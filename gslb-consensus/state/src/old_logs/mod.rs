@@ -11,11 +11,11 @@
 //! A small difference stays beside the present rule, behind an [`OldFeature`]. A larger one has a file here.
 
 mod config_limits;
+pub(crate) mod default_texts;
 mod dropped_overrides;
 mod failback_by_order;
 mod features;
 pub(crate) mod load_shedding_texts;
-pub(crate) mod monitor_texts;
 mod undone_moves;
 
 pub(crate) use features::OldFeature;

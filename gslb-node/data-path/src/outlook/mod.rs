@@ -8,9 +8,10 @@
 //! The files here derive reports from these answers: clients that have `moved`, are `stuck` or `diverted`, a `shortage`
 //! of regions, the `detours` of continents, and the `lost_settings` and `opened_fences` of a new configuration. The
 //! `receivers` of a move show whether it can help, and `move_watch` undoes it if they become worse. `new_rules` finds the
-//! answers that an upgrade changes, and `split_reach` the clients that follow a split. The prediction itself is in
-//! `compile::prediction`.
+//! answers that an upgrade changes, `denied_ipv6` the names that stop answering AAAA queries, and `split_reach` the
+//! clients that follow a split. The prediction itself is in `compile::prediction`.
 
+mod denied_ipv6;
 mod detours;
 mod diverted;
 mod lost_settings;
@@ -30,6 +31,7 @@ pub use crate::compile::prediction::{
 pub(crate) use crate::compile::prediction::{
     Lineups, Outlooks, RESOLVER_CNAMES_MAX, baseline_state, join_ranks, nested_groups, share_of,
 };
+pub use denied_ipv6::newly_denied_ipv6;
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};
 pub use lost_settings::{LostSettings, lost_settings};

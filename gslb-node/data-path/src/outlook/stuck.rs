@@ -334,7 +334,7 @@ mod tests {
         for region in ["fra", "iad", "rack"] {
             file.region(region);
         }
-        file.policy("all");
+        file.policy("all").string("families", "separate");
         file.policy("nodata").string("all_down", "nodata");
         file.policy("sorry").string("all_down", "fallback").strings("fallback", ["192.0.2.9"]);
         for (pool, policy, endpoints) in [

@@ -17,7 +17,7 @@ pub struct Ipv4Lead {
     pub avoided: Avoided,
     /// The regions that take all traffic that is steered to them.
     pub full: RegionSet,
-    /// The regions of each failover tier. `None` unless the policy keeps the families together.
+    /// The regions of each failover tier. `None` unless the name keeps the families together.
     pub tiers: Option<Vec<RegionSet>>,
 }
 
@@ -47,8 +47,9 @@ impl Ipv4Lead {
 
 /// Returns the failover tiers of a policy. Every other region is a tier of its own, and so is every region if an earlier
 /// filter can prefer a later tier.
-pub fn family_tiers(policy: &Policy, regions: &[Arc<Region>]) -> Vec<RegionSet> {
-    let mut tiers = match policy.filters.iter().find(|it| !matches!(it, Filter::Fence(_))) {
+pub fn family_tiers(policy: Option<&Policy>, regions: &[Arc<Region>]) -> Vec<RegionSet> {
+    let mut filters = policy.into_iter().flat_map(|policy| &policy.filters);
+    let mut tiers = match filters.find(|it| !matches!(it, Filter::Fence(_))) {
         Some(Filter::Failover(failover)) => (failover.tiers.iter())
             .map(|tier| RegionSet::filter(regions, |region| tier.regions.contains(&region.id)))
             .collect(),

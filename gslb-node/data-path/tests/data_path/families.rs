@@ -10,6 +10,8 @@ use gslb_state::command::SetWeight;
 const CLIENT: &str = "198.51.100.0/24";
 const ORDER: &str = r#"{ kind = "failover", order = ["fra", "ams", "iad"] }"#;
 const TOGETHER: &str = "families = \"together\"";
+const SEPARATE: &str = "families = \"separate\"";
+const GEO: &str = r#"{ kind = "geo", rules = [{ anywhere = true, order = ["fra", "ams"] }] }"#;
 
 /// Builds a zone from endpoint IDs such as `fra4` and `ams6`. The last digit of an address identifies its region.
 fn zone(endpoints: &str, filters: &str, settings: &str) -> LiveZone {
@@ -37,10 +39,15 @@ fn aaaa_gets_a_healthy_address_in_the_right_tier_or_nodata() {
         ("fra4 fra6 ams4", ORDER, "", "", 1, Some(1)),
         ("fra4 fra6 ams4", ORDER, "", "fra4 fra6", 2, None),
         ("fra4 fra6 ams4", ORDER, "", "fra6", 1, None),
-        ("fra4 fra6 ams4", ORDER, "", "fra4", 2, Some(1)),
+        ("fra4 fra6 ams4", ORDER, "", "fra4", 2, None),
+        ("fra4 fra6 ams4", ORDER, SEPARATE, "fra4", 2, Some(1)),
         ("fra4 fra6 ams4", ORDER, "", "fra4 fra6 ams4", 1, Some(1)),
-        ("fra4 fra6 ams4 ams6", ORDER, "", "fra6", 1, Some(2)),
-        ("fra4 ams4 ams6", ORDER, "", "", 1, Some(2)),
+        ("fra4 fra6 ams4 ams6", ORDER, "", "fra6", 1, None),
+        ("fra4 fra6 ams4 ams6", ORDER, SEPARATE, "fra6", 1, Some(2)),
+        ("fra4 ams4 ams6", ORDER, "", "", 1, None),
+        ("fra4 ams4 ams6", ORDER, SEPARATE, "", 1, Some(2)),
+        ("fra4 ams4 ams6", GEO, "", "", 1, Some(2)),
+        ("fra4 ams4 ams6", GEO, TOGETHER, "", 1, None),
         ("fra4 ams4 ams6", ORDER, TOGETHER, "", 1, None),
         ("fra4 ams4 ams6", &manual, "", "", 1, None),
         ("fra4 ams4 ams6", ORDER, TOGETHER, "fra4", 2, Some(2)),
@@ -88,7 +95,7 @@ fn state_and_answers_agree_on_the_active_region() {
 }
 
 #[test]
-fn aaaa_follows_the_share_that_leaves_the_tier() {
+fn aaaa_does_not_enlarge_the_share_that_leaves_the_tier() {
     let mut zone = zone("fra4 ams4 ams6", ORDER, TOGETHER);
     let (region, reason) = ("fra".parse().unwrap(), String::new());
     zone.run(Command::SetWeight(SetWeight {
@@ -101,13 +108,38 @@ fn aaaa_follows_the_share_that_leaves_the_tier() {
         app: None,
         earlier: Vec::new(),
     }));
-    zone.expect(AAAA, CLIENT, &[("NODATA", 70), ("2001:db8::2", 30)]);
+    zone.expect(A, CLIENT, &[("192.0.2.1", 70), ("192.0.2.2", 30)]);
+    zone.expect(AAAA, CLIENT, &[("NODATA", 100)]);
+}
+
+#[test]
+fn tied_region_without_ipv6_denies_aaaa_and_its_hints() {
+    for filters in ["", r#"{ kind = "sticky" }"#, r#"{ kind = "all" }"#] {
+        for (endpoints, failed) in [("fra4 ams4 ams6", ""), ("fra4 fra6 ams4 ams6", "fra6")] {
+            let mut zone = zone(endpoints, filters, "");
+            zone.fail(failed);
+            zone.expect(AAAA, CLIENT, &[("NODATA", 100)]);
+            for _ in 0..20 {
+                let hints = zone.engine.plain("www.z.example", 65).answers().concat();
+                assert!(hints.contains("192.0.2.") && !hints.contains("2001:db8"), "{hints}");
+            }
+
+            zone.fail("fra4 fra6");
+            zone.expect(AAAA, CLIENT, &[("2001:db8::2", 100)]);
+        }
+    }
+}
+
+#[test]
+fn region_with_only_ipv6_keeps_its_share() {
+    zone("fra4 ams6", "", "").expect(AAAA, CLIENT, &[("NODATA", 50), ("2001:db8::2", 50)]);
+    zone("fra6 ams6", "", "").expect(AAAA, CLIENT, &[("2001:db8::1", 50), ("2001:db8::2", 50)]);
 }
 
 #[test]
 fn denial_omits_only_aaaa_and_expires_with_the_name() {
-    let mut zone = zone("fra4 fra6 ams4", ORDER, "");
-    zone.fail("fra4 fra6");
+    // The regions are tied, so the denial also covers the working IPv6 address.
+    let mut zone = zone("fra4 fra6 ams4", "", "");
     for name in ["www.z.example", "via.z.example"] {
         let reply = zone.engine.ask(&ask(name, AAAA).opt(1232, 0, 0x80));
         // The bitmap has A (1), RRSIG (46), NSEC (47) and HTTPS (65), but not AAAA (28).
@@ -122,18 +154,17 @@ fn denial_omits_only_aaaa_and_expires_with_the_name() {
 }
 
 #[test]
-fn standby_with_ipv6_behind_an_ipv4_primary_gets_a_warning() {
-    for (endpoints, settings, is_reported) in [
-        ("fra4 ams4 ams6", "", true),
-        ("fra4 ams4 ams6", TOGETHER, false),
-        ("fra4 fra6 ams4", "", false),
+fn standby_with_ipv6_gets_a_note_only_if_clients_are_steered_by_location() {
+    let by_location = format!("{ORDER}, {GEO}");
+    for (endpoints, filters, settings, is_reported) in [
+        ("fra4 ams4 ams6", by_location.as_str(), "", true),
+        ("fra4 ams4 ams6", &by_location, TOGETHER, false),
+        ("fra4 fra6 ams4", &by_location, "", false),
+        ("fra4 ams4 ams6", ORDER, "", false),
+        ("fra4 ams4 ams6", ORDER, SEPARATE, false),
     ] {
-        let warnings =
-            format!("{:?}", check::notes(&zone(endpoints, ORDER, settings).state.config));
-        assert_eq!(
-            warnings.contains("IPv6 clients get a standby"),
-            is_reported,
-            "{endpoints} {settings}"
-        );
+        let notes = format!("{:?}", check::notes(&zone(endpoints, filters, settings).state.config));
+        let case = format!("{endpoints}, {filters} {settings}");
+        assert_eq!(notes.contains("IPv6 clients get a standby"), is_reported, "{case}");
     }
 }

@@ -242,7 +242,7 @@ fn pools_of_different_kinds_are_answered_with_addresses() {
     Arc::make_mut(&mut zone.state.hosts).insert("lb.example.net".parse().unwrap(), addresses);
     zone.compile();
     zone.expect(A, OTHER, &[(GREEN, 50), ("203.0.113.9", 50)]);
-    zone.expect(AAAA, OTHER, &[("NODATA", 50), ("2001:db8::9", 50)]);
+    zone.expect(AAAA, OTHER, &[("NODATA", 100)]);
 }
 
 /// Returns the command that marks exactly these of the hosts `a`, `b` and `c` as deleted.
@@ -341,10 +341,12 @@ fn file_is_exported_whole_and_its_risks_are_reported() {
         document::read(&document::write(&config), None, &|_| Err(String::new())).unwrap(),
         *config
     );
-    let open =
-        LiveZone::new(&file("", r#"{ pool = "blue" }, { pool = "office" }, { pool = "six" }"#))
-            .state
-            .config;
+    let open = LiveZone::new(&file(
+        "families = \"separate\"",
+        r#"{ pool = "blue" }, { pool = "office" }, { pool = "six" }"#,
+    ))
+    .state
+    .config;
     let warnings = format!("{:?}", check::warnings(&open));
     assert!(
         warnings.contains("pool blue has no IPv6 endpoint")

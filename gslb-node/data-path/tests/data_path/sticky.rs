@@ -40,7 +40,7 @@ fn traffic_file() -> String {
     file.endpoint("i1", "iad").address("192.0.2.3");
     file.endpoint("i6", "iad").address("2001:db8::3");
     file.endpoint("s1", "sin").address("192.0.2.4");
-    file.policy("keep");
+    file.policy("keep").string("families", "separate");
     file.filter("sticky");
     file.policy("first");
     file.filter("failover").strings("order", ["fra"]);

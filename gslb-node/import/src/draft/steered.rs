@@ -190,6 +190,18 @@ impl Steered {
             .any(|endpoint| !regions.insert((endpoint.pool, &endpoint.region)))
     }
 
+    /// Returns whether the policy needs `families = "separate"`, because the source steers IPv6 addresses on their own.
+    /// That is the default with a filter for locations, and makes no difference in a single region.
+    pub(crate) fn needs_separate_families(&self) -> bool {
+        let is_by_location = self.filters.iter().any(|filter| {
+            !matches!(filter, Filter::Failover(_) | Filter::Weighted | Filter::Sticky | Filter::All)
+        });
+        let is_ipv6 = |endpoint: &Endpoint| endpoint.rtype() == rtype::AAAA;
+        let has_both = self.endpoints.iter().any(is_ipv6) && !self.endpoints.iter().all(is_ipv6);
+        let has_choice = self.regions().len() > 1 || self.pools.len() > 1;
+        has_both && has_choice && !is_by_location
+    }
+
     pub fn fallback(&self) -> &[Endpoint] {
         match &self.all_down {
             AllDown::Fallback(endpoints) => endpoints,

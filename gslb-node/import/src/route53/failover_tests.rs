@@ -87,6 +87,7 @@ fn ipv6_addresses_stay_beside_a_maintenance_page() {
         [(&routed[..], CDN), (&["@ AAAA - 2001:db8::1".to_owned()], "2001:db8::1")]
     {
         let result = imported(&[&v4, v6].concat());
+        result.assert_written(&["families = \"separate\""]);
         assert_eq!(result.preference(APEX, "DE", 2), ["192.0.2.1", CDN]);
         assert_eq!(result.answer_v6(APEX, "DE", &["192.0.2.1"]), "2001:db8::1");
         assert_eq!(result.answer_v6(APEX, "DE", &["2001:db8::1"]), after_failure);

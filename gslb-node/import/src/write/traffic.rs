@@ -149,6 +149,8 @@ impl<'d> Writer<'d> {
         }
         if steered.families_together {
             settings.push_str("families = \"together\"\n");
+        } else if steered.needs_separate_families() {
+            settings.push_str("families = \"separate\"\n");
         }
         let _ = match &steered.all_down {
             AllDown::All => Ok(()),

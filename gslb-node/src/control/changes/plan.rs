@@ -15,6 +15,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result, now_ms};
 use crate::control::admission::Case;
+use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use crate::control::warnings::staying::staying_notes;
 use crate::emergency::caveats;
 use crate::emergency::submit::{api_error, has_quorum};
@@ -171,6 +172,7 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case) -> Result<PlanReply
         }
         plan.forecast = demand::forecast(&tally, &now, &after);
         if has_same_config {
+            notes.extend(denied_ipv6_notes(&now, &after));
             notes
                 .extend(Movement::new(is_measured.then_some(cells), &uniform, &now, &after).note());
         }

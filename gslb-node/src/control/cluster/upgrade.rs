@@ -1,18 +1,19 @@
 //! Previews and finishes an upgrade.
 
 use crate::context::budget::run_low_priority;
+use crate::context::finding::Finding;
 use crate::context::reports::{Reports, known_nodes, refresh_reports};
 use crate::context::{ApiError, Body, Operator, Result};
 use crate::control::admission::Case;
 use crate::control::changes::Changes;
 use crate::control::config::old_meaning::new_meaning_notes;
+use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use crate::members::upgrade::is_older;
 use axum::Json;
 use gslb_api::{ErrorCode, FinishUpgradeReply, FinishUpgradeRequest, LeftBehind, MemberKind};
 use gslb_data_path::outlook::names_moving;
-use gslb_model::monitor::NewDefault;
 use gslb_model::text::abbreviated_list;
-use gslb_model::{Config, UPGRADE_EFFECTS};
+use gslb_model::{Config, NewDefault, UPGRADE_EFFECTS};
 use gslb_state::command::{FinishUpgrade, SetGeneration};
 use gslb_state::{Command, Generation, RefusalCode, Reply, ServedState, State};
 use std::sync::Arc;
@@ -133,6 +134,7 @@ async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<St
 
         let after = state.try_derive(|state| state.dry_run(command))?;
         lines.extend(new_followers(&state, &after));
+        lines.extend(denied_ipv6_notes(&state, &after).iter().map(Finding::text));
         let names = abbreviated_list(names_moving(&state, &after), LISTED_MAX);
         if !names.is_empty() {
             lines.push(format!("Some clients of {names} will move to other endpoints."));
@@ -142,16 +144,16 @@ async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<St
     run_low_priority("cannot compare the answers: see the node's log", work).await?
 }
 
-/// Describes the defaults that monitors get with their next apply. The cluster cannot know whether a file omits them.
+/// Describes the defaults that objects get with their next apply. The cluster cannot know whether a file omits them.
 fn next_apply_notes(config: &Config) -> Vec<String> {
     let mut notes = Vec::new();
     for default in NewDefault::ALL {
-        let monitors = config.monitors.values().filter(|it| it.has_previous_value(default));
-        let ids = abbreviated_list(monitors.map(|it| &it.id), LISTED_MAX);
+        let ids = abbreviated_list(config.with_previous_value(default), LISTED_MAX);
         if !ids.is_empty() {
-            let (effect, line) = (default.effect(), default.previous_line());
+            let (objects, effect, line) =
+                (default.section(), default.effect(), default.previous_line());
             notes.push(format!(
-                "From their next apply on, these monitors {effect}, unless they set {line}: {ids}."
+                "From their next apply on, these {objects} {effect}, unless they set {line}: {ids}."
             ));
         }
     }

@@ -21,6 +21,7 @@ use crate::control::changes::safety_rule;
 use crate::control::changes::staying::staying_after;
 use crate::control::changes::summaries::omitted_note;
 use crate::control::changes::{Changes, node_names, plan};
+use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use crate::control::warnings::staying::staying_notes;
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
@@ -309,6 +310,10 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             after.or_else(|| before.try_derive(|state| state.dry_run_as(&actor, &command)).ok());
         let after = after.as_ref().unwrap_or(&before);
         reply.notes.extend(failover_notes(&before, after));
+        // The plan has these notes for a change that keeps the configuration.
+        if !(has_plan && Arc::ptr_eq(&before.config, &after.config)) {
+            reply.notes.extend(texts(&denied_ipv6_notes(&before, after)));
+        }
         if !matches!(command, Command::PutConfig(_)) {
             let (old, new) = node_names::before_and_after(&command, &before, after);
             let path = node_names::summary(&before, &command).unwrap_or_else(|| command.summary());

@@ -52,6 +52,27 @@ pub(super) fn summary(state: &State, decision: &Explanation, rtype: &str) -> Str
     }
 }
 
+/// Describes why the AAAA queries of a name with IPv6 endpoints get NODATA.
+fn aaaa_denial(decision: &Explanation) -> String {
+    let regions = shares(&decision.regions);
+    let place = if regions.is_empty() { "the fallback" } else { &regions };
+    let reason = if has_unused_ipv6(decision) {
+        "but not every region with a share has a healthy IPv6 endpoint"
+    } else {
+        "where no IPv6 endpoint is healthy"
+    };
+    format!("NODATA: this client is steered to {place}, {reason}")
+}
+
+/// Returns whether a region with a share has an IPv6 endpoint that is up.
+fn has_unused_ipv6(decision: &Explanation) -> bool {
+    let regions = decision.regions.iter().filter(|region| region.share > 0.0);
+    let mut endpoints = regions.flat_map(|region| &region.endpoints);
+    endpoints.any(|endpoint| {
+        endpoint.state == "up" && endpoint.target.parse::<std::net::Ipv6Addr>().is_ok()
+    })
+}
+
 fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String {
     let pool = state.config.pools.get(decision.pool.as_str());
     if !has_type(state, decision, rtype) {
@@ -63,11 +84,7 @@ fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String
         };
     }
     if decision.denies_aaaa {
-        let regions = shares(&decision.regions);
-        let place = if regions.is_empty() { "the fallback" } else { &regions };
-        return format!(
-            "NODATA: this client is steered to {place}, where no IPv6 endpoint is healthy"
-        );
+        return aaaa_denial(decision);
     }
     if let Some(fence) = decision.fence.as_ref().filter(|fence| fence.lacks_type) {
         return format!(

@@ -5,6 +5,7 @@
 //! ```
 
 mod causes;
+pub(super) mod denied_ipv6;
 pub(crate) mod fences;
 pub(super) mod overrides;
 pub(super) mod pools;

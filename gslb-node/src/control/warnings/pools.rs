@@ -86,9 +86,13 @@ fn pool_family_warnings(
             || state.excluded_addresses.contains_key(&endpoint.id)
     };
     let view = PoolView::with_resolution(state, pool, pool.endpoints.iter().any(has_addresses));
-    let mut policies = state.config.names.index().for_pool(&pool.id);
-    let follows_ipv4 = policies
-        .any(|id| state.config.policies.get(id).is_some_and(|it| it.keeps_families_together()));
+    let ids = state.config.names.index().for_pool(&pool.id);
+    let policies = Vec::from_iter(ids.filter_map(|id| state.config.policies.get(id)));
+    let follows_ipv4 = if policies.is_empty() {
+        state.has(gslb_state::Feature::SafeDefaults)
+    } else {
+        policies.iter().any(|policy| policy.keeps_families_together())
+    };
 
     let mut warnings = Vec::new();
     for (family, rtype, kind) in [("IPv4", "A", Kind::V4), ("IPv6", "AAAA", Kind::V6)] {

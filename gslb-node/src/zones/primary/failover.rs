@@ -1,12 +1,13 @@
 //! Finds the answers by which the copy of a secondary that follows health differs from the usual copy.
 
 use crate::zones::{Prepared, Zones};
+use gslb_data_path::outlook::newly_denied_ipv6;
 use gslb_data_path::wire::code::rtype;
 use gslb_model::zone::{Records, RecordsBuilder};
 use gslb_model::{DnsName, RecordRef};
 use gslb_state::State;
 use gslb_state::secondaries::{AnswerKey, Client, FailoverAnswers};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Returns the answers that `state` should have in its `failover_answers`. Blocks while it compiles.
@@ -20,7 +21,10 @@ pub(super) fn wanted_answers(
     if followers.is_empty() {
         return Ok(wanted);
     }
-    let current = usual.answers_in(zones, &state.without_gradual_moves())?;
+    let settled = state.without_gradual_moves();
+    let current = usual.answers_in(zones, &settled)?;
+    let denied: BTreeSet<&DnsName> =
+        newly_denied_ipv6(&usual.state, &settled).into_values().flatten().collect();
     let at_active_sites =
         State { awaiting_failback: Arc::clone(&state.awaiting_failback), ..usual.state.clone() };
     let open = match state.awaiting_failback.is_empty() {
@@ -38,8 +42,12 @@ pub(super) fn wanted_answers(
                 if keeps_last_leader(state, &name) {
                     continue;
                 }
-                let [current, open] =
+                let [current, mut open] =
                     [&mut current, &mut open].map(|all| all.remove(&name).unwrap_or_default());
+                // The usual IPv6 addresses would keep dual-stack clients from the working A records.
+                if denied.contains(&name) {
+                    open.retain(|record| record.rtype != rtype::AAAA);
+                }
                 let answer = failing_open(current, open);
                 if answer != usual && !answer.is_empty() {
                     wanted.insert(AnswerKey { zone: zone.clone(), client, name }, packed(answer));

@@ -59,7 +59,9 @@ pub(super) fn text(scenario: &Scenario) -> String {
 }
 
 fn write_policy(file: &mut TrafficFile, policy: &Policy) {
-    let table = file.policy("main").value("max_answers", policy.max_answers);
+    // This model steers each address family on its own. The promises and the shares test the default.
+    let table = file.policy("main").string("families", "separate");
+    let table = table.value("max_answers", policy.max_answers);
     match policy.all_down {
         AllDown::All => table.string("all_down", "all"),
         AllDown::Fallback => table.string("all_down", "fallback").strings("fallback", FALLBACK),

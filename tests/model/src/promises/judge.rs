@@ -71,6 +71,9 @@ impl<'c> Case<'c> {
             if served.is_some_and(|it| it.mode > Mode::Missing) && self.must_prefer_reply() {
                 found.push((Promise::Working, None));
             }
+            if is_all_well && served.is_some_and(|it| self.takes_ipv4_primarys_clients(it)) {
+                found.push((Promise::Standby, None));
+            }
             for other in self.family().filter(|it| it.works() && !self.is_unavailable(it)) {
                 if self.is_ipv4 && served.is_none_or(Server::is_fallback) && other.is_regular() {
                     found.push((Promise::Answered, self.alias(other).or(self.inner_brake(other))));
@@ -86,6 +89,20 @@ impl<'c> Case<'c> {
         });
         open.for_each(|(_, exception)| *exception = self.outdated());
         found
+    }
+
+    /// Returns whether dual-stack clients get the IPv6 address of a standby, although its primary works over IPv4.
+    fn takes_ipv4_primarys_clients(&self, served: &Server<'c>) -> bool {
+        let [step] = &*served.path else { return false };
+        if self.is_ipv4
+            || step.is_fallback
+            || !keeps_families_together(step)
+            || step.policy.is_some_and(Policy::is_steered_by_location)
+        {
+            return false;
+        }
+        let ipv4 = self.permitted.iter().filter(|it| it.address.is_ipv4() && it.path.len() == 1);
+        ipv4.filter(|it| it.works()).any(|primary| is_standby_of(served, primary))
     }
 
     /// Returns whether every check of a name fails, and a server that replies can take all its IPv4 clients. It judges
@@ -174,9 +191,7 @@ impl<'c> Case<'c> {
             return (!is_declared).then_some((Promise::Working, exception));
         }
         // With `families = "together"`, the IPv4 endpoints choose the region.
-        let follows_ipv4 = |it: &Server<'_>| {
-            it.any(|step| step.policy.is_some_and(Policy::keeps_families_together))
-        };
+        let follows_ipv4 = |it: &Server<'_>| it.any(keeps_families_together);
         if !other.is_regular()
             || other.is_turned_off
             || (!self.is_ipv4 && (follows_ipv4(served) || follows_ipv4(other)))
@@ -248,11 +263,8 @@ impl<'c> Case<'c> {
                 || step.pool.partial_weight
                 || step.policy.is_some_and(has_minimum)
         };
-        // Flattening and the filter `all` put several regions into one answer.
-        let is_flattened = served.path.iter().rev().skip(1).any(|step| !step.is_cname);
-        !(other.any(declines)
-            || is_flattened
-            || served.any(|step| step.policy.is_some_and(Policy::answers_all)))
+        // The filter `all` puts several regions into one answer.
+        !(other.any(declines) || served.any(|step| step.policy.is_some_and(Policy::answers_all)))
     }
 
     /// Returns the servers behind the same alias as `server`, including itself.
@@ -405,9 +417,15 @@ impl<'c> Case<'c> {
     }
 }
 
+/// Returns whether a name steers AAAA queries by IPv4 health, as every name without a policy does.
+fn keeps_families_together(step: &Step<'_>) -> bool {
+    step.policy.is_none_or(Policy::keeps_families_together)
+}
+
 /// Returns whether the first name at which the paths of two servers part keeps `served` as a standby for `other`.
 fn is_standby_of(served: &Server<'_>, other: &Server<'_>) -> bool {
     let mut steps = served.path.iter().zip(&other.path);
+    let is_ipv4 = other.address.is_ipv4();
     let Some((own, other)) =
         steps.find(|(a, b)| a.endpoint.id != b.endpoint.id).filter(|_| !other.is_fallback())
     else {
@@ -422,9 +440,6 @@ fn is_standby_of(served: &Server<'_>, other: &Server<'_>) -> bool {
     let tier = |step: &Step<'_>| {
         order.tiers.iter().take_while(|it| !it.regions.contains(&step.endpoint.region)).count()
     };
-    order.is_plain()
-        && own.weights.is_empty()
-        && served.address.is_ipv4()
-        && tier(own) > tier(other)
+    order.is_plain() && own.weights.is_empty() && is_ipv4 && tier(own) > tier(other)
         || (order.is_manual() && own.weights.is_empty() && tier(own) > tier(other))
 }

@@ -304,7 +304,9 @@ impl Draft<'_> {
         let id = format!("n{}", self.names.len());
         let mut policy = json!({ "id": id, "filters": self.filters(regions) });
         if policy["filters"][0]["kind"] == "failover" {
-            self.sometimes(3, &mut policy, &json!({ "families": "together" }));
+            // A further filter may steer by location, which has the other default.
+            let families = if policy["filters"][1].is_null() { "separate" } else { "together" };
+            self.sometimes(3, &mut policy, &json!({ "families": families }));
         }
         self.sometimes(8, &mut policy, &json!({ "max_answers": 1 }));
         match self.random.below(16) {

@@ -6,6 +6,7 @@ use super::facts::{self, Facts, Role, UsedPool};
 use super::judge::{NameRules, judge};
 use super::lineup::{self, Lineup};
 use super::rulings::rulings;
+use crate::compile::pool::families::Ipv6Rule;
 use crate::compile::pool::rulings::Rulings;
 use crate::compile::pool_view::PoolView;
 use crate::compile::{AnswerSource, Group};
@@ -20,6 +21,7 @@ use std::sync::Arc;
 struct ViewKey {
     pool: PoolId,
     is_resolved: bool,
+    ipv6: Ipv6Rule,
     rulings: Rulings,
     /// The regions that precede all others.
     chosen: Vec<RegionId>,
@@ -35,7 +37,8 @@ impl Views {
     fn get_or_build(&mut self, state: &State, pool: &Arc<Pool>, key: ViewKey) -> Arc<PoolView> {
         let view = self.0.entry(key).or_insert_with_key(|key| {
             let view = PoolView::with_rulings(state, pool, key.is_resolved, &key.rulings);
-            Arc::new(view.ranking_last(&key.long_failed).preferring(state, &key.chosen))
+            let view = view.ranking_last(&key.long_failed).preferring(state, &key.chosen);
+            Arc::new(view.with_ipv6_rule(key.ipv6))
         });
         Arc::clone(view)
     }
@@ -110,10 +113,11 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         let outage_ms = outage_ms.map(|last_ms| reply_ms.unwrap_or(last_ms));
 
         // Each pool then gets a view with its part of the result.
-        let mut view_of = |pool: &Arc<Pool>, order: Option<&Failover>| {
+        let mut view_of = |pool: &Arc<Pool>, order: Option<&Failover>, ipv6| {
             let key = ViewKey {
                 pool: pool.id.clone(),
                 is_resolved: group.is_resolved,
+                ipv6,
                 rulings: rulings(&candidates, pool, group.is_resolved),
                 chosen: chosen_regions(state, pool, order),
                 long_failed: match outage_ms {
@@ -123,11 +127,12 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             };
             self.views.get_or_build(state, pool, key)
         };
-        let fallback = fallback_pool.map(|pool| view_of(pool, None));
+        let fallback = fallback_pool.map(|pool| view_of(pool, None, Ipv6Rule::Separate));
         let order = manual_order(policy.map(Arc::as_ref));
+        let ipv6 = Ipv6Rule::declared(state, policy.map(Arc::as_ref));
         let mut sources = Vec::new();
         for member in members {
-            let view = view_of(member.pool, order);
+            let view = view_of(member.pool, order, ipv6);
             let source = AnswerSource { policy: policy.cloned(), view, fallback: fallback.clone() };
             sources.push((member, source));
         }

@@ -1,10 +1,12 @@
 //! The pools that compete for the clients of one group.
 
+use super::ipv6_denial::regions_without_ipv6;
+use crate::compile::pool::families::Ipv6Rule;
 use crate::compile::pool_view::{Kind, PoolView};
 use crate::compile::{AnswerSource, Group};
 use crate::steer::{Offer, Preference, RankRows, RegionOffers, RegionSet};
 use geo::Continent;
-use gslb_model::{AllDown, Fallback, Policy, Pool};
+use gslb_model::{AllDown, Fallback, Policy, Pool, PoolId, RegionId};
 use gslb_state::{RegionInPool, State};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,6 +21,8 @@ pub struct Lineup {
     pub ipv4_fallback: Option<Contender>,
     /// The lineups of the continents that cannot reach an endpoint.
     pub detours: BTreeMap<Continent, Self>,
+    /// The regions because of which all AAAA queries get NODATA, each with its pool.
+    pub regions_without_ipv6: Vec<(PoolId, RegionId)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -97,7 +101,27 @@ impl Lineup {
         }
 
         let ipv4_fallback = ipv4_fallback(&pools);
-        Self { pools, ipv4_fallback, detours: BTreeMap::new() }
+        let regions_without_ipv6 = regions_without_ipv6(&pools);
+        let mut lineup =
+            Self { pools, ipv4_fallback, detours: BTreeMap::new(), regions_without_ipv6 };
+        lineup.set_ipv6_rule_of_denial(Ipv6Rule::Denied);
+        lineup
+    }
+
+    /// Ends a denial of AAAA queries, so that the answers show the IPv6 addresses that other weights would serve.
+    pub(in crate::compile) fn allow_ipv6(&mut self) {
+        self.set_ipv6_rule_of_denial(Ipv6Rule::Together);
+        self.regions_without_ipv6.clear();
+    }
+
+    /// Gives all pools this rule if a region causes a denial. Their views then no longer are shared with other groups.
+    fn set_ipv6_rule_of_denial(&mut self, rule: Ipv6Rule) {
+        if self.regions_without_ipv6.is_empty() {
+            return;
+        }
+        for pool in &mut self.pools {
+            Arc::make_mut(&mut pool.source.view).ipv6 = rule;
+        }
     }
 
     /// Returns the pools, followed by the fallback for A queries.
@@ -106,11 +130,11 @@ impl Lineup {
     }
 }
 
-/// Returns the offer of each region of a pool for one address family. If the policy keeps the families together, a
+/// Returns the offer of each region of a pool for one address family. If the name keeps the families together, a
 /// region whose IPv4 works makes the same offer for IPv6.
 fn offers_of_regions(source: &AnswerSource, kind: Kind) -> Vec<Offer> {
     let view = &source.view;
-    let is_together = source.policy.as_deref().is_some_and(Policy::keeps_families_together);
+    let is_together = view.keeps_families_together();
 
     let mut offers = Vec::with_capacity(view.regions.len());
     for region in 0..view.regions.len() {

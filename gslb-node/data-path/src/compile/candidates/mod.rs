@@ -19,6 +19,7 @@ mod cause;
 mod evaluation;
 mod exceptions;
 mod facts;
+mod ipv6_denial;
 mod judge;
 mod lineup;
 mod rulings;

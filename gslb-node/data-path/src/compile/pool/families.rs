@@ -7,24 +7,69 @@ use crate::steer::{
     Avoidance, Avoided, Ipv4Lead, Offer, Preference, RegionSet, RegionStatus, Serving, family_tiers,
 };
 use gslb_model::Policy;
-use gslb_state::{Dial, EndpointState};
+use gslb_state::{Dial, EndpointState, Feature, State};
+use std::sync::Arc;
+
+/// How a name answers AAAA queries from a pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(in crate::compile) enum Ipv6Rule {
+    /// IPv6 health chooses the regions.
+    Separate,
+    /// IPv4 health chooses the failover tier.
+    Together,
+    /// The queries are steered like A queries, and get NODATA.
+    Denied,
+}
+
+impl Ipv6Rule {
+    /// Returns the rule that a policy declares. A name without a policy stores no setting, so its default changes when
+    /// the upgrade is finished.
+    pub(in crate::compile) fn declared(state: &State, policy: Option<&Policy>) -> Self {
+        let is_together = match policy {
+            Some(policy) => policy.keeps_families_together(),
+            None => state.has(Feature::SafeDefaults),
+        };
+        if is_together { Self::Together } else { Self::Separate }
+    }
+}
 
 impl PoolView {
+    pub(in crate::compile) fn with_ipv6_rule(mut self, rule: Ipv6Rule) -> Self {
+        self.ipv6 = rule;
+        if let Some(last_good) = &mut self.last_good {
+            Arc::make_mut(last_good).ipv6 = rule;
+        }
+        self
+    }
+
+    pub(in crate::compile) fn keeps_families_together(&self) -> bool {
+        self.ipv6 != Ipv6Rule::Separate
+    }
+
+    pub(in crate::compile) fn denies_ipv6(&self) -> bool {
+        self.ipv6 == Ipv6Rule::Denied
+    }
+
     /// Returns the regions that serve A queries, and those that serve AAAA queries. An entry is `None` if the choice of
     /// regions need not be restricted for the family.
     pub fn servings(&self, policy: Option<&Policy>) -> [Option<Serving>; 2] {
+        if self.denies_ipv6() {
+            let v4 = self.serving(Kind::V4);
+            return [v4.clone(), v4];
+        }
+
         let [(v4, restricts_v4), (mut v6, mut restricts_v6)] =
             [Kind::V4, Kind::V6].map(|kind| self.family(kind));
         if !v4.healthy.is_empty() && !v6.present.is_empty() {
-            let together = policy.filter(|policy| policy.keeps_families_together());
-            restricts_v6 |= restricts_v4 && together.is_some();
+            let is_together = self.keeps_families_together();
+            restricts_v6 |= restricts_v4 && is_together;
             v6.lead = restricts_v6.then(|| {
                 Box::new(Ipv4Lead {
                     healthy: v4.healthy,
                     present: v4.present,
                     avoided: v4.avoided,
                     full: RegionSet::filter(&self.status, |it| it.takes_all() && it.weight > 0),
-                    tiers: together.map(|policy| family_tiers(policy, &self.regions)),
+                    tiers: is_together.then(|| family_tiers(policy, &self.regions)),
                 })
             });
         }

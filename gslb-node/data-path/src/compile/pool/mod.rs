@@ -13,7 +13,7 @@ mod declared_names_tests;
 mod degraded;
 #[cfg(test)]
 mod degraded_tests;
-mod families;
+pub(super) mod families;
 mod name_index;
 mod partial_weight;
 pub mod pool_view;

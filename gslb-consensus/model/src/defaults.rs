@@ -1,12 +1,12 @@
-//! The defaults of monitors that differ from those of the previous release.
+//! The defaults of a traffic file that differ from those of the previous release.
 //!
 //! ```text
 //! the file omits a setting --> the new default --> before `finish-upgrade`: replaced by the previous value
 //! a stored previous value ---> written out by `export`, so that applying the export changes nothing
 //! ```
 
-use super::{BalancerKind, Check, Monitor};
-use crate::{Config, Share};
+use crate::monitor::BalancerKind;
+use crate::{Check, Config, FamilyTiers, Monitor, Policy, Share};
 use std::sync::Arc;
 
 /// A default that starts with the first apply after `finish-upgrade`.
@@ -15,12 +15,22 @@ pub enum NewDefault {
     AutoDegrade,
     FollowedUpgrade,
     EnvoyStats,
+    FamiliesTogether,
 }
 
 impl NewDefault {
-    pub const ALL: [Self; 3] = [Self::AutoDegrade, Self::FollowedUpgrade, Self::EnvoyStats];
+    pub const ALL: [Self; 4] =
+        [Self::AutoDegrade, Self::FollowedUpgrade, Self::EnvoyStats, Self::FamiliesTogether];
 
-    /// Returns what monitors do by this default, as the end of a sentence about them.
+    /// Returns the section of the traffic file that has the setting.
+    pub fn section(self) -> &'static str {
+        match self {
+            Self::AutoDegrade | Self::FollowedUpgrade | Self::EnvoyStats => "monitors",
+            Self::FamiliesTogether => "policies",
+        }
+    }
+
+    /// Returns the effect of this default, as the end of a sentence about the objects of its section.
     pub fn effect(self) -> &'static str {
         match self {
             Self::AutoDegrade => {
@@ -28,6 +38,9 @@ impl NewDefault {
             }
             Self::FollowedUpgrade => "follow a redirect to HTTPS, and fail if the site does",
             Self::EnvoyStats => "also read /stats, and fail if Envoy has no working server",
+            Self::FamiliesTogether => {
+                "answer AAAA queries with NODATA while a region with clients lacks IPv6"
+            }
         }
     }
 
@@ -37,6 +50,7 @@ impl NewDefault {
             Self::AutoDegrade => "degrade = \"20%\"",
             Self::FollowedUpgrade => "redirects = 0",
             Self::EnvoyStats => "path = \"/ready\"",
+            Self::FamiliesTogether => "families = \"separate\"",
         }
     }
 }
@@ -58,12 +72,32 @@ impl Monitor {
                     && check.reads_default_page()
                     && !check.adds_stats
             }
-            (NewDefault::FollowedUpgrade | NewDefault::EnvoyStats, _) => false,
+            (
+                NewDefault::FollowedUpgrade | NewDefault::EnvoyStats | NewDefault::FamiliesTogether,
+                _,
+            ) => false,
         }
     }
 }
 
+impl Policy {
+    /// Returns whether `families` has the default of the previous release, and the new default would differ.
+    pub fn has_previous_families(&self) -> bool {
+        self.families == FamilyTiers::Separate && self.default_families() != FamilyTiers::Separate
+    }
+}
+
 impl Config {
+    /// Returns the IDs of the objects that have the previous value of a default.
+    pub fn with_previous_value(&self, default: NewDefault) -> Vec<&str> {
+        if default == NewDefault::FamiliesTogether {
+            let policies = self.policies.values().filter(|policy| policy.has_previous_families());
+            return policies.map(|policy| policy.id.as_str()).collect();
+        }
+        let monitors = self.monitors.values().filter(|monitor| monitor.has_previous_value(default));
+        monitors.map(|monitor| monitor.id.as_str()).collect()
+    }
+
     /// Gives the omitted settings the defaults of the previous release, whose nodes cannot read the new ones.
     pub fn use_previous_defaults(&mut self) {
         for monitor in self.monitors.values_mut() {
@@ -78,6 +112,12 @@ impl Config {
             // An unchanged monitor stays shared with the committed configuration.
             if previous != **monitor {
                 *monitor = Arc::new(previous);
+            }
+        }
+
+        for policy in self.policies.values_mut() {
+            if policy.families == FamilyTiers::TogetherByDefault {
+                Arc::make_mut(policy).families = FamilyTiers::Separate;
             }
         }
     }
@@ -98,8 +138,10 @@ mod tests {
     }
 
     fn previous_values(config: &Config) -> Vec<NewDefault> {
-        let monitor = &config.monitors["m"];
-        NewDefault::ALL.into_iter().filter(|it| monitor.has_previous_value(*it)).collect()
+        NewDefault::ALL
+            .into_iter()
+            .filter(|it| !config.with_previous_value(*it).is_empty())
+            .collect()
     }
 
     #[test]
@@ -127,6 +169,41 @@ mod tests {
 
             let kept = Vec::from_iter(changed.iter().map(|it| it.previous_line())).join("\n");
             assert_eq!(config(&format!("{lines}\n{kept}")), previous, "{lines}");
+            for config in [new, previous] {
+                assert_eq!(parse(&document::write(&config)), config, "{lines}");
+            }
+        }
+    }
+
+    #[test]
+    fn families_are_together_by_default_unless_clients_are_steered_by_location() {
+        let failover = "filters = [{ kind = 'failover', order = ['fra'] }]";
+        let rule = |clients| {
+            format!(
+                "filters = [{{ kind = 'weighted', rules = [{{ clients = '{clients}', weights = {{ fra = 1 }} }}] }}]"
+            )
+        };
+        for (lines, is_together, was_together) in [
+            ("", true, false),
+            (failover, true, false),
+            (&rule("192.0.2.0/24"), true, false),
+            (&rule("DE"), false, false),
+            ("filters = [{ kind = 'proximity' }]", false, false),
+            ("filters = [{ kind = 'proximity' }]\nfamilies = 'together'", true, true),
+            ("filters = [{ kind = 'failover', order = ['fra'], resume = 'manual' }]", true, true),
+            ("families = 'together'", true, true),
+            ("families = 'separate'", false, false),
+        ] {
+            let region = "regions = [{ id = 'fra', location = { lat = 50.0, lon = 8.0 } }]";
+            let new = parse(&format!("{region}\n[[policies]]\nid = 'p'\n{lines}"));
+            assert_eq!(new.policies["p"].keeps_families_together(), is_together, "{lines}");
+
+            let mut previous = new.clone();
+            previous.use_previous_defaults();
+            assert_eq!(previous.policies["p"].keeps_families_together(), was_together, "{lines}");
+            let stored = serde_json::to_string(&*previous.policies["p"]).unwrap();
+            assert_eq!(stored.contains("families"), lines.contains("together"), "{stored}");
+
             for config in [new, previous] {
                 assert_eq!(parse(&document::write(&config)), config, "{lines}");
             }

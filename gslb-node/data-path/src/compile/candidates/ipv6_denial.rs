@@ -1,0 +1,95 @@
+//! Decides whether a name answers all AAAA queries with NODATA.
+//!
+//! Dual-stack clients prefer IPv6. If only some regions with a share have it, those regions get the clients of the
+//! others too. After a NODATA, clients use the A answers, in which every region has its share.
+
+use super::lineup::Contender;
+use crate::compile::Decider;
+use crate::compile::pool_view::{Kind, PoolView};
+use crate::steer::{Preference, Ranks, pool_parts, shares};
+use gslb_model::{Policy, PoolId, RegionId};
+
+/// One region of one pool.
+#[derive(Clone, Copy)]
+struct Deployment<'p> {
+    view: &'p PoolView,
+    region: usize,
+}
+
+impl Deployment<'_> {
+    fn preference(self, kind: Kind) -> Preference {
+        self.view.offer(self.region, kind).preference
+    }
+
+    fn has_only_ipv6(self) -> bool {
+        self.preference(Kind::V4) == Preference::Absent && self.preference(Kind::V6).is_up()
+    }
+
+    /// Returns whether IPv4 works, while IPv6 is missing, has failed or, with `counts_degraded`, is degraded alone.
+    fn lacks_ipv6(self, counts_degraded: bool) -> bool {
+        let (ipv4, ipv6) = (self.preference(Kind::V4), self.preference(Kind::V6));
+        let is_degraded_alone = ipv4 == Preference::Healthy && ipv6 == Preference::Degraded;
+        (ipv4.is_up() && !ipv6.is_up()) || (counts_degraded && is_degraded_alone)
+    }
+
+    fn ids(self) -> Option<(PoolId, RegionId)> {
+        Some((self.view.pool.id.clone(), self.view.regions.get(self.region)?.id.clone()))
+    }
+}
+
+/// Returns the regions that get A queries and lack IPv6, if the group of `pools` must therefore deny AAAA queries.
+pub(super) fn regions_without_ipv6(pools: &[Contender]) -> Vec<(PoolId, RegionId)> {
+    let Some(first) = pools.first().map(|pool| &pool.source) else { return Vec::new() };
+    let policy = first.policy.as_deref();
+    if !first.view.keeps_families_together() || policy.is_some_and(Policy::is_steered_by_location) {
+        return Vec::new();
+    }
+
+    // Only a failure changes the answers of a name with manual failback.
+    let counts_degraded = !policy.is_some_and(Policy::has_manual_failback);
+
+    // Most names have IPv6 everywhere or nowhere, and need no shares.
+    if !all_deployments(pools).any(|deployment| deployment.preference(Kind::V6).is_up())
+        || !all_deployments(pools).any(|deployment| deployment.lacks_ipv6(counts_degraded))
+    {
+        return Vec::new();
+    }
+
+    // A region without IPv4 can get its share only through AAAA answers.
+    if with_share(pools, Kind::V6).into_iter().any(Deployment::has_only_ipv6) {
+        return Vec::new();
+    }
+
+    let mut lacking = with_share(pools, Kind::V4);
+    lacking.retain(|deployment| deployment.lacks_ipv6(counts_degraded));
+    lacking.into_iter().filter_map(Deployment::ids).collect()
+}
+
+fn all_deployments(pools: &[Contender]) -> impl Iterator<Item = Deployment<'_>> {
+    pools.iter().flat_map(|pool| {
+        let view = &*pool.source.view;
+        (0..view.regions.len()).map(move |region| Deployment { view, region })
+    })
+}
+
+/// Returns the regions that get a share of the queries for one family, from a client that no rule lists.
+fn with_share(pools: &[Contender], family: Kind) -> Vec<Deployment<'_>> {
+    let ranks = Ranks::new();
+    let mut offers = Vec::with_capacity(pools.len());
+    for pool in pools {
+        let [ipv4, ipv6] = pool.offers(&ranks);
+        offers.push((if family == Kind::V4 { ipv4 } else { ipv6 }, pool.share));
+    }
+
+    let mut found = Vec::new();
+    for (pool, part) in pools.iter().zip(pool_parts(&offers)) {
+        let view = &*pool.source.view;
+        let parts = Decider::new(view, pool.source.policy.as_deref()).parts(&ranks, family);
+        for (region, share) in shares(&parts) {
+            if part * share > 0.0 {
+                found.push(Deployment { view, region });
+            }
+        }
+    }
+    found
+}
