@@ -46,6 +46,8 @@ pub enum Feature {
     FollowingSecondaries,
     /// An apply that adds regions to a pool keeps its split.
     LastingSplits,
+    /// The sticky names of a chain choose their pools independently, even without a common region.
+    IndependentPoolDraws,
 }
 
 impl From<Feature> for Generation {

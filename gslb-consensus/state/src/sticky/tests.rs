@@ -124,3 +124,26 @@ fn every_restore_keeps_the_hash_key_of_the_backup() {
         assert_eq!(Serving::from_state(&state).state().draw_history(), 3);
     }
 }
+
+#[test]
+fn names_that_choose_between_pools_get_different_salts_without_a_common_region() {
+    let with_two_pools = |name: &str, region: &str, next: &str| {
+        format!(
+            r#"
+            [[names]]
+            name = "{name}.g.example"
+            policy = "keep"
+            pools = [{{ pool = "{name}-1", weight = 1 }}, {{ pool = "{name}-2", weight = 1 }}]
+            [[pools]]
+            id = "{name}-1"
+            endpoints = [{{ id = "{name}-1", region = "{region}", alias = "{next}.example" }}]
+            [[pools]]
+            id = "{name}-2"
+            endpoints = [{{ id = "{name}-2", region = "{region}", alias = "cdn.example" }}]
+            "#
+        )
+    };
+    let chain = [with_two_pools("a", "fra", "other"), with_two_pools("b", "iad", "a.g")];
+    assert_eq!(salts(&bench(Generation::NEWEST, &chain).state), "a=1");
+    assert_eq!(salts(&bench(Generation::FLOOR, &chain).state), "");
+}
