@@ -131,6 +131,29 @@ fn tied_region_without_ipv6_denies_aaaa_and_its_hints() {
 }
 
 #[test]
+fn endpoint_with_a_small_weight_and_the_only_ipv6_address_takes_no_dual_stack_clients() {
+    for (weight, answer) in [(0, "NODATA"), (9, "NODATA"), (10, "2001:db8::2")] {
+        let mut zone = LiveZone::new(&format!(
+            r#"
+            names = [{{ name = "www.z.example", pool = "web" }}]
+            [[pools]]
+            id = "web"
+            monitor = "m"
+            endpoints = [
+                {{ id = "old4", region = "fra", address = "192.0.2.1" }},
+                {{ id = "new4", region = "fra", address = "192.0.2.2", weight = {weight} }},
+                {{ id = "new6", region = "fra", address = "2001:db8::2", weight = {weight} }},
+            ]
+            "#
+        ));
+        zone.expect(AAAA, CLIENT, &[(answer, 100)]);
+
+        zone.fail("old4");
+        zone.expect(AAAA, CLIENT, &[("2001:db8::2", 100)]);
+    }
+}
+
+#[test]
 fn region_with_only_ipv6_keeps_its_share() {
     zone("fra4 ams6", "", "").expect(AAAA, CLIENT, &[("NODATA", 50), ("2001:db8::2", 50)]);
     zone("fra6 ams6", "", "").expect(AAAA, CLIENT, &[("2001:db8::1", 50), ("2001:db8::2", 50)]);

@@ -6,8 +6,12 @@
 use super::lineup::Contender;
 use crate::compile::Decider;
 use crate::compile::pool_view::{Kind, PoolView};
-use crate::steer::{Preference, Ranks, pool_parts, shares};
-use gslb_model::{Policy, PoolId, RegionId};
+use crate::steer::{Basis, Preference, Ranks, pool_parts, shares};
+use gslb_model::{Endpoint, EndpointId, Policy, PoolId, RegionId};
+use std::collections::BTreeSet;
+
+/// An IPv6 address whose weight is this many times lower than an IPv4 address's belongs to a standby or a small share.
+const SMALL_SHARE_DIVISOR: u32 = 10;
 
 /// One region of one pool.
 #[derive(Clone, Copy)]
@@ -25,16 +29,40 @@ impl Deployment<'_> {
         self.preference(Kind::V4) == Preference::Absent && self.preference(Kind::V6).is_up()
     }
 
-    /// Returns whether IPv4 works, while IPv6 is missing, has failed or, with `counts_degraded`, is degraded alone.
+    /// Returns whether IPv4 works, while IPv6 is missing, has failed, is partial or, with `counts_degraded`, is degraded
+    /// alone.
     fn lacks_ipv6(self, counts_degraded: bool) -> bool {
         let (ipv4, ipv6) = (self.preference(Kind::V4), self.preference(Kind::V6));
         let is_degraded_alone = ipv4 == Preference::Healthy && ipv6 == Preference::Degraded;
-        (ipv4.is_up() && !ipv6.is_up()) || (counts_degraded && is_degraded_alone)
+        (ipv4.is_up() && (!ipv6.is_up() || self.has_partial_ipv6()))
+            || (counts_degraded && is_degraded_alone)
+    }
+
+    /// Returns whether the IPv6 addresses belong to only some of the servers. A traffic file does not pair addresses,
+    /// so this shows only in host names that lack IPv6 beside others that have it, and in much lower weights.
+    fn has_partial_ipv6(self) -> bool {
+        let [ipv4, ipv6] = [Kind::V4, Kind::V6]
+            .map(|kind| self.view.served_endpoints(self.region, Basis::Up, kind));
+        if ipv6.is_empty() {
+            return false;
+        }
+
+        let (ipv4_ids, ipv6_ids) = (ids_of(&ipv4), ids_of(&ipv6));
+        let lacks_some_hosts = ipv6_ids.is_subset(&ipv4_ids) && ipv6_ids != ipv4_ids;
+        lacks_some_hosts || largest_weight(&ipv6) * SMALL_SHARE_DIVISOR < largest_weight(&ipv4)
     }
 
     fn ids(self) -> Option<(PoolId, RegionId)> {
         Some((self.view.pool.id.clone(), self.view.regions.get(self.region)?.id.clone()))
     }
+}
+
+fn ids_of<'e>(entries: &[&'e Endpoint]) -> BTreeSet<&'e EndpointId> {
+    entries.iter().map(|entry| &entry.id).collect()
+}
+
+fn largest_weight(entries: &[&Endpoint]) -> u32 {
+    entries.iter().map(|entry| u32::from(entry.weight)).max().unwrap_or(0)
 }
 
 /// Returns the regions that get A queries and lack IPv6, if the group of `pools` must therefore deny AAAA queries.
