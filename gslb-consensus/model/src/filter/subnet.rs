@@ -99,6 +99,11 @@ fn read_order(fields: &Fields<'_, '_>) -> Order {
 }
 
 impl Subnet {
+    pub(crate) fn has_several_rules(&self) -> bool {
+        let first = self.regions.values().next();
+        self.regions.values().any(|regions| Some(regions) != first)
+    }
+
     /// Returns the longest configured prefix that contains the client, with its regions.
     fn rule(&self, client: &Client<'_>) -> Option<(Prefix, &Vec<RegionId>)> {
         client.prefixes().find_map(|prefix| Some((prefix, self.regions.get(&prefix)?)))

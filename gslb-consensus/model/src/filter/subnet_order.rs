@@ -29,6 +29,10 @@ pub struct SubnetOrder {
 }
 
 impl SubnetOrder {
+    pub(crate) fn has_several_rules(&self) -> bool {
+        self.orders.len() > 1
+    }
+
     pub(super) fn new(rules: BTreeMap<Order, Vec<Prefix>>) -> Self {
         let numbered = rules.values().enumerate();
         let prefixes = numbered.flat_map(|(at, all)| all.iter().map(move |prefix| (*prefix, at)));

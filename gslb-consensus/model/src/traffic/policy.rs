@@ -109,12 +109,16 @@ impl Policy {
         }
     }
 
-    /// Returns whether the regions depend on the client. Weights for single prefixes, such as testers, do not count.
+    /// Returns whether the regions depend on where the client is. An exception for some prefixes, such as testers, does
+    /// not count.
     pub fn is_steered_by_location(&self) -> bool {
         self.filters.iter().any(|filter| match filter {
             Filter::Weights(rules) => {
-                rules.rows().iter().any(|row| !matches!(row.clients, Clients::Prefix(_)))
+                let mut rows = rules.rows().iter();
+                rows.any(|row| !matches!(row.clients, Clients::Prefix(_) | Clients::Anywhere))
             }
+            Filter::Subnet(filter) => filter.has_several_rules(),
+            Filter::SubnetOrder(filter) => filter.has_several_rules(),
             other => other.depends_on_location(),
         })
     }

@@ -128,8 +128,9 @@ pools = [{ pool = "blue", weight = 1 }, { pool = "green", weight = 1 }]
     fn family_is_lost_once_no_pool_or_nested_name_serves_it() {
         for (down, expected) in [
             (&[][..], ""),
-            (&["blue-6"][..], "flat ipv6, one ipv6, outer ipv6"),
-            (&["blue-6", "green-6"][..], "flat ipv6, one ipv6, outer ipv6, two ipv6"),
+            // One pool without IPv6 denies all AAAA queries of `two`.
+            (&["blue-6"][..], "flat ipv6, one ipv6, outer ipv6, two ipv6"),
+            (&["green-6"][..], "two ipv6"),
             (&["blue-4"][..], "flat ipv4, one ipv4, outer ipv4"),
             (&["blue-4", "blue-6"][..], ""),
         ] {

@@ -45,6 +45,7 @@ fn aaaa_gets_a_healthy_address_in_the_right_tier_or_nodata() {
         ("fra4 fra6 ams4 ams6", ORDER, "", "fra6", 1, None),
         ("fra4 fra6 ams4 ams6", ORDER, SEPARATE, "fra6", 1, Some(2)),
         ("fra4 ams4 ams6", ORDER, "", "", 1, None),
+        ("fra4 ams6", ORDER, "", "", 1, None),
         ("fra4 ams4 ams6", ORDER, SEPARATE, "", 1, Some(2)),
         ("fra4 ams4 ams6", GEO, "", "", 1, Some(2)),
         ("fra4 ams4 ams6", GEO, TOGETHER, "", 1, None),
@@ -150,6 +151,17 @@ fn endpoint_with_a_small_weight_and_the_only_ipv6_address_takes_no_dual_stack_cl
 
         zone.fail("old4");
         zone.expect(AAAA, CLIENT, &[("2001:db8::2", 100)]);
+    }
+}
+
+#[test]
+fn rule_for_testers_does_not_send_dual_stack_clients_to_the_new_region() {
+    let subnet = r#"{ kind = "subnet", rules = [{ prefixes = "11.0.1.0/24", regions = "ams" }] }"#;
+    let weighted = r#"{ kind = "weighted", rules = [
+        { clients = "11.0.1.0/24", weights = { fra = 0 } }, { clients = "*", weights = { ams = 0 } },
+    ] }"#;
+    for filters in [subnet, &format!("{subnet}, {ORDER}"), weighted] {
+        zone("fra4 ams4 ams6", filters, "").expect(AAAA, CLIENT, &[("NODATA", 100)]);
     }
 }
 

@@ -98,7 +98,7 @@ fn flattened_name_has_the_shares_of_tied_regions() {
 
 #[test]
 fn flattened_name_ignores_weight_rules_and_locations() {
-    let rule = r#"{ kind = "weighted", rules = [{ clients = "DE", weights = { iad = 900 } }] }"#;
+    let rule = r#"{ kind = "weighted", rules = [{ clients = "DE", weights = { iad = 250 } }] }"#;
     expect(flattened(WEIGHTED, rule, [99, 1]), 1, &[99.0, 1.0]);
 
     let geo = r#"{ kind = "geo", rules = [{ country = "DE", regions = ["iad"] }] }"#;

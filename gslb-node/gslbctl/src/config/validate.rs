@@ -369,7 +369,8 @@ endpoints = [
         let with_policy = TRAFFIC.replace("pool = \"web\"", "pool = \"web\", policy = \"p\"")
             + "[[policies]]\nid = 'p'\n";
         let ipv6_standby = with_policy.replace("192.0.2.2", "2001:db8::2")
-            + "filters = [{ kind = 'failover', order = ['fra', 'iad'] }]";
+            + "filters = [{ kind = 'subnet', rules = [{ prefixes = '10.0.0.0/8', regions = 'fra' }, \
+               { prefixes = '11.0.0.0/8', regions = 'iad' }] }, { kind = 'failover', order = ['fra', 'iad'] }]";
         let (_dir, mut command) = command(&ipv6_standby, ZONE);
         command.strict = true;
         let report = command.report().unwrap();

@@ -191,14 +191,15 @@ impl Steered {
     }
 
     /// Returns whether the policy needs `families = "separate"`, because the source steers IPv6 addresses on their own.
-    /// That is the default with a filter for locations, and makes no difference in a single region.
+    /// That is the default with a filter for locations, and makes no difference among the equal servers of one region.
     pub(crate) fn needs_separate_families(&self) -> bool {
         let is_by_location = self.filters.iter().any(|filter| {
-            !matches!(filter, Filter::Failover(_) | Filter::Weighted | Filter::Sticky | Filter::All)
+            matches!(filter, Filter::Geo(_) | Filter::Asn(_) | Filter::Proximity | Filter::Latency)
         });
         let is_ipv6 = |endpoint: &Endpoint| endpoint.rtype() == rtype::AAAA;
         let has_both = self.endpoints.iter().any(is_ipv6) && !self.endpoints.iter().all(is_ipv6);
-        let has_choice = self.regions().len() > 1 || self.pools.len() > 1;
+        let has_weights = self.endpoints.array_windows().any(|[a, b]| a.weight != b.weight);
+        let has_choice = self.regions().len() > 1 || self.pools.len() > 1 || has_weights;
         has_both && has_choice && !is_by_location
     }
 

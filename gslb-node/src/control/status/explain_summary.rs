@@ -150,14 +150,22 @@ fn forced_failure<'s>(state: &'s State, decision: &Explanation) -> Option<&'s En
         .map(|(_, it)| &it.id)
 }
 
-/// Lists the regions of a policy with the filter `all`, whose answers are not split by weight. Returns `None` for other
-/// policies, and if only one region is chosen.
+/// Lists the regions in the answer of a policy with the filter `all`, which is not split by weight. Returns `None` for
+/// other policies, and for an answer without endpoints.
 fn combined(state: &State, decision: &Explanation) -> Option<String> {
     let policy = state.config.policies.get(decision.policy.as_ref()?.as_str())?;
+    if !policy.answers_all() {
+        return None;
+    }
+
     let chosen = decision.regions.iter().filter(|region| region.share > 0.0);
-    let ids: Vec<&str> = chosen.map(|region| region.id.as_str()).collect();
-    (policy.answers_all() && ids.len() > 1)
-        .then(|| format!("{} (tied regions share one answer)", ids.join(", ")))
+    let given = chosen.filter(|region| region.endpoints.iter().any(|endpoint| endpoint.given));
+    let ids: Vec<&str> = given.map(|region| region.id.as_str()).collect();
+    match ids[..] {
+        [] => None,
+        [id] => Some(id.to_owned()),
+        _ => Some(format!("{} (tied regions share one answer)", ids.join(", "))),
+    }
 }
 
 fn shares(regions: &[ExplainedRegion]) -> String {

@@ -4,8 +4,8 @@
 //! others too. After a NODATA, clients use the A answers, in which every region has its share.
 
 use super::lineup::Contender;
-use crate::compile::Decider;
 use crate::compile::pool_view::{Kind, PoolView};
+use crate::compile::{AnswerSource, Decider};
 use crate::steer::{Basis, Preference, Ranks, pool_parts, shares};
 use gslb_model::{Endpoint, EndpointId, Policy, PoolId, RegionId};
 use std::collections::BTreeSet;
@@ -65,16 +65,21 @@ fn largest_weight(entries: &[&Endpoint]) -> u32 {
     entries.iter().map(|entry| u32::from(entry.weight)).max().unwrap_or(0)
 }
 
+/// Returns whether the policy of a name keeps its shares by denying all AAAA queries.
+pub(super) fn may_deny_ipv6(source: &AnswerSource) -> bool {
+    source.view.keeps_families_together()
+        && !source.policy.as_deref().is_some_and(Policy::is_steered_by_location)
+}
+
 /// Returns the regions that get A queries and lack IPv6, if the group of `pools` must therefore deny AAAA queries.
 pub(super) fn regions_without_ipv6(pools: &[Contender]) -> Vec<(PoolId, RegionId)> {
     let Some(first) = pools.first().map(|pool| &pool.source) else { return Vec::new() };
-    let policy = first.policy.as_deref();
-    if !first.view.keeps_families_together() || policy.is_some_and(Policy::is_steered_by_location) {
+    if !may_deny_ipv6(first) {
         return Vec::new();
     }
 
     // Only a failure changes the answers of a name with manual failback.
-    let counts_degraded = !policy.is_some_and(Policy::has_manual_failback);
+    let counts_degraded = !first.policy.as_deref().is_some_and(Policy::has_manual_failback);
 
     // Most names have IPv6 everywhere or nowhere, and need no shares.
     if !all_deployments(pools).any(|deployment| deployment.preference(Kind::V6).is_up())

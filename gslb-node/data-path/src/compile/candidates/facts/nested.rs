@@ -4,6 +4,7 @@ use super::{Facts, Role, Withdrawal};
 use crate::compile::Group;
 use crate::compile::candidates::candidate::Candidate;
 use crate::compile::candidates::evaluation::Evaluation;
+use crate::compile::candidates::ipv6_denial::may_deny_ipv6;
 use crate::compile::pool::addresses::resolved_families;
 use crate::compile::pool::rulings::{AddressWeight, Grade};
 use crate::compile::pool_view::Kind;
@@ -61,8 +62,16 @@ impl<'s> Evaluation<'s, '_> {
         }
 
         let inner_name = InnerName::new(state, alias, &decided.candidates, flattens);
+        let by_entry = decided.candidates.chunk_by(|a, b| a.facts().entry.id == b.facts().entry.id);
+
+        // A CNAME without IPv6 keeps its dual-stack clients. Once flattened, it would lose them to the other CNAMEs.
+        let cnames = by_entry.clone().filter(|behind| {
+            behind.first().is_some_and(|it| shares.contains_key(&(&it.facts().entry.id, None)))
+        });
+        let denies_ipv6 = flattens && may_deny_ipv6(&outlook.source) && some_lack_ipv6(cnames);
+
         let mut found = Vec::new();
-        for behind in decided.candidates.chunk_by(|a, b| a.facts().entry.id == b.facts().entry.id) {
+        for behind in by_entry {
             for candidate in behind {
                 let mut facts = candidate.as_facts();
                 let id = &facts.entry.id;
@@ -75,6 +84,7 @@ impl<'s> Evaluation<'s, '_> {
                         AddressWeight::new(cname.relative * part_of_cname(&facts, behind));
                     share = Some(cname.absolute);
                 }
+                let share = share.filter(|_| !(denies_ipv6 && facts.is_ipv6()));
                 found.push(inner_name.offer(facts, region_of(&outlook, &facts)?, share));
             }
         }
@@ -102,6 +112,21 @@ impl<'s> Evaluation<'s, '_> {
 fn has_fence(state: &State, name: &SteeredName) -> bool {
     let policy = name.policy.as_ref().and_then(|id| state.config.policies.get(id));
     policy.is_some_and(|policy| policy.has_fence())
+}
+
+/// Returns whether some CNAME has only IPv4 addresses behind it, and none has only IPv6 addresses.
+fn some_lack_ipv6<'c, 's: 'c>(cnames: impl Iterator<Item = &'c [Candidate<'s>]>) -> bool {
+    let mut lacks_ipv6 = false;
+    for behind in cnames {
+        let offered = behind.iter().map(Candidate::facts).filter(|facts| facts.is_offered);
+        let mut addresses = offered.filter_map(|facts| facts.address);
+        match (addresses.clone().any(|it| it.is_ipv4()), addresses.any(|it| it.is_ipv6())) {
+            (true, false) => lacks_ipv6 = true,
+            (false, true) => return false,
+            _ => {}
+        }
+    }
+    lacks_ipv6
 }
 
 /// Returns the part of a CNAME's clients that a candidate gets. `behind` has all candidates behind that CNAME.
