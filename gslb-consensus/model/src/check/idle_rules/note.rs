@@ -74,11 +74,14 @@ impl Cause<'_> {
                 listed(regions)
             ),
             Self::Standby(regions) => format!(
-                "{rule} cannot send clients to {standbys}, which has the weight 0 in pool {}: they get {standbys} \
-                 only as a standby. {}",
+                "{rule} cannot send clients to {}, which has the weight 0 in pool {}: {}. {}",
+                listed(regions),
                 abbreviated_list(&affected.pools, LISTED_MAX),
+                match filter {
+                    Filter::Weights(_) => "the rule only multiplies that weight".to_owned(),
+                    _ => format!("they get {} only as a standby", listed(regions)),
+                },
                 standby_advice(filter, next, regions, affected),
-                standbys = listed(regions)
             ),
         }
     }
@@ -92,6 +95,7 @@ fn standby_advice(
     affected: &Affected<'_>,
 ) -> String {
     let regions = listed(standbys);
+    let others = affected.active_regions.iter().copied().filter(|id| !standbys.contains(id));
     let barrier = match (filter, next) {
         (Filter::Failover(_), _) => {
             return format!(
@@ -99,16 +103,17 @@ fn standby_advice(
             );
         }
         (Filter::Weights(_), _) => {
-            let weights = standbys.iter().map(|region| format!("{} = 0", region_key(region)));
-            let weights = Vec::from_iter(weights).join(", ");
-            format!("add the rule {{ clients = \"*\", weights = {{ {weights} }} }}")
+            format!(
+                "set {} in their rule, add the rule {{ clients = \"*\", weights = {{ {} }} }}",
+                zero_weights(others),
+                zero_weights(standbys.iter().copied())
+            )
         }
         (_, Some(Filter::Failover(_))) => "keep it last in the `failover` filter".to_owned(),
         _ => {
-            let others = affected.active_regions.iter().filter(|id| !standbys.contains(id));
             format!(
                 "add {{ kind = \"failover\", tiers = [{{ regions = [{}] }}] }} directly after the `{}` filter",
-                region_list(others.copied()),
+                region_list(others),
                 filter.keyword()
             )
         }
@@ -116,6 +121,11 @@ fn standby_advice(
     format!(
         "To send only these clients to {regions}, {barrier}, and give {regions} a weight above 0"
     )
+}
+
+fn zero_weights<'r>(regions: impl Iterator<Item = &'r RegionId>) -> String {
+    let weights = regions.map(|region| format!("{} = 0", region_key(region)));
+    Vec::from_iter(weights).join(", ")
 }
 
 fn listed(regions: &[&RegionId]) -> String {

@@ -74,7 +74,7 @@ fn every_kind_of_rule_for_a_standby_is_named() {
         ),
         (
             r#"{ kind = "weighted", rules = [{ clients = "DE", weights = { old = 1, new = 1 } }] }"#,
-            r#"add the rule { clients = "*", weights = { new = 0 } }"#,
+            r#"set old = 0 in their rule, add the rule { clients = "*", weights = { new = 0 } }"#,
         ),
         (r#"{ kind = "failover", order = ["new", "old"] }"#, "the `failover` order cannot"),
     ] {
