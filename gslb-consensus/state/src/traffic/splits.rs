@@ -8,7 +8,7 @@ use crate::command::change::Scope;
 use crate::expiry::Expired;
 use crate::settings::Origin;
 use crate::{Revision, Sender, State};
-use gslb_model::percent::Rounding;
+use gslb_model::percent::format_per_mille;
 use gslb_model::{Config, Feature, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -72,7 +72,11 @@ pub fn shares_per_mille(weights: &PoolWeights) -> BTreeMap<RegionId, u16> {
 /// Formats weights as shares, such as `fra 70 %, iad 30 %`.
 pub fn format_shares(weights: &PoolWeights) -> String {
     let parts = shares_per_mille(weights).into_iter().map(|(region, share)| {
-        format!("{region} {}", Rounding::TenthsNearLimits.format(f64::from(share) / 10.0))
+        if share.is_multiple_of(10) {
+            format!("{region} {} %", share / 10)
+        } else {
+            format!("{region} {}", format_per_mille(share))
+        }
     });
     Vec::from_iter(parts).join(", ")
 }
@@ -126,17 +130,22 @@ impl State {
         }
     }
 
-    /// Returns whether the `weights` of a pool in `next` change the declared weight of a region that stays in the pool.
-    pub fn changes_declared_weights(&self, id: &PoolId, next: &Config) -> bool {
+    /// Returns the regions that stay in a pool, and whose declared weight the pool's `weights` in `next` change.
+    pub fn regions_with_new_weights(&self, id: &PoolId, next: &Config) -> Vec<&RegionId> {
         let (Some(old), Some(new)) = (self.config.pools.get(id), next.pools.get(id)) else {
-            return false;
+            return Vec::new();
         };
         if old.weights == new.weights {
-            return false;
+            return Vec::new();
         }
-        old.regions().intersection(&new.regions()).any(|region| {
-            declared_weight(&self.config, old, region) != declared_weight(next, new, region)
-        })
+
+        let remaining = new.regions();
+        let mut regions = Vec::from_iter(old.regions());
+        regions.retain(|region| {
+            remaining.contains(region)
+                && declared_weight(&self.config, old, region) != declared_weight(next, new, region)
+        });
+        regions
     }
 
     /// Fits the splits of a pool to its regions. Returns `None` unless all of them fit, because a temporary split must
@@ -153,7 +162,7 @@ impl State {
             return Vec::new();
         };
         let is_replaced = if self.has(Feature::LastingSplits) {
-            self.changes_declared_weights(id, next)
+            !self.regions_with_new_weights(id, next).is_empty()
         } else {
             old.weights != new.weights
         };

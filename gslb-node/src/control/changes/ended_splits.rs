@@ -1,7 +1,7 @@
 //! Finds the splits whose end moves clients when a new configuration is applied.
 //!
 //! An apply that changes the declared weights is meant to replace the split, and gets a warning. Any other end is a
-//! side effect, which the caller must accept.
+//! side effect, which the caller must accept. That includes a first weight for a standby that has no share.
 
 use crate::context::finding::Finding;
 use gslb_model::text::abbreviated_list;
@@ -15,7 +15,7 @@ const LISTED_MAX: usize = 5;
 /// Warns about the splits that other declared weights replace, unless these weights give the same shares.
 pub(super) fn replaced_splits(before: &State, after: &State) -> Option<Finding> {
     let mut moves = Vec::new();
-    for id in before.splits.keys().filter(|id| before.changes_declared_weights(id, &after.config)) {
+    for id in before.splits.keys().filter(|id| is_replaced(before, after, id)) {
         let Some(split) = before.split_of(id) else { continue };
         moves.extend(describe_move(before, after, id, id, &split.weights));
     }
@@ -26,7 +26,7 @@ pub(super) fn replaced_splits(before: &State, after: &State) -> Option<Finding> 
 pub(crate) fn lost_splits(before: &State, after: &State) -> Option<String> {
     let mut moves = Vec::new();
     for (id, splits) in before.splits.iter() {
-        if before.changes_declared_weights(id, &after.config) {
+        if is_replaced(before, after, id) {
             continue;
         }
         for successor in successors(&before.config, &after.config, id) {
@@ -43,6 +43,17 @@ pub(crate) fn lost_splits(before: &State, after: &State) -> Option<String> {
 
     let ends = describe_ends(moves)?;
     Some(format!("{ends}. To choose the new shares instead, change or clear the split first"))
+}
+
+/// Returns whether the new configuration changes the declared weight of a region that takes part in a pool's split.
+fn is_replaced(before: &State, after: &State, id: &PoolId) -> bool {
+    let (Some(split), Some(pool)) = (before.split_of(id), before.config.pools.get(id)) else {
+        return false;
+    };
+    let is_standby = |region: &RegionId| {
+        pool.weights.get(region) == Some(&0) && split.weights.get(region) == Some(&0)
+    };
+    !before.regions_with_new_weights(id, &after.config).into_iter().all(is_standby)
 }
 
 fn describe_ends(moves: Vec<String>) -> Option<String> {

@@ -57,6 +57,14 @@ async fn status_shows_the_split_after_a_region_was_added() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn first_weight_of_an_added_standby_needs_acceptance() {
+    let node = node_with_split(0, 100).await;
+    node.request_ok("PUT", "/v1/config", &with_standby()).await;
+    let file = with_standby().replace("sin = 0", "sin = 1");
+    assert_needs_acceptance(&node, "PUT", "/v1/config", &file).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn rename_that_moves_clients_needs_acceptance() {
     for (from, to) in [("iad", "use"), ("\"web\"", "\"shop\"")] {
         let node = node_with_split(0, 100).await;
