@@ -47,6 +47,8 @@ pub(super) struct Answers {
     /// The names in the chains that are delegated, each with its zone cut.
     pub(super) delegated: BTreeMap<DnsName, DnsName>,
     pub(super) hosts: Hosts,
+    /// Whether a steered name in the chains withholds the working IPv6 addresses of a name that it flattens.
+    pub(super) withholds_ipv6: bool,
     /// The unserved clients of each steered name that ends a chain.
     unserved: BTreeMap<DnsName, Rc<Unserved>>,
     /// All names in the chains, including the query name.
@@ -69,6 +71,7 @@ impl Answers {
             failures: BTreeSet::new(),
             delegated: BTreeMap::new(),
             hosts: Hosts::default(),
+            withholds_ipv6: false,
             unserved: BTreeMap::new(),
             visited: BTreeSet::new(),
             encloser: name.clone(),
@@ -243,10 +246,11 @@ impl Resolver<'_, '_> {
         for (type_name, by_region) in &steered.records {
             let Some(record_type) = type_number(type_name) else { continue };
             let values = by_region.for_all_regions(record_type).into_iter().map(|r| r.rdata);
-            let outage = answers.by_type.values().find_map(|data| data.outage.clone());
+            let outage = answers.outage();
             let data = Rc::new(Data { outage, ..Data::fixed(values.collect()) });
             self.add(record_type, Rrset { ttl, data, steered: None }, branch);
         }
+        self.answers.withholds_ipv6 |= answers.withholds_ipv6;
         self.answers.hosts.pending.extend(answers.hosts.pending.iter().cloned());
         self.answers.hosts.missing.extend(answers.hosts.missing.iter().cloned());
         self.answers.unserved.insert(steered.name.clone(), Rc::clone(&answers.unserved));

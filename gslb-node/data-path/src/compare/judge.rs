@@ -206,6 +206,11 @@ impl<'v, 's> Judge<'v, 's> {
             let affects_all_queries = record_type == rtype::NS;
             return Some(Finding { affects_all_queries, ..Finding::new(effect, Some(target)) });
         }
+        // Clients then use IPv4, and the reply to the change has a note.
+        let is_unanswered = after.is_none_or(|after| after.data.outage.is_some());
+        if record_type == rtype::AAAA && is_unanswered && new.withholds_ipv6 {
+            return None;
+        }
         match (before, after) {
             (Some(before), Some(after)) => self.both(pair, record_type, before, after),
             (Some(_), None) => self.lost(pair, record_type),

@@ -5,7 +5,7 @@ use super::fences::Fenced;
 use super::sources::BySource;
 use crate::compile::pool_view::Kind;
 use crate::compile::{AllDownAnswer, Group};
-use crate::outlook::{Outlook, SampleClient};
+use crate::outlook::{Lineups, Outlook, SampleClient, ipv6_denial};
 use geo::{Prefix, Selector};
 use gslb_api::AnswerEffect;
 use gslb_model::record::rtype;
@@ -26,6 +26,8 @@ pub(super) struct SteeredAnswers {
     pub(super) hosts: Hosts,
     pub(super) by_source: BySource,
     pub(super) unserved: Rc<Unserved>,
+    /// Whether AAAA records are missing only because a flattened name withholds its working IPv6 addresses.
+    pub(super) withholds_ipv6: bool,
 }
 
 /// The clients that get no address of an endpoint that is up. Each entry has the record type, the `sources` of the
@@ -75,6 +77,14 @@ impl SteeredCache {
 }
 
 impl SteeredAnswers {
+    /// Returns what clients get instead of the records of some type. Withheld IPv6 addresses are no outage.
+    pub(super) fn outage(&self) -> Option<AnswerEffect> {
+        let mut types = self.by_type.iter();
+        types.find_map(|(record_type, data)| {
+            data.outage.clone().filter(|_| !(*record_type == rtype::AAAA && self.withholds_ipv6))
+        })
+    }
+
     /// Takes the outlooks of all groups of a name. The answers are those of the clients that no `sources` lists, so that
     /// the loss of their pool is found, and private addresses for other clients are no finding.
     fn new(
@@ -124,6 +134,13 @@ impl SteeredAnswers {
             data.restricted.retain(|rdata| !data.all.contains(rdata));
             data.outage = data.outage.or(is_private.then_some(AnswerEffect::Empty));
             answers.by_type.insert(record_type, Rc::new(data));
+        }
+
+        // An eligible outlook ignores its own denial of AAAA queries, but not that of a nested name.
+        let lacks_ipv6 = answers.by_type.get(&rtype::AAAA).is_none_or(|data| data.outage.is_some());
+        if is_resolved && lacks_ipv6 && !is_private {
+            let group = Group::all_of(name, is_resolved).next()?;
+            answers.withholds_ipv6 = ipv6_denial(state, &Lineups::new(state), group).is_some();
         }
         Some(answers)
     }

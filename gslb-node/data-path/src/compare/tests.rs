@@ -502,3 +502,35 @@ fn endpoint_without_record_must_not_leave_only_a_drained_one() {
         assert_eq!(compare_answers(&old, &new).has_losses(), is_lost, "{endpoints}");
     }
 }
+
+/// Returns a state in which `flat.s` flattens `www.s`. Each endpoint of `www.s` is `REGION=ADDRESS`.
+fn flattened_name(endpoints: &str) -> State {
+    let mut file = TrafficFile::default();
+    file.zone("s").records("@ 60 SOA ns1 host 1 3600 600 86400 60\n@ 60 NS ns.example.net.");
+    file.region("fra");
+    file.region("iad");
+    file.pool("web");
+    for (at, endpoint) in endpoints.split(' ').enumerate() {
+        let (region, address) = endpoint.split_once('=').unwrap();
+        file.endpoint(format!("web-{at}"), region).address(address);
+    }
+    file.pool("flat").raw("flatten = true");
+    file.endpoint("alias", "fra").alias("www.s");
+    file.name("www.s", "web");
+    file.name("flat.s", "flat");
+    let newest = State { generation: gslb_state::Generation::NEWEST, ..State::default() };
+    newest.with_hosts_of(&state(&file.finish()).config)
+}
+
+#[test]
+fn denial_of_aaaa_is_no_loss_for_a_flattened_alias_either() {
+    let old = flattened_name("fra=192.0.2.1 fra=2001:db8::1");
+    let denying = flattened_name("fra=192.0.2.1 fra=2001:db8::1 iad=192.0.2.2");
+    assert!(!compare_answers(&old, &denying).has_losses());
+    let denied = crate::outlook::newly_denied_ipv6(&old, &denying).into_values().flatten();
+    assert_eq!(Vec::from_iter(denied.cloned()), [name("flat.s"), name("www.s")]);
+
+    let rates = QueryRates::from_iter([(name("flat.s"), rtype::AAAA, 1.0)]);
+    let removal = compare_answers(&old, &flattened_name("fra=192.0.2.1"));
+    assert_eq!(removal.lost_answers(&old, &rates, |_| true).listed.len(), 1);
+}

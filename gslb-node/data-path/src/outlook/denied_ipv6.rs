@@ -1,9 +1,10 @@
 //! Finds the names that a change makes answer AAAA queries with NODATA, because a region with a share lacks IPv6.
 
 use super::Lineups;
-use crate::compile::{Group, changed_pools, names_by_group};
+use crate::compile::pool_view::Kind;
+use crate::compile::{Group, Lineup, changed_pools, names_by_group};
 use gslb_model::{DnsName, PoolId, RegionId};
-use gslb_state::State;
+use gslb_state::{EndpointState, State};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The names that deny AAAA queries, by the regions that lack IPv6.
@@ -21,13 +22,10 @@ pub fn newly_denied_ipv6<'s>(before: &State, after: &'s State) -> Denials<'s> {
         if is_unchanged || !may_have_ipv6(after, group) {
             continue;
         }
-        let Some(lineup) = later.get(group) else { continue };
-        if lineup.regions_without_ipv6.is_empty() {
-            continue;
-        }
+        let Some(regions) = ipv6_denial(after, &later, group) else { continue };
         for name in names {
             if !is_denied(before, &earlier, &name.name) {
-                denials.entry(lineup.regions_without_ipv6.clone()).or_default().insert(&name.name);
+                denials.entry(regions.clone()).or_default().insert(&name.name);
             }
         }
     }
@@ -41,8 +39,45 @@ fn may_have_ipv6(state: &State, group: Group<'_>) -> bool {
 /// Returns whether a name exists, and denies the AAAA queries of some resolvers.
 fn is_denied(state: &State, lineups: &Lineups<'_>, name: &DnsName) -> bool {
     let Some(name) = state.config.names.get(name) else { return false };
-    let groups = Group::all_of(name, state.config.resolves_aliases(name));
-    groups
-        .filter_map(|group| lineups.get(group))
-        .any(|lineup| !lineup.regions_without_ipv6.is_empty())
+    let mut groups = Group::all_of(name, state.config.resolves_aliases(name));
+    groups.any(|group| ipv6_denial(state, lineups, group).is_some())
+}
+
+/// Returns the regions because of which a group withholds working IPv6 addresses, or `None` if it withholds none. A
+/// group without IPv6 of its own inherits the denial of a steered name that it flattens.
+pub(crate) fn ipv6_denial<'s>(
+    state: &'s State,
+    lineups: &Lineups<'_>,
+    group: Group<'s>,
+) -> Option<Vec<(PoolId, RegionId)>> {
+    let mut pending = vec![group];
+    let mut visited = BTreeSet::new();
+    while let Some(next) = pending.pop() {
+        let Some(lineup) = lineups.get(next) else { continue };
+        if !lineup.regions_without_ipv6.is_empty() {
+            return Some(lineup.regions_without_ipv6.clone());
+        }
+        if !group.is_resolved || has_ipv6_up(&lineup) {
+            continue;
+        }
+
+        let pools = next.pools(state).filter_map(|id| state.config.pools.get(id));
+        for endpoint in pools.flat_map(|pool| &pool.endpoints) {
+            if let Some(target) = state.steered_target(endpoint)
+                && let Some(inner) = state.config.names.get(target)
+                && visited.insert(target)
+            {
+                pending.extend(Group::all_of(inner, state.config.resolves_aliases(inner)).next());
+            }
+        }
+    }
+    None
+}
+
+fn has_ipv6_up(lineup: &Lineup) -> bool {
+    lineup.pools.iter().any(|pool| {
+        let view = &pool.source.view;
+        let mut entries = view.pool.endpoints.iter().zip(&view.states);
+        entries.any(|(entry, state)| *state == EndpointState::Up && Kind::V6.matches(&entry.target))
+    })
 }

@@ -31,6 +31,7 @@ pub use crate::compile::prediction::{
 pub(crate) use crate::compile::prediction::{
     Lineups, Outlooks, RESOLVER_CNAMES_MAX, baseline_state, join_ranks, nested_groups, share_of,
 };
+pub(crate) use denied_ipv6::ipv6_denial;
 pub use denied_ipv6::newly_denied_ipv6;
 pub use detours::{Detour, DetourEffect, detours};
 pub use diverted::{Diversion, diverted};

@@ -4,7 +4,7 @@ use super::survivors::Survivors;
 use crate::compile::Group;
 use crate::compile::pool_view::PoolView;
 use crate::demand::Cells;
-use crate::outlook::{ClientClass, Outlook, Outlooks, Shares};
+use crate::outlook::{ClientClass, Lineups, Outlook, Outlooks, Shares, ipv6_denial};
 use gslb_api::AddressFamily;
 use gslb_model::{Endpoint, RegionId, Target};
 use gslb_state::{EndpointState, Override, OverrideKind, OverrideTarget, State};
@@ -130,7 +130,11 @@ impl<'s> Exposures<'s> {
             cells,
             current: Outlooks::for_load(variants.state),
             usual: Outlooks::for_load(baseline),
-            losses: Losses { variants, after: BTreeMap::new() },
+            losses: Losses {
+                variants,
+                lineups: Lineups::new(variants.state),
+                after: BTreeMap::new(),
+            },
         }
     }
 
@@ -167,6 +171,8 @@ impl<'s> Exposures<'s> {
 /// Computes the losses of single regions.
 struct Losses<'s> {
     variants: &'s Variants<'s>,
+    /// The decisions without any loss.
+    lineups: Lineups<'s>,
     /// The outlooks after the loss of a region, by its index.
     after: BTreeMap<usize, Outlooks<'s>>,
 }
@@ -181,7 +187,8 @@ impl Losses<'_> {
         let survivors =
             if is_alone { Survivors::new(&outlook.source, &variants.regions) } else { None };
         let last_regions = [AddressFamily::Ipv4, AddressFamily::Ipv6].map(|family| {
-            (last_region_of(outlook, &family).and_then(|id| variants.index(id)), family)
+            let last = last_region_of(outlook, &family).and_then(|id| variants.index(id));
+            (last.filter(|_| !self.withholds(service.group, &family)), family)
         });
 
         let (mut losses, serving) = self.regions_of(outlook);
@@ -209,6 +216,12 @@ impl Losses<'_> {
             }
         }
         losses
+    }
+
+    /// Returns whether the clients of a family already get NODATA, so that they have nothing to lose.
+    fn withholds(&self, group: Group<'_>, family: &AddressFamily) -> bool {
+        *family == AddressFamily::Ipv6
+            && ipv6_denial(self.variants.state, &self.lineups, group).is_some()
     }
 
     /// Returns a loss without any effect for each region of an outlook, and the regions with an endpoint that is up.

@@ -203,6 +203,21 @@ fn last_region_of_an_address_family_cannot_be_lost() {
 }
 
 #[test]
+fn standby_with_withheld_ipv6_can_be_lost() {
+    for (families, verdict) in [("together", LossVerdict::Yes), ("separate", LossVerdict::No)] {
+        let mut file = world([900; 3]);
+        file.pool("dual").monitor("tcp");
+        file.endpoint("f4", "fra").address("198.51.100.1");
+        file.endpoint("i4", "iad").address("198.51.100.2");
+        file.endpoint("i6", "iad").address("2001:db8::2");
+        file.policy("order").string("families", families);
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.name("standby.g.example", "dual").policy("order");
+        assert_eq!(case(&losses(&state(&file.finish())), "iad").verdict, verdict, "{families}");
+    }
+}
+
+#[test]
 fn region_of_an_elected_leader_can_be_lost_while_a_standby_works() {
     let mut file = world([900; 3]);
     file.region("standby");
