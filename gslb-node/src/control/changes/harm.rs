@@ -1,5 +1,6 @@
 //! Warns that a change sends clients to an address that fails, to a name that does not exist, or to failing requests.
-//! It adds the `cautions`. No warning refuses anything, and a reply computes them after the commit.
+//! It adds the `cautions`, and the notes on denied AAAA queries. No warning refuses anything, and a reply computes them
+//! after the commit.
 
 use super::Changes;
 use super::cautions::cautions;
@@ -8,45 +9,80 @@ use crate::capacity::projection::settled;
 use crate::context::finding::{Finding, texts};
 use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
+use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use gslb_data_path::compare::{Destination, new_dead_ends};
 use gslb_model::record::rtype;
-use gslb_state::Command;
+use gslb_state::{Command, ServedState};
 
 /// Maximum number of destinations that the warning lists.
 const LISTED_MAX: usize = 3;
 
-/// Returns the slow work that finds the warnings for a checked change.
-pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Vec<Finding> + use<> {
+/// The unwanted effects of a change.
+#[derive(Default)]
+pub(crate) struct Harm {
+    warnings: Vec<Finding>,
+    /// The effects that clients tolerate.
+    notes: Vec<Finding>,
+}
+
+impl Harm {
+    /// Adds the effects to the `notes` of a reply. The warnings form one line at the start, where the console shows
+    /// them. Returns that line.
+    pub(crate) fn add_to(self, notes: &mut Vec<String>) -> Option<String> {
+        notes.extend(texts(&self.notes));
+        if self.warnings.is_empty() {
+            return None;
+        }
+
+        let line = texts(&self.warnings).join(". Also, ");
+        notes.insert(0, line.clone());
+        Some(line)
+    }
+}
+
+/// Returns the slow work that finds the unwanted effects of a checked change.
+pub(crate) fn find_harm(changes: &Changes, case: &Case) -> impl FnOnce() -> Harm + use<> {
     let states = case.settled();
     // The checks do not apply a command that moves no traffic, so that its commit stays fast.
     let is_unapplied = states.is_none() && !case.is_preview() && !case.is_repeated();
     let unapplied = (is_unapplied && may_change_addresses(&case.command))
         .then(|| (case.before.clone(), case.proposal.clone()));
     let failing = FailingBalancers::new(changes.features.capacity.known_errors(&case.before));
-    let dead_ends = move || {
-        let [before, after] = states.or_else(|| {
-            let (before, proposal) = unapplied?;
-            let after = before.try_derive(|state| state.dry_run(&proposal)).ok()?;
-            Some(settled(&before, &after, &proposal.command))
-        })?;
-        let found = new_dead_ends(&before, &after);
-        let mut parts = Vec::from_iter(found.iter().map(|(end, names)| {
-            format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
-        }));
-        parts.extend(failing.describe_gains(&before, &after));
-
-        let more = parts.len().saturating_sub(LISTED_MAX);
-        parts.truncate(LISTED_MAX);
-        parts.extend((more > 0).then(|| format!("and {more} more")));
-        (!parts.is_empty())
-            .then(|| Finding::reply(format!("with this change, {}", parts.join("; "))))
-    };
     let warning = case.warning.clone();
     let (before, after, command) = (case.before.clone(), case.after.clone(), case.command.clone());
     move || {
-        let cautions = cautions(&before, after.as_ref().map(|after| &***after), &command);
-        warning.into_iter().chain(dead_ends()).chain(cautions).collect()
+        let states = states.or_else(|| {
+            let (before, proposal) = unapplied?;
+            let after = before.try_derive(|state| state.dry_run(&proposal)).ok()?;
+            Some(settled(&before, &after, &proposal.command))
+        });
+
+        let mut harm = Harm { warnings: Vec::from_iter(warning), notes: Vec::new() };
+        if let Some([before, after]) = &states {
+            harm.warnings.extend(dead_ends(before, after, &failing));
+            harm.notes = denied_ipv6_notes(before, after);
+        }
+        harm.warnings.extend(cautions(&before, after.as_ref().map(|after| &***after), &command));
+        harm
     }
+}
+
+/// Returns the warning about the clients that newly get a destination that does not work.
+fn dead_ends(
+    before: &ServedState,
+    after: &ServedState,
+    failing: &FailingBalancers,
+) -> Option<Finding> {
+    let found = new_dead_ends(before, after);
+    let mut parts = Vec::from_iter(found.iter().map(|(end, names)| {
+        format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
+    }));
+    parts.extend(failing.describe_gains(before, after));
+
+    let more = parts.len().saturating_sub(LISTED_MAX);
+    parts.truncate(LISTED_MAX);
+    parts.extend((more > 0).then(|| format!("and {more} more")));
+    (!parts.is_empty()).then(|| Finding::reply(format!("with this change, {}", parts.join("; "))))
 }
 
 /// Returns `false` for an update of other records, such as the frequent TXT records of ACME challenges.
@@ -67,17 +103,6 @@ fn describe(end: &Destination) -> String {
         }
         Destination::Loop => "a CNAME loop".to_owned(),
     }
-}
-
-/// Puts the warnings in one line at the start of `notes`, where the console shows them, and returns that line.
-pub(crate) fn lead_with(harm: &[Finding], notes: &mut Vec<String>) -> Option<String> {
-    if harm.is_empty() {
-        return None;
-    }
-
-    let line = texts(harm).join(". Also, ");
-    notes.insert(0, line.clone());
-    Some(line)
 }
 
 #[cfg(test)]

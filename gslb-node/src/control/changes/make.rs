@@ -8,7 +8,7 @@ use super::already_removed::{AlreadyRemoved, already_cleared, already_declared, 
 use super::drill::ended_drill_notes;
 use super::effect::Summary;
 use super::forcing::{permanent_notes, switched_notes};
-use super::harm::{find_harm, lead_with};
+use super::harm::find_harm;
 use super::node_names;
 use super::shared_addresses::shared_notes;
 use super::shift_notes::shift_notes;
@@ -104,7 +104,7 @@ pub(crate) async fn emergency_change(
     );
     case.add_notes(static_note);
     let mut applied = reply(case, before.revision(), Summary { is_incomplete: false, ..summary });
-    applied.harm = lead_with(&harm.unwrap_or_default(), &mut applied.notes);
+    applied.harm = harm.unwrap_or_default().add_to(&mut applied.notes);
     if !receipt.is_stored {
         applied.notes.push(caveats::not_stored().text());
     }
@@ -178,7 +178,7 @@ async fn commit_change(
     case.add_notes(static_note);
     let is_incomplete = summary.is_incomplete || harm.is_none();
     let mut applied = reply(case, revision, Summary { is_incomplete, ..summary });
-    applied.harm = lead_with(&harm.unwrap_or_default(), &mut applied.notes);
+    applied.harm = harm.unwrap_or_default().add_to(&mut applied.notes);
     Ok(Json(Applied { id, ..applied }))
 }
 

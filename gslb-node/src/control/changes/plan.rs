@@ -4,7 +4,7 @@ use super::address_overrides::covered_endpoints;
 use super::already_removed::already_declared;
 use super::already_removed::{already_cleared, already_removed};
 use super::effect::{Movement, affected_region, failing_after, has_failing_answers};
-use super::harm::{find_harm, lead_with};
+use super::harm::find_harm;
 use super::split_notes::resulting_split;
 use super::staying::staying_after;
 use super::{Changes, make, node_names, safety_rule};
@@ -15,7 +15,6 @@ use crate::context::budget::run_low_priority;
 use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result, now_ms};
 use crate::control::admission::Case;
-use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use crate::control::warnings::staying::staying_notes;
 use crate::emergency::caveats;
 use crate::emergency::submit::{api_error, has_quorum};
@@ -119,7 +118,7 @@ async fn preview(
     }
     let find = find_harm(changes, &case);
     let harm = run_low_priority("cannot preview the change: see the node's log", find).await?;
-    plan.harm = lead_with(&harm, &mut plan.notes);
+    plan.harm = harm.add_to(&mut plan.notes);
     plan.notes.extend(case.report.notes);
     Ok(plan)
 }
@@ -172,7 +171,6 @@ pub(crate) async fn forecast(changes: &Changes, case: &Case) -> Result<PlanReply
         }
         plan.forecast = demand::forecast(&tally, &now, &after);
         if has_same_config {
-            notes.extend(denied_ipv6_notes(&now, &after));
             notes
                 .extend(Movement::new(is_measured.then_some(cells), &uniform, &now, &after).note());
         }

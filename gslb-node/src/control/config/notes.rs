@@ -207,16 +207,23 @@ fn weight_note(after: &State, key: &WeightKey, runtime: &RuntimeWeight) -> Strin
 
 /// Describes whether a split stays or ends in the state `after`.
 fn split_note(after: &State, pool: &PoolId, split: &Split) -> String {
-    if let Some(kept) = after.splits_of(pool).iter().find(|kept| kept.changed == split.changed) {
-        let weights = format_weights(&kept.weights);
+    let Some(kept) = after.splits_of(pool).iter().find(|kept| kept.changed == split.changed) else {
+        let weights = format_weights(&split.weights);
+        return format!(
+            "the split {weights} of pool {pool} ends: the file changes its weights or regions"
+        );
+    };
+
+    let (weights, actor) = (format_weights(&kept.weights), &kept.actor);
+    if after.split_of(pool).is_some_and(|current| current.changed == kept.changed) {
         format!(
-            "pool {pool} has the split {weights} (by {}) instead of the declared weights; to clear it: gslbctl \
-             set-weight --pool {pool} --clear",
-            split.actor
+            "pool {pool} has the split {weights} (by {actor}) instead of the declared weights; to clear it: gslbctl \
+             set-weight --pool {pool} --clear"
         )
     } else {
-        let weights = format_weights(&split.weights);
-        format!("the split {weights} of pool {pool} ends: the file changes its weights or regions")
+        format!(
+            "pool {pool} returns to the split {weights} (by {actor}) when a temporary split ends"
+        )
     }
 }
 

@@ -16,12 +16,11 @@ use crate::context::{ApiError, Operator, Result, now_ms};
 use crate::control::admission::Case;
 use crate::control::changes::effect::affected_region;
 use crate::control::changes::forcing::switched_notes;
-use crate::control::changes::harm::{find_harm, lead_with};
+use crate::control::changes::harm::find_harm;
 use crate::control::changes::safety_rule;
 use crate::control::changes::staying::staying_after;
 use crate::control::changes::summaries::omitted_note;
 use crate::control::changes::{Changes, node_names, plan};
-use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use crate::control::warnings::staying::staying_notes;
 use crate::health::active_sites::{diversion_notes, failback_notes};
 use crate::health::secret_headers::withheld_notes;
@@ -224,7 +223,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
         ConfigApplied { revision: committed, removal: None, ..summary.unwrap_or(case.report) };
     reply.movement = movement;
     reply.notes.extend(is_harm_omitted.then(|| omitted_note().text()));
-    reply.harm = lead_with(&harm.unwrap_or_default(), &mut reply.notes);
+    reply.harm = harm.unwrap_or_default().add_to(&mut reply.notes);
     let earlier =
         RollbackLine::from_state(&case.before, case.params.app.as_ref()).filter(|_| is_config);
     rollback::report(&changes.context, earlier, &case.params, &mut reply).await;
@@ -237,7 +236,7 @@ async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
     let harm = run_low_priority("cannot preview the change", find_harm(changes, &case)).await?;
-    reply.harm = lead_with(&harm, &mut reply.notes);
+    reply.harm = harm.add_to(&mut reply.notes);
     let (before, refused) = (&case.before, case.refused());
     match case.put() {
         Some(put) => {
@@ -310,10 +309,6 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
             after.or_else(|| before.try_derive(|state| state.dry_run_as(&actor, &command)).ok());
         let after = after.as_ref().unwrap_or(&before);
         reply.notes.extend(failover_notes(&before, after));
-        // The plan has these notes for a change that keeps the configuration.
-        if !(has_plan && Arc::ptr_eq(&before.config, &after.config)) {
-            reply.notes.extend(texts(&denied_ipv6_notes(&before, after)));
-        }
         if !matches!(command, Command::PutConfig(_)) {
             let (old, new) = node_names::before_and_after(&command, &before, after);
             let path = node_names::summary(&before, &command).unwrap_or_else(|| command.summary());

@@ -12,6 +12,7 @@ mod reads;
 mod rights;
 mod rollback;
 mod single_site;
+mod split_notes;
 mod splits;
 mod status_texts;
 mod temporary_weights;
