@@ -346,7 +346,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "No IPv6 address of {{ $labels.name }} works"
+          summary: "{{ $labels.name }} returns no working IPv6 address"
           description: "Clients can use only IPv4. `gslbctl status` shows the reason."
           runbook: docs/incidents.md
       - alert: GslbAnswersLost

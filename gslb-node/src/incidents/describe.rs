@@ -141,13 +141,27 @@ impl Incident {
         let is_resting = self.is_resting();
         let mut by_kind = BTreeMap::new();
         for failure in &self.failures {
-            if !failure.error.is_empty() && (is_resting || !failure.is_resting()) {
+            let is_relevant = is_resting || !failure.is_resting();
+            if is_relevant && !failure.error.is_empty() && !self.has_present_rate(failure) {
                 by_kind.entry(failure.error_kind()).or_insert(failure.error.as_str());
             }
         }
 
         let errors: Vec<&str> = by_kind.into_values().collect();
         (!errors.is_empty()).then(|| errors.join("; also "))
+    }
+
+    /// Returns whether `failure` is the shedding of requests whose present error rate another failure reports.
+    fn has_present_rate(&self, failure: &Failure) -> bool {
+        let is_shedding = failure.kind == FailureKind::Degraded
+            && failure.degradation.is_none()
+            && failure.continents.is_empty();
+        is_shedding
+            && self.failures.iter().any(|other| {
+                other.kind == FailureKind::Requests
+                    && other.pool == failure.pool
+                    && other.region == failure.region
+            })
     }
 
     /// Returns the title, followed by the error in parentheses.

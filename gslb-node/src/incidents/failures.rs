@@ -256,5 +256,5 @@ pub(super) fn error_of(state: &State, endpoint: &Endpoint) -> String {
         return StateSource::DeletedHost.to_string();
     }
     let share = state.error_share(&pool.id, &endpoint.region);
-    share.map(|share| share.to_string()).unwrap_or_default()
+    share.map(|share| format!("in pool {}, {share}", pool.id)).unwrap_or_default()
 }

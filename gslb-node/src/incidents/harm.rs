@@ -47,8 +47,13 @@ fn describe_errors(requests: &Requests, pool: &PoolId, region: &RegionId) -> Str
         return format!("the errors in {region} have stopped");
     }
     let ratio = requests.region(pool, region).and_then(RegionRequests::failing_ratio);
+    describe_rate(ratio, pool, region)
+}
+
+/// Describes the failing requests of one pool. The other pools of the region may have none.
+pub(super) fn describe_rate(ratio: Option<f64>, pool: &PoolId, region: &RegionId) -> String {
     let share = ratio.map_or_else(|| "many".to_owned(), |ratio| percent(to_percent(ratio)));
-    format!("{share} of the requests in {region} fail")
+    format!("{share} of the requests to pool {pool} in {region} fail")
 }
 
 /// Returns a failure for each pool with harmed names that none of the `known` failures harms.

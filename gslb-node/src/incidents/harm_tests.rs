@@ -79,7 +79,8 @@ fn requests_harm_a_name_after_30_seconds_and_until_they_recover() {
     lab.measure(1, &failing);
     assert_eq!(lab.outcome(A0), "harmed: 30 % of the requests fail");
     assert_eq!(lab.outcome("a1.g.example"), "well");
-    let text = "app a0 fails requests in fra (30 % of the requests in fra fail); clients of a0.g.example get server errors";
+    let text = "app a0 fails requests in fra (30 % of the requests to pool a0 in fra fail); \
+                clients of a0.g.example get server errors";
     assert_eq!(lab.incidents(), [text]);
     let line = lab.scene.incidents_with(&lab.requests)[0].line();
     assert_eq!(line.harm, Some(OutcomeCause::FailingRequests));
@@ -90,6 +91,19 @@ fn requests_harm_a_name_after_30_seconds_and_until_they_recover() {
     assert_eq!(lab.outcome(A0), "harmed: 100 % of the requests fail");
     lab.measure(2, &[("fra", 100.0, 5.0)]);
     assert_eq!((lab.outcome(A0), lab.incidents().len()), ("well".to_owned(), 0));
+}
+
+#[test]
+fn incident_gives_the_rate_of_a_shedding_pool_once_and_names_the_pool() {
+    let mut lab = Measured::new(Scene::new(3));
+    lab.scene.shed("fra", 600);
+    let shedding = lab.incidents().concat();
+    assert!(shedding.contains("(in pool a0, 40.0 % of its requests failed)"), "{shedding}");
+
+    lab.measure(0, &[("fra", 100.0, 30.0)]);
+    lab.measure(30, &[("fra", 100.0, 30.0)]);
+    let failing = lab.incidents().concat();
+    assert!(failing.contains("(30 % of the requests to pool a0 in fra fail)"), "{failing}");
 }
 
 #[test]

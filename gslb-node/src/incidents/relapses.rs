@@ -4,11 +4,10 @@
 //! that it has seen.
 
 use super::grouping::{Failure, FailureKind, Incident};
+use super::harm::describe_rate;
 use crate::outcomes::Evidence;
 use crate::outcomes::conditions::taken_out_since;
-use crate::outcomes::names::to_percent;
 use crate::telemetry::Exposition;
-use gslb_api::percent;
 use gslb_model::{PoolId, RegionId};
 use gslb_state::State;
 use std::collections::{BTreeMap, BTreeSet};
@@ -155,7 +154,7 @@ fn failing_requests(evidence: Evidence<'_>, before: &Failure) -> Option<Failure>
         return None;
     }
     let ratio = evidence.requests.region(&before.pool, &before.region)?.failing_ratio()?;
-    let error = format!("{} of the requests in {} fail", percent(to_percent(ratio)), before.region);
+    let error = describe_rate(Some(ratio), &before.pool, &before.region);
     Some(before.remainder(FailureKind::Requests, error))
 }
 

@@ -29,7 +29,8 @@ pub(crate) fn write(
         labels.push(("family", family.to_string()));
         lost.push((labels, 1.0));
     }
-    let help = "1 while no address of one family works for a name. Other names have no series";
+    let help =
+        "1 while a name returns no working address of one family. Other names have no series";
     out.gauges("name_family_lost", help, lost)?;
 
     let mut failed = Vec::new();

@@ -305,6 +305,10 @@ pub struct RegionStatus {
     /// 5 %.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failing_requests: Option<f64>,
+    /// The pool to which `failed_requests` and `failing_requests` refer. Absent unless requests fail and several pools
+    /// of the region count requests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub worst_pool: Option<String>,
     /// The typical time in which the region's endpoints answer their health checks, in ms. Absent if it is unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub response_ms: Option<u64>,

@@ -27,8 +27,8 @@ pub struct ClientOutcome {
     /// after the last error.
     #[serde(default)]
     pub requests_fail: bool,
-    /// The address family, `ipv4` or `ipv6`, that has no working address left while the other one works. The loss of
-    /// IPv4 is harm. Absent if the name has lost no family.
+    /// The address family, `ipv4` or `ipv6`, of which the name returns no working address, unlike the other. The loss
+    /// of IPv4 is harm. Absent if the name has lost no family.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_family: Option<AddressFamily>,
 }

@@ -178,9 +178,10 @@ fn has_runtime_weight(region: &RegionStatus) -> bool {
 /// Builds the cell with the share of the requests that fail in the region's worst pool.
 fn errors(region: &RegionStatus) -> Cell {
     let tone = if region.failing_requests.is_some() { Tone::Bad } else { Tone::Plain };
-    match region.errors_permille() {
-        Some(permille) => Cell::new(tone, format_per_mille(permille)),
-        None => "-".into(),
+    match (region.errors_permille().map(format_per_mille), &region.worst_pool) {
+        (Some(rate), Some(pool)) => Cell::new(tone, format!("{rate} in {pool}")),
+        (Some(rate), None) => Cell::new(tone, rate),
+        (None, _) => "-".into(),
     }
 }
 
@@ -340,6 +341,7 @@ n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
             level: None,
             failed_requests: None,
             failing_requests: None,
+            worst_pool: None,
             id: "fra".into(),
             state: HealthState::Up,
             weight: 20,
@@ -374,6 +376,11 @@ n1    leader  now        0.0        1m 1s   0.4.0 (1a2b3c4)
 REGION  STATE  MEASURED SHARE  USED   WEIGHT                   OVERRIDE                         IN USE
 fra     up     33.3 %          100 %  20 (file 100), 5 in web  drained by ann (1m left): CHG-1  web 0 of 2 at 19 % (2 healthy)
 ";
+        let mut failing = RegionStatus { failing_requests: Some(30.0), ..region.clone() };
+        assert_eq!(errors(&failing).text(), "30.0 %");
+        failing.worst_pool = Some("api".into());
+        assert_eq!(errors(&failing).text(), "30.0 % in api");
+
         let mut temporary = region.clone();
         temporary.runtime.as_mut().unwrap().expires_ms = Some(60_000);
         assert_eq!(weight(&temporary, 0), "20 for 1m (file 100), 5 in web");

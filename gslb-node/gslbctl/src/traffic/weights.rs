@@ -63,7 +63,8 @@ fn shifts(reply: &WeightsReply) -> Table {
 
 /// Builds the table of splits, which `status` shows too.
 pub(crate) fn splits(splits: &[SplitLine], now_ms: u64) -> Table {
-    let headings = ["POOL", "SPLIT", "SHARES", "ENDS", "SET AT", "SINCE", "WHO"];
+    // Runtime weights and failures can give clients other shares.
+    let headings = ["POOL", "SPLIT", "INTENDED SHARES", "ENDS", "SET AT", "SINCE", "WHO"];
     let mut table = Table::new(&headings).optional(&["SET AT"]);
     for SplitLine { pool, weights, actor, at_ms, changed, expires_ms, .. } in splits {
         let (ends, since) = ends_and_since(actor, *at_ms, *expires_ms, now_ms);
@@ -96,5 +97,20 @@ fn ends(runtime: &RuntimeWeightLine, now_ms: u64) -> String {
         // An observer receives neither the author nor the expiry of a weight.
         None if runtime.actor.is_empty() => "unknown".to_owned(),
         None => "when cleared".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_of_a_split_are_marked_as_intended() {
+        let line = r#"{"pool":"web","weights":{"fra":3,"iad":1},"actor":"ann","at_ms":0,"changed":"1.40"}"#;
+        let table = splits(&[serde_json::from_str(line).unwrap()], 0).render(false);
+        assert!(
+            table.contains("INTENDED SHARES") && table.contains("fra 75 %, iad 25 %"),
+            "{table}"
+        );
     }
 }

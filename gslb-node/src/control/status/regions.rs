@@ -178,6 +178,7 @@ impl Survey<'_> {
             limit_percent,
             failed_requests: latest_errors.and_then(|_| failed_requests(self.current, id)),
             failing_requests: failing_requests(self.current, id),
+            worst_pool: worst_pool(self.current, id).map(ToString::to_string),
             response_ms: balancers.and_then(|load| load.response_ms),
         }
     }
@@ -246,11 +247,32 @@ fn failing_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> 
 /// Returns the present percentage of failed requests in the worst pool of a region, or `None` if this node reads none
 /// of its load balancers.
 fn failed_requests(current: &CurrentAnswers, region: &RegionId) -> Option<f64> {
-    let mut by_pool: Vec<RequestRate> = Vec::new();
-    for requests in current.requests.regions.values().filter_map(|of_pool| of_pool.get(region)) {
-        by_pool.push(requests.balancers.values().map(|balancer| balancer.rate).sum());
-    }
+    let pools = current.requests.regions.values().filter_map(|of_pool| of_pool.get(region));
+    let by_pool: Vec<RequestRate> = pools.map(rate_of_balancers).collect();
     (!by_pool.is_empty()).then(|| to_percent(worst_ratio(&by_pool)))
+}
+
+fn rate_of_balancers(requests: &RegionRequests) -> RequestRate {
+    requests.balancers.values().map(|balancer| balancer.rate).sum()
+}
+
+/// Returns the pool whose error rate a region shows, or `None` if that is the rate of the whole region.
+fn worst_pool<'c>(current: &'c CurrentAnswers, region: &RegionId) -> Option<&'c PoolId> {
+    let mut ratios = Vec::new();
+    for (pool, of_pool) in &current.requests.regions {
+        let Some(requests) = of_pool.get(region) else { continue };
+        // Errors that harm clients come first, as in `RegionStatus::errors_permille`.
+        let failing = requests.failing_ratio().unwrap_or(0.0);
+        let failed = rate_of_balancers(requests).failed_ratio().unwrap_or(0.0);
+        ratios.push((failing, failed, pool));
+    }
+    if ratios.len() < 2 {
+        return None;
+    }
+
+    ratios.retain(|(failing, failed, _)| *failing > 0.0 || *failed > 0.0);
+    let worst = ratios.into_iter().max_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
+    worst.map(|(.., pool)| pool)
 }
 
 /// Returns the highest share of failed requests. The pools count together if none has enough requests for a share of

@@ -136,7 +136,7 @@ impl SummaryInputs<'_> {
             return Some(incident.title());
         }
         let family = self.answers.outcomes.of(name).lost_family?;
-        Some(format!("no {} address works", family.label()))
+        Some(format!("the answers have no working {} address", family.label()))
     }
 
     fn describe_all_down(&self, groups: &[AllDownNames<'_>], listed: &str) -> String {

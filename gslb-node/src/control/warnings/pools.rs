@@ -37,8 +37,8 @@ fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<Finding> {
     let mut warnings = Vec::new();
     let mut reported: BTreeMap<&PoolId, Vec<Kind>> = BTreeMap::new();
     for (family, kind, effect) in [
-        (AddressFamily::Ipv4, Kind::V4, "clients without IPv6 cannot reach the service"),
-        (AddressFamily::Ipv6, Kind::V6, "clients can use only IPv4"),
+        (AddressFamily::Ipv4, Kind::V4, "those without IPv6 cannot reach the service"),
+        (AddressFamily::Ipv6, Kind::V6, "they can use only IPv4"),
     ] {
         let lost = outcomes.lost_families().filter(|(_, lost)| **lost == family);
         let names: Vec<&DnsName> = lost.map(|(name, _)| name).collect();
@@ -46,7 +46,8 @@ fn family_warnings(state: &State, outcomes: &Outcomes) -> Vec<Finding> {
             continue;
         }
         let listed = format_names(&names);
-        let problem = format!("no {} address of {listed} works: {effect}", family.label());
+        let problem =
+            format!("clients of {listed} get no working {} address: {effect}", family.label());
         let warning = Finding::warning(WarningCode::FamilyOut, "names", problem);
         warnings.push(warning.object(family.label()));
 
@@ -298,9 +299,12 @@ mod tests {
     #[test]
     fn lost_ipv6_is_one_warning_and_lost_ipv4_is_harm() {
         const DUAL: &str = "dual.g.example";
-        for (app, family, is_harmed) in
-            [(6, AddressFamily::Ipv6, false), (4, AddressFamily::Ipv4, true)]
-        {
+        for (app, failed_sites, family, is_harmed) in [
+            (6, &SITES[..], AddressFamily::Ipv6, false),
+            // The IPv6 addresses of the other sites work, but are withheld.
+            (6, &SITES[..1], AddressFamily::Ipv6, false),
+            (4, &SITES[..], AddressFamily::Ipv4, true),
+        ] {
             let mut file = TrafficFile::default();
             file.pool("dual").monitor("m");
             for (at, site) in SITES.into_iter().enumerate() {
@@ -310,14 +314,14 @@ mod tests {
             file.name(DUAL, "dual");
             let mut scene = Scene::with_file(0, file);
             scene.0.generation = Generation::NEWEST;
-            for site in SITES {
+            for site in failed_sites {
                 scene.fail([app], site);
             }
 
             let served = ServedState::without_additions(scene.0.clone());
             let outcomes = CurrentAnswers::from_state(&served).outcomes;
             let warnings = texts(&family_warnings(&scene.0, &outcomes));
-            let start = format!("no {} address of {DUAL} works", family.label());
+            let start = format!("clients of {DUAL} get no working {} address", family.label());
             assert!(warnings.len() == 1 && warnings[0].starts_with(&start), "{warnings:?}");
             let outcome = outcomes.of(&DUAL.parse().unwrap());
             assert_eq!((outcome.is_harmed(), outcome.lost_family), (is_harmed, Some(family)));

@@ -186,7 +186,7 @@ fn end_of_shedding_is_no_recovery_while_requests_fail() {
         scene.0 = scene.0.dry_run(Command::ShedErrors(ShedErrors { steps })).unwrap();
         node.wait(&mut scene, 10);
     }
-    let text = "app a0 fails requests in fra (30 % of the requests in fra fail)";
+    let text = "app a0 fails requests in fra (30 % of the requests to pool a0 in fra fail)";
     assert_eq!(node.incidents(), [text]);
 
     node.measure(&scene, 0.0);

@@ -183,7 +183,8 @@ fn facts(region: &RegionStatus) -> String {
         facts.push(format!("{connections} connections"));
     }
     if let Some(errors) = region.errors_permille() {
-        facts.push(format!("{} errors", format_per_mille(errors)));
+        let pool = region.worst_pool.as_ref().map(|pool| format!(" in pool {pool}"));
+        facts.push(format!("{} errors{}", format_per_mille(errors), pool.unwrap_or_default()));
     }
     if let Some(part) = region.limit_percent {
         facts.push(format!("{part} % of its limits"));

@@ -196,7 +196,12 @@ fn describe<'s>(condition: Condition<'s>, status: &StatusReply) -> RegionProblem
         details.push(format!("{} of {all} endpoints fail{reason}", all - sound));
     }
     if let Some(failed) = region.failing_requests {
-        details.push(format!("{} of the requests fail in its worst pool", percent(failed)));
+        let pool = region.worst_pool.as_ref().map(|pool| format!(" in pool {pool}"));
+        details.push(format!(
+            "{} of the requests fail{}",
+            percent(failed),
+            pool.unwrap_or_default()
+        ));
     }
     if unknown > 0 {
         details.push(format!("{unknown} of {all} endpoints have no health check result"));
