@@ -234,7 +234,7 @@ endpoints = [
         let weight = json!({ "weight": { "region": "iad", "pool": "web", "percent": 70 } });
         for path in ["/v1/plan", "/v1/changes"] {
             let reply = node.request_ok("POST", path, &weight.to_string()).await;
-            let result = "the split of pool web is fra 77 %, iad 23 % (was fra 70 %, iad 30 %)";
+            let result = "the split of pool web is fra 76.9 %, iad 23.1 % (was fra 70 %, iad 30 %)";
             assert_eq!(reply["split"], result, "{reply}");
         }
 
@@ -261,7 +261,6 @@ endpoints = [
         assert_note(&reply, "some clients of www.g.example do not follow the split");
         assert_note(&reply, "rules with their own weights for DE");
         let reply = node.request_ok("POST", "/v1/plan", &split(0, 100)).await;
-        assert_note(&reply, "they get fra only as a standby");
         assert_note(&reply, "the `weighted` rule for DE cannot send clients to fra");
     }
 

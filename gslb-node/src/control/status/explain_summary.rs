@@ -1,11 +1,13 @@
 //! Describes the answer of a steered name in one sentence.
 
 use gslb_api::{
-    AllDownAction, DecisionBasis, ExplainedPools, ExplainedRegion, Explanation, StickyAssignment,
+    AllDownAction, DecisionBasis, ExplainedEndpoint, ExplainedPools, ExplainedRegion, Explanation,
+    StickyAssignment,
 };
 use gslb_model::pool::Families;
 use gslb_model::{DnsName, EndpointId, Pool, Target};
 use gslb_state::State;
+use std::net::{IpAddr, Ipv6Addr};
 
 /// Returns whether the pool of a decision has endpoints for a query type.
 pub(super) fn has_type(state: &State, decision: &Explanation, rtype: &str) -> bool {
@@ -68,9 +70,7 @@ fn aaaa_denial(decision: &Explanation) -> String {
 fn has_unused_ipv6(decision: &Explanation) -> bool {
     let regions = decision.regions.iter().filter(|region| region.share > 0.0);
     let mut endpoints = regions.flat_map(|region| &region.endpoints);
-    endpoints.any(|endpoint| {
-        endpoint.state == "up" && endpoint.target.parse::<std::net::Ipv6Addr>().is_ok()
-    })
+    endpoints.any(|endpoint| endpoint.state == "up" && endpoint.target.parse::<Ipv6Addr>().is_ok())
 }
 
 fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String {
@@ -96,7 +96,7 @@ fn summary_in_pool(state: &State, decision: &Explanation, rtype: &str) -> String
         Some(StickyAssignment { region, endpoint, target, .. }) => {
             format!("{region}, endpoint {endpoint} ({target})")
         }
-        None => combined(state, decision).unwrap_or_else(|| shares(&decision.regions)),
+        None => combined(state, decision, rtype).unwrap_or_else(|| shares(&decision.regions)),
     };
     let by_fence = fence_reason(decision);
     let host = pool.and_then(|pool| unresolved_host(state, &decision.steered, pool));
@@ -152,14 +152,18 @@ fn forced_failure<'s>(state: &'s State, decision: &Explanation) -> Option<&'s En
 
 /// Lists the regions in the answer of a policy with the filter `all`, which is not split by weight. Returns `None` for
 /// other policies, and for an answer without endpoints.
-fn combined(state: &State, decision: &Explanation) -> Option<String> {
+fn combined(state: &State, decision: &Explanation, rtype: &str) -> Option<String> {
     let policy = state.config.policies.get(decision.policy.as_ref()?.as_str())?;
     if !policy.answers_all() {
         return None;
     }
 
+    let is_in_answer = |endpoint: &ExplainedEndpoint| match endpoint.target.parse::<IpAddr>() {
+        Ok(address) => endpoint.given && address.is_ipv6() == (rtype == "AAAA"),
+        Err(_) => endpoint.given,
+    };
     let chosen = decision.regions.iter().filter(|region| region.share > 0.0);
-    let given = chosen.filter(|region| region.endpoints.iter().any(|endpoint| endpoint.given));
+    let given = chosen.filter(|region| region.endpoints.iter().any(is_in_answer));
     let ids: Vec<&str> = given.map(|region| region.id.as_str()).collect();
     match ids[..] {
         [] => None,

@@ -299,11 +299,11 @@ mod tests {
     #[test]
     fn lost_ipv6_is_one_warning_and_lost_ipv4_is_harm() {
         const DUAL: &str = "dual.g.example";
-        for (app, failed_sites, family, is_harmed) in [
-            (6, &SITES[..], AddressFamily::Ipv6, false),
-            // The IPv6 addresses of the other sites work, but are withheld.
-            (6, &SITES[..1], AddressFamily::Ipv6, false),
-            (4, &SITES[..], AddressFamily::Ipv4, true),
+        for (app, failed_sites, family, is_harmed, count) in [
+            (6, &SITES[..], AddressFamily::Ipv6, false, 1),
+            // The IPv6 addresses of the other sites work, but are withheld. A second warning names the failed site.
+            (6, &SITES[..1], AddressFamily::Ipv6, false, 2),
+            (4, &SITES[..], AddressFamily::Ipv4, true, 1),
         ] {
             let mut file = TrafficFile::default();
             file.pool("dual").monitor("m");
@@ -322,7 +322,7 @@ mod tests {
             let outcomes = CurrentAnswers::from_state(&served).outcomes;
             let warnings = texts(&family_warnings(&scene.0, &outcomes));
             let start = format!("clients of {DUAL} get no working {} address", family.label());
-            assert!(warnings.len() == 1 && warnings[0].starts_with(&start), "{warnings:?}");
+            assert!(warnings.len() == count && warnings[0].starts_with(&start), "{warnings:?}");
             let outcome = outcomes.of(&DUAL.parse().unwrap());
             assert_eq!((outcome.is_harmed(), outcome.lost_family), (is_harmed, Some(family)));
         }
