@@ -141,16 +141,17 @@ fn draw(
     meta: &Meta,
 ) -> (Option<Drawn>, u8) {
     let (class, scope) = published.classify(steered.map, subnet, meta.source);
-    if !steered.table.is_weighted(class) {
-        (steered.table.only(class), scope)
-    } else if let Some(row) = steered.table.sticky(class) {
-        let (drawn, length) = draw_sticky(row, published, steered, subnet, meta.source, qtype);
+    let Some(row) = steered.table.row(class) else { return (None, scope) };
+    if !row.is_weighted() {
+        (steered.table.only(row), scope)
+    } else if let Some(sticky) = steered.table.sticky(class) {
+        let (drawn, length) = draw_sticky(sticky, published, steered, subnet, meta.source, qtype);
         // Make the ECS scope at least as long as the prefix that identifies the sticky client. Otherwise resolvers
         // would serve the answer to other clients.
         (drawn, length.max(scope))
     } else {
         let number = next_draw(worker, published.draw_key ^ steered.key, subnet, qtype, meta);
-        (steered.table.draw(class, number), scope)
+        (steered.table.draw_from(row, number), scope)
     }
 }
 

@@ -83,10 +83,18 @@ pub struct Table {
 
 /// The range of a row's answers in the table, and the sum of their weights.
 #[derive(Clone, Copy, Debug)]
-struct Row {
+pub(crate) struct Row {
     first: u32,
     count: u32,
     width: u64,
+}
+
+impl Row {
+    /// Returns whether the row has more than one answer, so that a draw is needed.
+    #[inline(always)]
+    pub(crate) fn is_weighted(&self) -> bool {
+        self.count > 1
+    }
 }
 
 /// An answer and the cumulative weight at which it ends in its row.
@@ -105,16 +113,15 @@ pub struct Drawn {
 }
 
 impl Table {
-    /// Returns whether the row of `class` has more than one answer, so that a draw is needed.
-    #[inline(always)]
+    /// Returns whether the row of `class` has more than one answer.
     pub fn is_weighted(&self, class: u16) -> bool {
-        self.row(class).is_some_and(|row| row.count > 1)
+        self.row(class).is_some_and(Row::is_weighted)
     }
 
-    /// Returns the answer of `class`, for a row that has only one.
+    /// Returns the answer of a row that has only one.
     #[inline(always)]
-    pub fn only(&self, class: u16) -> Option<Drawn> {
-        self.answers.get(self.row(class)?.first as usize).map(|answer| answer.drawn)
+    pub(crate) fn only(&self, row: &Row) -> Option<Drawn> {
+        self.answers.get(row.first as usize).map(|answer| answer.drawn)
     }
 
     /// Returns the answer of `class` that the uniformly distributed number `draw` selects.
@@ -122,15 +129,20 @@ impl Table {
     /// An out-of-range class uses the last row. Returns `None` if the clients of the class are ranked at query time.
     #[inline(always)]
     pub fn draw(&self, class: u16, draw: u64) -> Option<Drawn> {
-        let row = self.row(class)?;
+        self.draw_from(self.row(class)?, draw)
+    }
+
+    /// Like [`Self::draw`], for a row that is already known.
+    #[inline(always)]
+    pub(crate) fn draw_from(&self, row: &Row, draw: u64) -> Option<Drawn> {
         let mut answers = self.answers.get(row.first as usize..)?.get(..row.count as usize)?;
-        let at = (u128::from(draw) * u128::from(row.width)) >> 64;
+        let at = ((u128::from(draw) * u128::from(row.width)) >> 64) as u64;
         // The compiler does not inline `partition_point` here, and the call costs more than the search.
         while answers.len() > 1 {
             let (low, high) = answers.split_at(answers.len() / 2);
-            answers = if u128::from(low.last()?.end) <= at { high } else { low };
+            answers = if low.last()?.end <= at { high } else { low };
         }
-        answers.first().filter(|answer| at < u128::from(answer.end)).map(|answer| answer.drawn)
+        answers.first().map(|answer| answer.drawn)
     }
 
     /// Finds the region with the largest share for the client class `class`, and returns that region's most likely
@@ -158,10 +170,12 @@ impl Table {
     }
 
     /// Returns the sticky row of `class`, or `None` if its clients are not sticky.
-    #[inline]
+    #[inline(always)]
     pub fn sticky(&self, class: u16) -> Option<&StickyRow> {
-        let row = self.sticky.get(usize::from(class)).or_else(|| self.sticky.last());
-        row.filter(|row| !row.is_empty())
+        if self.sticky.is_empty() {
+            return None;
+        }
+        of_class(&self.sticky, class).filter(|row| !row.is_empty())
     }
 
     /// Returns the data for ranking regions at query time, or `None` if every class has a precomputed row.
@@ -218,10 +232,17 @@ impl Table {
         shares
     }
 
-    #[inline]
-    fn row(&self, class: u16) -> Option<&Row> {
-        self.rows.get(usize::from(class)).or_else(|| self.rows.last())
+    #[inline(always)]
+    pub(crate) fn row(&self, class: u16) -> Option<&Row> {
+        of_class(&self.rows, class)
     }
+}
+
+/// Returns the row of `class`, or the last row if the class is out of range.
+#[inline(always)]
+fn of_class<T>(rows: &[T], class: u16) -> Option<&T> {
+    let last = rows.len().checked_sub(1)?;
+    rows.get(usize::from(class).min(last))
 }
 
 /// Builds a [`Table`] one row at a time, in the order of the client classes.

@@ -216,7 +216,7 @@ fn compare_answers(own: &Published, ranked: &Published, subnet: Prefix, qtype: u
                 );
                 answer.drawn
             }
-            None => ranked.table.only(0).unwrap(),
+            None => ranked.table.draw(0, 0).unwrap(),
         };
         let got = content(ranked, got, qtype);
         if let Some(row) = sticky {
