@@ -51,7 +51,9 @@ fn traffic() -> String {
     file.endpoint("lb-fra", "fra").string("alias", "lb.cloud.example");
     file.endpoint("fixed", "fra").address("192.0.2.1");
     file.name("shop.example", "cdn");
-    file.name("app.shop.example", "lb");
+    // By default, the endpoint without IPv6 would deny all AAAA queries.
+    file.policy("any-family").string("families", "separate");
+    file.name("app.shop.example", "lb").policy("any-family");
     file.finish()
 }
 

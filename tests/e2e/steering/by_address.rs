@@ -13,7 +13,7 @@ fn traffic() -> String {
     for region in regions {
         file.region(region);
     }
-    file.policy("offices");
+    file.policy("offices").string("families", "separate");
     file.filter("subnet")
         .value("rules", r#"[{ prefixes = ["10.9.0.0/16"], order = ["sin", "iad", "fra"] }]"#);
     for pool in ["www", "api"] {
