@@ -48,6 +48,16 @@ pub enum Feature {
     LastingSplits,
     /// The sticky names of a chain choose their pools independently, even without a common region.
     IndependentPoolDraws,
+    /// The rule `protect-regions` is a default rule.
+    ProtectedRegions,
+    /// The copy of a secondary server has only regions that every fenced client may get.
+    FencedSecondaries,
+    /// Audit texts and the clear part of a backup omit what monitors send.
+    HiddenRequests,
+    /// A newly signed zone hides its names.
+    HiddenNames,
+    /// The weight 0 of a whole region overrules the runtime weights of its pools and apps.
+    RegionWeight0Wins,
 }
 
 impl From<Feature> for Generation {
