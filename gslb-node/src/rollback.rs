@@ -8,7 +8,7 @@ use gslb_api::WarningCode;
 use gslb_consensus::raft::Origin;
 use gslb_model::moment::utc;
 use gslb_state::State;
-use gslb_state::history::RevertTarget;
+use gslb_state::history::{AppliedConfig, RevertTarget};
 use std::fmt;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -54,15 +54,21 @@ async fn roll_back(context: &Context) -> Result<()> {
     result
 }
 
+/// Returns whether the leader made this change of the configuration at a deadline.
+pub(crate) fn is_automatic_rollback(state: &State, applied: &AppliedConfig) -> bool {
+    // A user may have the same name as the leader, but always has a role.
+    applied.actor == ACTOR
+        && state.audit.at(applied.revision).is_none_or(|entry| entry.role.is_empty())
+}
+
 /// Returns the refusal of an `undo` without a revision if the newest configuration is an automatic rollback. The failure
 /// handler of a pipeline would otherwise revert an older, working apply.
 pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
-    let newest = state.applied.iter().next_back().filter(|applied| applied.actor == ACTOR)?;
-    let at = newest.revision;
-    // A user may have the same name as the leader, but always has a role.
-    if state.audit.at(at).is_some_and(|entry| !entry.role.is_empty()) {
+    let newest = state.applied.iter().next_back()?;
+    if !is_automatic_rollback(state, newest) {
         return None;
     }
+    let at = newest.revision;
     let older = match newest.past? {
         RevertTarget::Undo(_) => state.applied.newest_in_effect(),
         RevertTarget::At(_) => None,

@@ -65,6 +65,12 @@ impl AuditEntry {
         token.or_else(|| expired.strip_prefix("invite of node ").map(Removal::ExpiredInvite))
     }
 
+    /// Returns whether this record starts a drill, or switches or readmits a site. These changes have no inverse.
+    pub fn is_drill_or_switch(&self) -> bool {
+        let commands = ["drill start ", "anycast drill ", "switchover ", "resume "];
+        commands.iter().any(|command| self.change.starts_with(command))
+    }
+
     /// Returns whether this record describes the command with the given summary, directly or as part of an undo.
     pub fn describes(&self, summary: &str) -> bool {
         let prefix = self.change.strip_suffix(summary);

@@ -3,6 +3,7 @@
 use super::command::change::{Change, Sender, describe_both};
 use super::{Command, Feature, Generation, OldFeature, Reply, State};
 use crate::formats::check_generation;
+use crate::safety::Rule;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -59,7 +60,12 @@ impl Change for FinishUpgrade {
         if self.reason.len() > REASON_LEN_MAX {
             refuse!(Invalid, "a reason has at most {REASON_LEN_MAX} bytes");
         }
-        self.raise.apply(state, by)
+        let had_protected_regions = state.has(Feature::ProtectedRegions);
+        self.raise.apply(state, by)?;
+        if !had_protected_regions && state.has(Feature::ProtectedRegions) {
+            state.add_new_default_rule(Rule::ProtectRegions, by)?;
+        }
+        Ok(None)
     }
 }
 

@@ -19,6 +19,9 @@ pub struct SafetyFinding {
     pub message: String,
     /// The value for `--accept` or the header `gslb-accept` that waives this finding; null if there is none.
     pub accept: Option<String>,
+    /// The value of `expect` that waives this finding. Present only for a stale export.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expect: Option<String>,
     /// Whether only an admin may accept the finding, who must also give a reason.
     pub needs_admin: bool,
 }

@@ -94,8 +94,8 @@ impl Add {
 /// Add the safety rules that every new cluster has.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-The default rules are max-removal, protect-answers and probe-first. The command adds those that the cluster lacks. \
-Without these rules, the same checks only print warnings. `gslbctl rule add --help` describes each rule.
+The default rules are max-removal, protect-answers, probe-first and protect-regions. The command adds those that the \
+cluster lacks. Without these rules, the same checks only print warnings. `gslbctl rule add --help` describes each rule.
 
 Examples:
   gslbctl rule add-defaults --plan
@@ -238,9 +238,10 @@ mod tests {
     }
 
     #[test]
-    fn defaults_are_complete_only_with_all_three_rules() {
-        let rules = ["max-removal", "freeze 5/6", "probe-first", "protect-answers"];
+    fn defaults_are_complete_only_with_all_four_rules() {
+        let rules =
+            ["max-removal", "freeze 5/6", "probe-first", "protect-answers", "protect-regions"];
         assert!(includes_defaults(rules.into_iter()));
-        assert!(!includes_defaults(rules.into_iter().take(3)));
+        assert!(!includes_defaults(rules.into_iter().take(4)));
     }
 }

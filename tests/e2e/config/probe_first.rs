@@ -26,9 +26,11 @@ fn dead_endpoints_are_refused_or_never_served() {
         assert!(refused.code == 1 && refused.err.contains(text), "{text}: {refused:?}");
     }
 
-    // With one dead region, the change is accepted, and no node ever answers with that region.
+    // One dead region needs acceptance too, and then no node ever answers with that region.
     dead[1..].iter().for_each(|server| server.answer_with(200));
-    operator.run("apply --wait -f", &[&file]);
+    let refused = operator.attempt("apply -f", &[&file]);
+    assert!(refused.code == 1 && refused.err.contains("rule protect-regions"), "{refused:?}");
+    operator.run("apply --wait --accept failing-endpoints -f", &[&file]);
     for node in &cluster.nodes {
         assert!(traffic::steers_to(1)(&traffic::www().ask(node.dns())));
     }
@@ -73,7 +75,7 @@ fn slow_probes_delay_no_other_change(cluster: &Cluster, servers: &[Endpoint]) {
     let slow = good.replace(&servers[2].address().to_string(), &address);
     let file = cluster.write("slow.toml", slow);
     std::thread::scope(|scope| {
-        let apply = scope.spawn(|| operator.run("apply -f", &[&file]));
+        let apply = scope.spawn(|| operator.run("apply --accept failing-endpoints -f", &[&file]));
         let _probe = silent.accept().unwrap();
         operator.run("set-weight iad 20", &[]);
         cluster.apply(&good.replace("ttl = 10", "ttl = 20"));

@@ -120,7 +120,7 @@ fn small_observer_skips_large_zone_and_recovers() {
     let records = format!("$GENERATE 1-70000 h$ 60 TXT {}\nwww-static", "x".repeat(250));
     let large = cluster.write("large.toml", traffic::file(&[]).replace("www-static", &records));
     let operator = &cluster.operator;
-    operator.run("apply -f", &[&large]);
+    let applied = operator.run("apply --json -f", &[&large]).json();
     wait::until_true("the fallback", || {
         if observer.process().exit_status().is_some() {
             observer.kill();
@@ -135,7 +135,7 @@ fn small_observer_skips_large_zone_and_recovers() {
     operator.run("drain fra --for 1h --reason test", &[]);
     www().until(observer.dns(), steers_to(1));
 
-    operator.run("undo --accept removal=70000", &[]);
+    operator.run("undo --accept removal=70000", &[applied["revision"].as_str().unwrap()]);
     operator.run("record set later.shop.example TXT recovered", &[]);
     let later = Query::new("later.shop.example.", "TXT");
     later.until(observer.dns(), |answer| !answer.answers.is_empty());

@@ -6,7 +6,7 @@ use crate::health::FirstProbes;
 use crate::history::Rollback;
 use crate::hosts::NewHosts;
 use crate::safety::{LossDetails, Risk};
-use crate::{Reply, State};
+use crate::{Reply, Revision, State};
 use gslb_model::AppId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -36,6 +36,9 @@ pub struct ApplyDetails {
     /// The app's document, if it is JSON without secrets.
     #[serde(with = "optional")]
     pub source: Option<Arc<str>>,
+    /// The revision from which the file was exported. Requires format generation 21.
+    #[serde(with = "optional")]
+    pub exported: Option<Revision>,
 }
 
 impl ApplyDetails {
@@ -56,6 +59,10 @@ impl ApplyDetails {
         self.probes.apply(before, state);
 
         self.losses.apply(state, by.name);
+
+        if let Some(exported) = self.exported {
+            state.record_export(exported);
+        }
 
         Ok(())
     }

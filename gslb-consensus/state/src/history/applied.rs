@@ -36,6 +36,9 @@ pub struct AppliedConfig {
     /// static records moved, the app's entry lacks this flag, and can be undone.
     #[serde(with = "optional")]
     pub is_adoption: bool,
+    /// The revision from which the applied file was exported. Recorded from format generation 21 on.
+    #[serde(with = "optional")]
+    pub exported: Option<Revision>,
 }
 
 impl AppliedConfig {
@@ -207,6 +210,7 @@ impl State {
             back: reverse.pack(before, self),
             app: owner.cloned(),
             is_adoption: owner != put.app() || moves_objects,
+            exported: None,
         };
         self.note_replaced(&before.config, &reverse.changes);
 
@@ -221,6 +225,17 @@ impl State {
             history.forget_removed_apps(&self.apps.owners, |app| {
                 self.apps.rollbacks.contains_key(app)
             });
+        }
+    }
+
+    /// Records the export from which the configuration that was just applied came. An apply that changed nothing has
+    /// no entry.
+    pub(crate) fn record_export(&mut self, exported: Revision) {
+        let revision = self.revision();
+        if let Some(newest) = Arc::make_mut(&mut self.applied).entries.back_mut()
+            && newest.revision == revision
+        {
+            Arc::make_mut(newest).exported = Some(exported);
         }
     }
 
@@ -311,6 +326,7 @@ mod tests {
             back: vec![0; bytes].as_slice().into(),
             app: None,
             is_adoption: false,
+            exported: None,
         };
         history.push(applied, None);
         (history.iter().map(|entry| entry.revision.index).collect(), history.since.index)

@@ -55,6 +55,11 @@ impl Inverses {
 }
 
 impl Inverse {
+    /// Returns whether the change can steer clients elsewhere, unlike a DNS update or a new user.
+    pub fn moves_traffic(&self) -> bool {
+        self.command().is_ok_and(|command| command.rules().moves_traffic)
+    }
+
     fn is_dns_update(&self) -> bool {
         self.actor.starts_with(KEY_ACTOR)
     }

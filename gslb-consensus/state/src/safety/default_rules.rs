@@ -3,10 +3,12 @@
 use super::{Rule, SetRule};
 use crate::command::change::{Change, Sender};
 use crate::{Command, Generation, Reply, State};
+use gslb_model::limits::RULES_MAX;
 use serde::{Deserialize, Serialize};
 
 /// The safety rules that every new cluster has.
-pub const DEFAULT_RULES: [Rule; 3] = [Rule::MaxRemoval, Rule::ProtectAnswers, Rule::ProbeFirst];
+pub const DEFAULT_RULES: [Rule; 4] =
+    [Rule::MaxRemoval, Rule::ProtectAnswers, Rule::ProbeFirst, Rule::ProtectRegions];
 
 /// Creates, replaces or removes several safety rules, all or nothing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,21 +17,34 @@ pub struct SetRules {
     pub reason: String,
 }
 
+/// Builds the command that adds a rule, which is named after its kind. If another rule has that name, a number is
+/// appended.
+fn addition(state: &State, rule: Rule, reason: &str) -> SetRule {
+    let mut name = rule.to_string();
+    let mut number = 1;
+    while state.rules.contains_key(&name) {
+        number += 1;
+        name = format!("{rule}-{number}");
+    }
+    SetRule { name, rule: Some(rule), reason: reason.to_owned() }
+}
+
+impl State {
+    /// Adds a rule that an upgrade makes a default rule, unless the cluster has it or has no room for it.
+    pub(crate) fn add_new_default_rule(&mut self, rule: Rule, by: Sender<'_>) -> Result<(), Reply> {
+        if self.rule(&rule).is_none() && self.rules.len() < RULES_MAX {
+            addition(self, rule, "default rule, added by the upgrade").apply(self, by)?;
+        }
+        Ok(())
+    }
+}
+
 impl SetRules {
-    /// Builds the command that adds the default rules that `state` lacks. Each rule is named after its kind. If another
-    /// rule has that name, a number is appended.
+    /// Builds the command that adds the default rules that `state` lacks.
     pub fn missing_defaults(state: &State, reason: &str) -> Self {
-        let add = |rule: Rule| {
-            let mut name = rule.to_string();
-            let mut number = 1;
-            while state.rules.contains_key(&name) {
-                number += 1;
-                name = format!("{rule}-{number}");
-            }
-            SetRule { name, rule: Some(rule), reason: reason.to_owned() }
-        };
         let missing = DEFAULT_RULES.into_iter().filter(|rule| state.rule(rule).is_none());
-        Self { rules: missing.map(add).collect(), reason: reason.to_owned() }
+        let rules = missing.map(|rule| addition(state, rule, reason)).collect();
+        Self { rules, reason: reason.to_owned() }
     }
 
     pub(crate) fn inverse(&self, before: &State) -> Option<Command> {
@@ -69,8 +84,7 @@ mod tests {
     use super::*;
     use crate::RefusalCode;
     use crate::bench::{Bench, rule};
-    use crate::command::SetGeneration;
-    use gslb_model::limits::RULES_MAX;
+    use crate::command::{FinishUpgrade, SetGeneration};
 
     fn defaults(bench: &Bench) -> Command {
         Command::SetRules(SetRules::missing_defaults(&bench.state, "CHG-1"))
@@ -86,12 +100,12 @@ mod tests {
         bench.done(rule("wipes", Some("max-removal")));
         bench.done(rule("probe-first", Some("max-weight-step 5")));
         let command = defaults(&bench);
-        assert_eq!(command.summary(), "rule add protect-answers, probe-first-2");
+        assert_eq!(command.summary(), "rule add protect-answers, probe-first-2, protect-regions");
         assert_eq!(command.kind(), 204);
         bench.done(command);
         assert_eq!(
             names(&bench.state),
-            ["probe-first", "probe-first-2", "protect-answers", "wipes"]
+            ["probe-first", "probe-first-2", "protect-answers", "protect-regions", "wipes"]
         );
         assert_eq!(defaults(&bench).summary(), "rule add-defaults: no changes");
         bench.undo_last();
@@ -101,7 +115,7 @@ mod tests {
     #[test]
     fn defaults_beyond_the_limit_add_no_rule() {
         let mut bench = Bench::empty(Generation::NEWEST);
-        for number in 0..RULES_MAX - 2 {
+        for number in 0..RULES_MAX - 3 {
             bench.done(rule(&format!("r{number}"), Some("max-weight-step 5")));
         }
         assert_eq!(bench.refused(defaults(&bench)).0, RefusalCode::Limit);
@@ -111,7 +125,27 @@ mod tests {
     }
 
     #[test]
-    fn upgrade_adds_no_rule() {
+    fn finished_upgrade_adds_protect_regions_unless_it_exists_or_has_no_room() {
+        let steps = |count| vec!["max-weight-step 5"; count];
+        for (existing, is_added) in [
+            (Vec::new(), true),
+            (vec!["protect-regions"], false),
+            (steps(RULES_MAX - 1), true),
+            (steps(RULES_MAX), false),
+        ] {
+            let mut bench = Bench::empty(Generation::FLOOR);
+            for (number, text) in existing.iter().enumerate() {
+                bench.done(rule(&format!("r{number}"), Some(text)));
+            }
+            let raise = SetGeneration { to: Generation::NEWEST };
+            bench.done(Command::FinishUpgrade(FinishUpgrade { raise, reason: String::new() }));
+            assert_eq!(bench.state.rules.contains_key("protect-regions"), is_added);
+            assert_eq!(bench.state.rules.len(), existing.len() + usize::from(is_added));
+        }
+    }
+
+    #[test]
+    fn automatic_raise_adds_no_rule() {
         for from in [Generation::FIRST, Generation::FOURTEENTH] {
             let mut bench = Bench::empty(from);
             bench.done(Command::SetGeneration(SetGeneration { to: Generation::NEWEST }));

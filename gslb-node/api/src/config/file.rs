@@ -31,7 +31,7 @@ pub struct ConfigParams {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
     /// The revision of the configuration from which the file was exported. If the file reverts later changes by other
-    /// users, the response lists them.
+    /// users, it is refused unless `expect` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exported: Option<String>,
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.

@@ -5,10 +5,16 @@
 use super::Outlooks;
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
-use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
-use gslb_state::traffic::SiteRole;
+use gslb_model::{
+    Config, DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, SteeredName, Target,
+};
+use gslb_state::traffic::{Inheritance, SiteRole};
 use gslb_state::{Dial, EndpointState, ServedState, State};
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::Arc;
+
+type Inheritances = BTreeMap<DnsName, Inheritance>;
 
 /// The runtime settings that end with a new configuration.
 #[derive(Debug, Default)]
@@ -25,11 +31,13 @@ pub struct LostSettings {
 
 /// Returns the settings of `old` that no longer apply in `new`, which is the same state with a new configuration.
 pub fn lost_settings(old: &ServedState, new: &ServedState) -> LostSettings {
-    // If several steps find a switch of the same name, the region from the last step counts.
+    // If several steps find a switch of the same name, the last step before `add_foreign_servers` names its region.
     let mut lost = LostSettings::default();
     lost.add_changed_answers(old, new);
     lost.add_changed_active_sites(old, new);
-    lost.add_inherited_sites(old, new);
+    let inheritances = old.inheritances(&new.config);
+    lost.add_inherited_sites(old, new, &inheritances);
+    lost.add_foreign_servers(old, new, &inheritances);
     lost.add_unpinned_names(old, new);
     lost
 }
@@ -79,9 +87,9 @@ impl LostSettings {
 
     /// Adds the names with `single_site` that would answer from a site which they inherit as stale. Also adds the
     /// new names that fail over at once, as a copy does if only an override keeps the original at its site.
-    fn add_inherited_sites(&mut self, old: &State, new: &State) {
-        for (name, inherited) in old.inheritances(&new.config) {
-            let Some(steered) = new.config.names.get(&name) else { continue };
+    fn add_inherited_sites(&mut self, old: &State, new: &State, inheritances: &Inheritances) {
+        for (name, inherited) in inheritances {
+            let Some(steered) = new.config.names.get(name) else { continue };
             let Some(pool) = new.config.pools.get(&steered.pool) else { continue };
             let Some(region) = new.single_site(pool) else { continue };
 
@@ -90,11 +98,35 @@ impl LostSettings {
             let has_left_active_site = inherited.sites.iter().any(|(id, site)| {
                 site.role == SiteRole::Active && new.awaits_failback(&pool.id, id)
             });
-            if is_stale || (has_left_active_site && !old.config.names.contains_key(&name)) {
+            if is_stale || (has_left_active_site && !old.config.names.contains_key(name)) {
                 self.switching.insert(name.clone(), region.clone());
             }
             if is_stale {
-                self.stale.insert(name);
+                self.stale.insert(name.clone());
+            }
+        }
+    }
+
+    /// Adds the names with `single_site` whose active site gets a server of another site. Their region stays the same,
+    /// but their writers move. A name counts as switching to the site that had the server.
+    fn add_foreign_servers(&mut self, old: &State, new: &State, inheritances: &Inheritances) {
+        let in_any_pool = LazyCell::new(|| regions_by_target(old.config.pools.values()));
+        for name in new.config.names.values().filter(|name| name.single_site) {
+            let origin = inheritances.get(&name.name).map_or(&name.name, |from| &from.origin);
+            let Some(earlier) = old.config.names.get(origin) else { continue };
+            let Some(old_sites) = old.active_regions_of(earlier) else { continue };
+            let Some(new_sites) = new.active_regions_of(name) else { continue };
+
+            let in_own_pools = regions_by_target(old.config.pools_of(earlier));
+            for target in targets_at(&new.config, name, &new_sites) {
+                // A replica can also be known only from the pool of the readers.
+                let known = in_own_pools.get(target).or_else(|| in_any_pool.get(target));
+                if let Some(regions) = known
+                    && !old_sites.iter().any(|site| regions.contains(site))
+                    && let Some(&region) = regions.first()
+                {
+                    self.switching.entry(name.name.clone()).or_insert_with(|| region.clone());
+                }
             }
         }
     }
@@ -110,6 +142,28 @@ impl LostSettings {
             }
         }
     }
+}
+
+/// Returns the regions in which some pools declare each target, including those of disabled endpoints.
+fn regions_by_target<'c>(
+    pools: impl Iterator<Item = &'c Arc<Pool>>,
+) -> BTreeMap<&'c Target, BTreeSet<&'c RegionId>> {
+    let mut regions: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for endpoint in pools.flat_map(|pool| pool.declared()) {
+        regions.entry(&endpoint.target).or_default().insert(&endpoint.region);
+    }
+    regions
+}
+
+/// Returns the targets that the pools of a name have at these sites.
+fn targets_at<'c>(
+    config: &'c Config,
+    name: &'c SteeredName,
+    sites: &[&RegionId],
+) -> Vec<&'c Target> {
+    let endpoints = config.pools_of(name).flat_map(|pool| &pool.endpoints);
+    let at_sites = endpoints.filter(|endpoint| sites.contains(&&endpoint.region));
+    at_sites.map(|endpoint| &endpoint.target).collect()
 }
 
 /// Pairs each old group that may have a runtime setting with the new group at the same position of the same name.

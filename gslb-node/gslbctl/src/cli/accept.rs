@@ -15,7 +15,12 @@ pub(super) fn add_to(command: Command) -> Command {
         return command.mut_arg(OVERRIDE_SAFETY, |arg| arg.hide(true)).arg(option());
     }
     match command.get_name() {
-        "record" => command.mut_subcommand("set", |set| set.arg(option())),
+        "record" => command
+            .mut_subcommand("set", |set| set.arg(option()))
+            .mut_subcommand("remove", |remove| remove.arg(option())),
+        "secondary" => command.mut_subcommands(|inner| {
+            if inner.get_name() == "add" { inner.arg(option()) } else { add_to(inner) }
+        }),
         "finish-upgrade" => command.arg(option()),
         _ => command.mut_subcommands(add_to),
     }
@@ -49,16 +54,51 @@ pub(super) fn advise(session: &Session, refusal: &mut ErrorBody) {
 
 /// Returns the command line that also accepts `findings`, or `None` if one of them cannot be accepted.
 fn command_line(args: &[OsString], findings: &[SafetyFinding]) -> Option<String> {
-    let codes: Vec<&str> = findings.iter().map(|it| it.accept.as_deref()).collect::<Option<_>>()?;
-    let accepted = codes.join(",").parse::<Accepted>().ok().filter(|it| !it.risks.is_empty())?;
+    let others = findings.iter().filter(|finding| finding.expect.is_none());
+    let codes: Vec<&str> =
+        others.map(|finding| finding.accept.as_deref()).collect::<Option<_>>()?;
+    let accepted: Accepted = codes.join(",").parse().ok()?;
     let mut words = Vec::from_iter(args.iter().skip(1).map(|arg| quoted(&arg.to_string_lossy())));
+
+    let mut flags = Vec::new();
+    if !accepted.risks.is_empty() {
+        flags.push(format!("--accept {accepted}"));
+    }
+    if let Some(revision) = findings.iter().find_map(|finding| finding.expect.as_deref()) {
+        flags.push(format!("--expect {}", quoted(revision)));
+    }
+    if flags.is_empty() {
+        return None;
+    }
     let has_reason = words.iter().any(|word| word.trim_start_matches('\'').starts_with("--reason"));
-    let reason = if findings.iter().any(|it| it.needs_admin) && !has_reason {
-        " --reason \"...\""
-    } else {
-        ""
-    };
+    if findings.iter().any(|finding| finding.needs_admin) && !has_reason {
+        flags.push("--reason \"...\"".to_owned());
+    }
+
     let at = words.iter().position(|word| word == "--").unwrap_or(words.len());
-    words.insert(at, format!("--accept {accepted}{reason}"));
+    words.insert(at, flags.join(" "));
     Some(format!("gslbctl {}", words.join(" ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn command_waives_a_stale_export_together_with_other_findings() {
+        let findings = json!([
+            { "code": "conflict", "message": "", "expect": "0.7", "needs_admin": false },
+            { "code": "removal", "message": "", "accept": "removal=2", "needs_admin": false },
+            { "code": "no_quorum", "message": "", "needs_admin": false },
+        ]);
+        let findings: Vec<SafetyFinding> = serde_json::from_value(findings).unwrap();
+        let args = ["gslbctl", "apply", "-f", "a.toml"].map(OsString::from);
+        let line = |count| command_line(&args, &findings[..count]);
+
+        assert_eq!(line(0), None);
+        assert_eq!(line(1).unwrap(), "gslbctl apply -f a.toml --expect 0.7");
+        assert_eq!(line(2).unwrap(), "gslbctl apply -f a.toml --accept removal=2 --expect 0.7");
+        assert_eq!(line(3), None);
+    }
 }

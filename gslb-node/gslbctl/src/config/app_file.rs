@@ -18,6 +18,8 @@ use std::path::Path;
 pub(crate) struct AppFile {
     app: AppId,
     text: String,
+    /// The revision from which the file was exported, if its header has one.
+    exported: Option<String>,
     /// The name of the file in messages. `None` if `text` is not the text of the file.
     shown: Option<String>,
 }
@@ -27,19 +29,20 @@ impl AppFile {
         let shown = shown_name(file);
         let text = read_text(file)
             .map_err(|reason| CtlError::Usage(format!("cannot read {shown}: {reason}")))?;
+        let exported = exported_revision(&text);
         let refers_to_files = Cell::new(false);
         let note_reference = |_: &str| {
             refers_to_files.set(true);
             Err(String::new())
         };
         if document::read_new(&text, None, &note_reference).is_ok() || !refers_to_files.get() {
-            return Ok(Self { app, text, shown: Some(shown) });
+            return Ok(Self { app, text, exported, shown: Some(shown) });
         }
         // The node cannot read the other files, so include their content.
         let (main, _) = fetch_main_file(client).await?;
         let document = parse(file, &text, Some((&main, Extent::App(&app))));
         let own = document.map_err(|errors| CtlError::InvalidConfig(errors.0))?.config;
-        Ok(Self { text: write_portable(&own), app, shown: None })
+        Ok(Self { text: write_portable(&own), app, exported, shown: None })
     }
 
     /// Sends the app, or previews it if `params` requests a dry run.
@@ -48,8 +51,7 @@ impl AppFile {
         client: &Client,
         params: &ConfigParams,
     ) -> Result<ConfigApplied> {
-        let exported = exported_revision(&self.text);
-        let params = ConfigParams { exported, ..params.clone() };
+        let params = ConfigParams { exported: self.exported.clone(), ..params.clone() };
         match client.put_traffic_file(PutApp.at(&self.app), &params, self.text.clone()).await {
             Err(CtlError::Refused { body, .. }) if !body.faults.is_empty() => {
                 Err(CtlError::InvalidConfig(self.locate(body.faults.clone())))

@@ -27,6 +27,8 @@ instead:
                          or more than 10 names and over 30 % of all names.
   --accept lost-answers  The file breaks other answers that receive queries,
                          such as the AAAA or MX records of a name.
+  --expect REV           The file is an export, and reverts later changes by
+                         other users. REV is the revision that it replaces.
 A refusal lists all findings, and prints the command that accepts them.
 
 Examples:

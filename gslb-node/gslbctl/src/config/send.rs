@@ -69,7 +69,9 @@ impl Source {
             }
         }
 
+        let stale_export = preview.findings.iter().find(|finding| finding.expect.is_some());
         let warnings: Vec<String> = describe_reverted(&preview.takes_back)
+            .or_else(|| stale_export.map(|finding| finding.message.clone()))
             .into_iter()
             .chain(removal.map(|removal| removal.to_string()))
             .chain(losses.as_ref().map(AnswerChanges::describe_losses))

@@ -28,8 +28,8 @@ settings that the apply ended.
 Later changes are kept. The undo is refused if a later change affects the same objects. To redo a change, undo the \
 undo.
 
-Without a revision, the command prompts on a terminal if other changes followed the newest apply. After an automatic \
-rollback, a script must give the revision.
+Without a revision, the command prompts on a terminal if other changes followed the newest apply. After a later \
+change of traffic, such as a drain or another undo, a script must give the revision.
 
 Examples:
   gslbctl undo --plan  # preview the rollback

@@ -93,7 +93,13 @@ mod tests {
 
     fn finding(accept: Option<&str>, needs_admin: bool) -> SafetyFinding {
         let accept = accept.map(str::to_owned);
-        SafetyFinding { code: String::new(), message: String::new(), accept, needs_admin }
+        SafetyFinding {
+            code: String::new(),
+            message: String::new(),
+            accept,
+            expect: None,
+            needs_admin,
+        }
     }
 
     #[test]

@@ -159,6 +159,7 @@ mod tests {
             code: code.to_owned(),
             message: message.to_owned(),
             accept: None,
+            expect: None,
             needs_admin: false,
         };
         let findings = [

@@ -14,8 +14,10 @@ const PER_CODE_MAX: usize = 5;
 /// A finding of a check that refuses the change.
 pub(crate) struct Objection {
     pub(super) error: ApiError,
-    /// `None` if the finding cannot be accepted.
+    /// `None` if `--accept` cannot waive the finding.
     risk: Option<Risk>,
+    /// The value of `expect` that waives the finding, if any.
+    expect: Option<String>,
     /// Whether `State::apply` refuses the change for this finding.
     pub(crate) is_replicated: bool,
 }
@@ -37,7 +39,7 @@ impl Case {
                 self.params.confirmed
                     || (self.report.removal.is_some() && counted == Some(self.removed_names()))
             }
-            Risk::EndsDrain if self.is_limited_to_apps() => false,
+            Risk::EndsDrain if self.is_limited_to_apps() && self.put().is_some() => false,
             Risk::LostAnswers | Risk::EndsDrain | Risk::SwitchesSite
                 if self.params.confirm_losses =>
             {
@@ -68,14 +70,27 @@ impl Case {
 
     /// Adds a finding that cannot be accepted.
     pub(super) fn block(&mut self, error: ApiError) {
-        self.findings.push(Objection { error, risk: None, is_replicated: false });
+        self.findings.push(Objection { error, risk: None, expect: None, is_replicated: false });
+    }
+
+    /// Adds the finding that a file is out of date. The caller waives it by naming the revision that the file replaces,
+    /// so a flag that remains in a pipeline cannot revert later changes.
+    pub(crate) fn flag_stale_export(&mut self, problem: String) {
+        let error = ApiError::conflict(problem);
+        let expect = Some(self.before.config_revision().to_string());
+        self.findings.push(Objection { error, risk: None, expect, is_replicated: false });
     }
 
     /// Adds a finding, unless the caller accepts it.
     pub(super) fn flag(&mut self, risk: Risk, problem: String) {
         if !self.accepts(risk) {
             let error = ApiError::refused(risk.refusal_code(), problem);
-            self.findings.push(Objection { error, risk: Some(risk), is_replicated: false });
+            self.findings.push(Objection {
+                error,
+                risk: Some(risk),
+                expect: None,
+                is_replicated: false,
+            });
         }
     }
 
@@ -95,22 +110,12 @@ impl Case {
         }
     }
 
-    /// Adds a finding of `protect-regions`. The rule is off by default, so a cluster without it gets a warning.
-    pub(super) fn protect_regions(&mut self, risk: Risk, problem: String) {
-        match self.before.rule(&Rule::ProtectRegions) {
-            Some(_) => self.flag_by_rule(&Rule::ProtectRegions, risk, problem, ""),
-            None => {
-                let advice = "The safety rule protect-regions would refuse this";
-                self.warning = Some(Finding::reply(problem).advice(advice));
-            }
-        }
-    }
-
     pub(crate) fn findings(&self) -> Vec<SafetyFinding> {
-        let line = |Objection { error, risk, .. }: &Objection| SafetyFinding {
+        let line = |Objection { error, risk, expect, .. }: &Objection| SafetyFinding {
             code: risk.map_or(error.body.code.as_str(), |risk| risk.code()).to_owned(),
             message: error.message().to_owned(),
             accept: risk.map(|risk| self.acceptance([risk].into())),
+            expect: expect.clone(),
             needs_admin: risk.is_some_and(|risk| risk.role() == Role::Admin),
         };
         let mut listed: Vec<SafetyFinding> = Vec::new();
@@ -137,6 +142,7 @@ impl Case {
                 code: ErrorCode::Forbidden.as_str().to_owned(),
                 message: message.clone(),
                 accept: None,
+                expect: None,
                 needs_admin: false,
             });
         }
@@ -165,21 +171,29 @@ impl Case {
 
     /// Names the flags that waive all findings. Returns `None` if a finding cannot be accepted.
     fn advice(&self) -> Option<String> {
-        let risks: BTreeSet<Risk> =
-            self.findings.iter().map(|it| it.risk).collect::<Option<_>>()?;
-        if risks.contains(&Risk::EndsDrain) && self.is_limited_to_apps() {
+        let others = self.findings.iter().filter(|finding| finding.expect.is_none());
+        let risks: BTreeSet<Risk> = others.map(|finding| finding.risk).collect::<Option<_>>()?;
+        if risks.contains(&Risk::EndsDrain) && self.is_limited_to_apps() && self.put().is_some() {
             let advice = "Keep the IDs and regions of these endpoints: only an operator without limits can accept this";
             return Some(advice.to_owned());
         }
         let needs_admin = risks.iter().any(|risk| risk.role() == Role::Admin);
-        let codes = self.acceptance(risks);
-        // gslbctl always sends the header, even if it is empty.
-        let flags = match self.operator.accepted {
-            Some(_) => format!("--accept {codes}"),
-            None => {
-                format!("the header `{ACCEPT_HEADER}: {codes}`, or in gslbctl --accept {codes}")
-            }
-        };
+        let mut flags = Vec::new();
+        if !risks.is_empty() {
+            let codes = self.acceptance(risks);
+            // gslbctl always sends the header, even if it is empty.
+            flags.push(match self.operator.accepted {
+                Some(_) => format!("--accept {codes}"),
+                None => {
+                    format!("the header `{ACCEPT_HEADER}: {codes}`, or in gslbctl --accept {codes}")
+                }
+            });
+        }
+        if let Some(revision) = self.findings.iter().find_map(|finding| finding.expect.as_ref()) {
+            flags.push(format!("--expect {revision}"));
+        }
+
+        let flags = flags.join(" ");
         if needs_admin {
             Some(format!("If this is intended, an admin can add {flags} and --reason"))
         } else {

@@ -1,4 +1,5 @@
-//! Resolves the new host names of a configuration and probes its new endpoints, for the safety rule `probe-first`.
+//! Resolves the new host names of a configuration and probes its new endpoints, for the safety rules `probe-first`
+//! and `protect-regions`.
 
 use super::Case;
 use crate::context::finding::Finding;
@@ -71,7 +72,8 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));
         case.flag_by_rule(&Rule::ProbeFirst, Risk::FailingEndpoints, problem, &details);
     } else if let Some(problem) = found.lost_regions {
-        case.protect_regions(Risk::FailingEndpoints, problem);
+        let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));
+        case.flag_by_rule(&Rule::ProtectRegions, Risk::FailingEndpoints, problem, &details);
     }
     // An operator may have drained a region during the probes.
     let now = context.cluster.state();

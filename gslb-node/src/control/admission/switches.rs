@@ -6,7 +6,7 @@ use crate::context::text::without_dot;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Pool, RegionId, SteeredName};
 use gslb_state::command::Switchover;
-use gslb_state::safety::Risk;
+use gslb_state::safety::{Risk, Rule};
 use gslb_state::traffic::{Inheritance, SiteRole};
 use gslb_state::{Command, RefusalCode, Reply, State};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ const LISTED_POOLS_MAX: usize = 3;
 pub(super) fn check(case: &mut Case) {
     let before = Arc::clone(&case.before);
     if let Some(problem) = forced_switches(case) {
-        case.protect_regions(Risk::SwitchesSite, problem);
+        case.flag_by_rule(&Rule::ProtectRegions, Risk::SwitchesSite, problem, "");
     }
     let inherited = inherited_sites(case).unwrap_or_default();
     case.add_notes(inherited);

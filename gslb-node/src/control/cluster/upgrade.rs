@@ -15,6 +15,7 @@ use gslb_data_path::outlook::names_moving;
 use gslb_model::text::abbreviated_list;
 use gslb_model::{Config, NewDefault, UPGRADE_EFFECTS};
 use gslb_state::command::{FinishUpgrade, SetGeneration};
+use gslb_state::safety::Rule;
 use gslb_state::{Command, Generation, RefusalCode, Reply, ServedState, State};
 use std::sync::Arc;
 
@@ -104,6 +105,19 @@ fn refusal(behind: &[LeftBehind], may_leave_behind: bool) -> Option<String> {
     (!others.is_empty() && !may_leave_behind).then(|| format!("{}. {remedy}", list(&others)))
 }
 
+/// Describes the safety rule that the upgrade adds. Returns `None` if it adds none.
+fn new_rule(before: &State, after: &State) -> Option<String> {
+    if before.rule(&Rule::ProtectRegions).is_some() {
+        return None;
+    }
+    let (name, _) = after.rule(&Rule::ProtectRegions)?;
+    Some(format!(
+        "The safety rule {name} is added. It refuses an apply that leaves a working region with only failing \
+         endpoints, and a `force down` that switches a working name with single_site. To opt out, run `rule remove \
+         {name}` afterwards."
+    ))
+}
+
 /// Lists the secondary servers that start to follow health. Returns `None` if there are none.
 fn new_followers(before: &State, after: &State) -> Option<String> {
     let mut names = Vec::new();
@@ -133,6 +147,7 @@ async fn describe_changes(state: ServedState, command: Command) -> Result<Vec<St
         lines.extend(next_apply_notes(&state.config));
 
         let after = state.try_derive(|state| state.dry_run(command))?;
+        lines.extend(new_rule(&state, &after));
         lines.extend(new_followers(&state, &after));
         lines.extend(denied_ipv6_notes(&state, &after).iter().map(Finding::text));
         let names = abbreviated_list(names_moving(&state, &after), LISTED_MAX);

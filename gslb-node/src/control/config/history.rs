@@ -1,6 +1,7 @@
 //! API handlers that list, compare and undo recent changes.
 
 use super::diff::diff;
+use super::plain_undo;
 use super::replace::{Source, replace};
 use super::revision::parse_revision;
 use crate::context::budget::PRIORITY;
@@ -101,18 +102,10 @@ pub(crate) async fn undo(
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await;
     let to = if target == "newest" {
-        let own = State {
-            applied: Arc::new(history_of(&state, params.app.as_ref())?),
-            ..State::clone(&state)
-        };
-        if let Some(refusal) = bare_undo_refusal(&own) {
-            return Err(ApiError::conflict(refusal));
-        }
+        let newest = newest_apply(&state, &operator, &params)?;
         // Set `expect`, so that the undo fails if another configuration is applied in the meantime.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
-        let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
-        let newest = own.applied.newest_in_effect();
-        newest.ok_or_else(|| ApiError::not_found(none_left))?.revision
+        newest
     } else {
         revision(&target, &state)?
     };
@@ -130,6 +123,27 @@ pub(crate) async fn undo(
     }
     params.app = state.applied.at(to).and_then(|applied| applied.app.clone());
     revert(&changes, operator, RevertTarget::Undo(to), &params).await
+}
+
+/// Returns the apply that an undo without a revision reverts. Fails if the caller may mean another change.
+fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Result<Revision> {
+    let own = State { applied: Arc::new(history_of(state, params.app.as_ref())?), ..state.clone() };
+    if let Some(refusal) = bare_undo_refusal(&own) {
+        return Err(ApiError::conflict(refusal));
+    }
+    let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
+    let newest = own.applied.newest_in_effect().ok_or_else(|| ApiError::not_found(none_left))?;
+
+    // A preview names its apply, `expect` names a configuration, and a repeated request gets its first reply.
+    let origin = &operator.origin;
+    let is_repeated = state.sessions.cached_reply(origin.client, origin.seq).is_some();
+    if params.dry_run || params.plan || params.expect.is_some() || is_repeated {
+        return Ok(newest.revision);
+    }
+    match plain_undo::refusal(state, newest, &operator.principal.name) {
+        Some(refusal) => Err(ApiError::conflict(refusal)),
+        None => Ok(newest.revision),
+    }
 }
 
 /// Handles the operation `RestoreRevision`.

@@ -2,7 +2,7 @@
 //! is compared with the current configuration, and then previewed or proposed to the cluster.
 //!
 //! ```text
-//! traffic file -> apply ---> replace -> admission -> preview or commit -> diff, notes, taken_back
+//! traffic file -> apply ---> replace -> stale_export, admission -> preview or commit -> diff, notes
 //! history: undo, restore ----^
 //! ```
 
@@ -16,7 +16,8 @@ pub(crate) mod history;
 mod movement;
 mod notes;
 pub(super) mod old_meaning;
+mod plain_undo;
 mod replace;
 pub(crate) mod revision;
 mod rollback;
-mod taken_back;
+mod stale_export;

@@ -7,8 +7,7 @@ use super::movement::describe_movement;
 use super::notes::resulting_notes;
 use super::old_meaning::meaning_notes;
 use super::revision::parse_expect;
-use super::taken_back::reverted_changes;
-use super::{apply, apps, history, rollback};
+use super::{apply, apps, history, rollback, stale_export};
 use crate::context::budget::run_low_priority;
 use crate::context::consistency::has_lost_quorum;
 use crate::context::finding::{Finding, texts};
@@ -166,6 +165,9 @@ async fn open_case(
     // Without apps there is nothing to adopt.
     details.adopts = params.adopt && (owner.is_some() || !before.apps.owners.is_empty());
     (details.app, details.source) = (owner.cloned(), sent);
+    if matches!(source, Source::File(_)) {
+        details.exported = stale_export::recorded_export(&before, params.exported.as_deref());
+    }
     (case.params, case.report.notes) = (params.clone(), notes);
     // Rolling back to an old revision is slow, so use the blocking pool.
     let (state, proposal) = (Arc::clone(&before), case.proposal.clone());
@@ -194,6 +196,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     if case.is_preview() {
         return preview(changes, case).await;
     }
+    stale_export::check(&mut case).await?;
     let committed = match case.commit(changes).await {
         Ok((revision, _)) => revision,
         // A safety rule does not refuse a file that changes nothing.
@@ -233,6 +236,7 @@ async fn decide(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
 async fn preview(changes: &Changes, mut case: Case) -> Result<ConfigApplied> {
     describe(&mut case).await?;
     case.admit(changes).await?;
+    stale_export::check(&mut case).await?;
     case.report.notes.extend(resulting_notes(&case));
     let mut reply = run_low_priority("cannot preview the change", consequences(&case)).await?;
     let harm = run_low_priority("cannot preview the change", find_harm(changes, &case)).await?;
@@ -297,13 +301,11 @@ async fn describe(case: &mut Case) -> Result<()> {
     Ok(())
 }
 
-/// Returns the slow work that completes a report: the names that stay on a region that is out of service, and the
-/// changes by other users that are reverted.
+/// Returns the slow work that completes a report, such as the names that stay on a region that is out of service.
 fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
     let (before, after, command) = (case.before.clone(), case.after.clone(), case.command.clone());
-    let (actor, exported) = (case.operator.principal.name.clone(), case.params.exported.clone());
-    let (mut reply, app, has_plan) =
-        (case.report.clone(), case.params.app.clone(), case.params.plan);
+    let actor = case.operator.principal.name.clone();
+    let (mut reply, has_plan) = (case.report.clone(), case.params.plan);
     move || {
         let after =
             after.or_else(|| before.try_derive(|state| state.dry_run_as(&actor, &command)).ok());
@@ -322,12 +324,6 @@ fn consequences(case: &Case) -> impl FnOnce() -> ConfigApplied + use<> {
         }
         reply.stays = staying_after(&before, after, affected_region(&before, &command).as_ref());
         reply.notes.extend(texts(&staying_notes(&reply.stays)));
-        let changed = reply.changes.iter().map(|change| change.path.clone()).collect();
-        match reverted_changes(&before.view_of(app.as_ref()), &actor, exported.as_deref(), &changed)
-        {
-            Ok(takes_back) => reply.takes_back = takes_back,
-            Err(error) => reply.notes.push(error.to_string()),
-        }
         reply
     }
 }

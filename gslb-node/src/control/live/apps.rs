@@ -159,7 +159,10 @@ async fn replies_name_new_shares_and_what_remains() {
         r#"{"target":"fra","app":"shop","kind":"drain","for":"1h","reason":"x"}"#,
     )
     .await;
-    let undone = node.request_ok("POST", "/v1/history/newest/undo?app=shop", "").await;
+    node.request_refused("POST", "/v1/history/newest/undo?app=shop", "", (409, "conflict")).await;
+    let history = node.request_ok("GET", "/v1/history?app=shop", "").await;
+    let undo = format!("/v1/history/{}/undo", text(&history["applied"][0]["revision"]));
+    let undone = node.request_ok("POST", &undo, "").await;
     assert_note(&undone, "the drain on app shop in region fra (by ann: x) is newer");
     let token = json!({ "name": "ci", "sha256": "0".repeat(64), "grant": { "role": "operator", "apps": ["shop"] } });
     node.request_ok("POST", "/v1/tokens", &token.to_string()).await;

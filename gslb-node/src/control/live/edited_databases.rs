@@ -100,3 +100,27 @@ async fn copy_that_gets_single_site_later_leaves_the_stale_site() {
     let (is_applied, reply) = apply(&node, &text).await;
     assert!(!is_applied && reply.contains("second.g.example to iad"), "{reply}");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn active_site_gets_the_server_of_another_site_only_if_accepted() {
+    let node = start().await;
+    let readers = "[[pools]]\nid = \"read\"\nendpoints = [\
+        { id = \"r1\", region = \"fra\", address = \"192.0.2.41\" }, \
+        { id = \"r2\", region = \"iad\", address = \"192.0.2.42\" }]\n";
+    let base = file() + readers;
+    assert!(apply(&node, &base).await.0);
+
+    let primary = |host| base.replace("2.31", &format!("2.{host}"));
+    for (text, is_refused) in [
+        (primary(32), true),
+        (primary(42), true),
+        (primary(41), false),
+        (primary(51), false),
+        (base.replace("2.32", "2.52"), false),
+        (base.replace("fra", "eu"), false),
+    ] {
+        let (_, preview) = node.accepting("", "PUT", "/v1/config?dry_run=true", &text).await;
+        let findings = preview["findings"].to_string();
+        assert_eq!(findings.contains("switches-site"), is_refused, "{text}: {preview}");
+    }
+}

@@ -116,6 +116,46 @@ async fn preview_reports_reverted_changes_of_others() {
         ["", "", ""],
         "the file contains the same change"
     );
+
+    let path = format!("/v1/config?exported={exported}");
+    let (status, refusal) = node.request_as(ann(), &[], "PUT", &path, &file).await;
+    let current = text(&reply["revision"]);
+    assert!(status == 409 && refusal.to_string().contains("regions[fra] by bo"), "{refusal}");
+    assert!(refusal.to_string().contains(&format!("--expect {current}")), "{refusal}");
+    let accepted = revision(&node, &format!("{path}&expect={current}"), &file).await;
+    let recorded = node.cluster.state().applied.at(accepted.parse().unwrap()).unwrap().exported;
+    assert_eq!(recorded, exported.parse().ok());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_needs_a_revision_only_after_a_change_of_traffic() {
+    const NEWEST: &str = "/v1/history/newest/undo";
+    let node = TestNode::start().await;
+    let first = revision(&node, "/v1/config", &traffic_file()).await;
+    let moved = traffic_file().replace("2.21", "2.22");
+    let assert_refused = async |apply: &str| {
+        let (status, reply) = node.request("POST", NEWEST, "").await;
+        let command = format!("gslbctl undo {apply}");
+        assert!(status == 409 && reply.to_string().contains(&command), "{reply}");
+    };
+
+    revision(&node, "/v1/config", &moved).await;
+    let token = json!({ "name": "ci", "sha256": "0".repeat(64), "grant": { "role": "viewer" } });
+    node.request_ok("POST", "/v1/tokens", &token.to_string()).await;
+    revision(&node, NEWEST, "").await;
+    assert_refused(&first).await;
+
+    let drain = json!({ "target": "iad", "kind": "drain", "reason": "x", "for": "1h" });
+    let drill = json!({ "drill": { "region": "iad", "for": "1h", "reason": "x" } });
+    let apply = revision(&node, "/v1/config", &moved).await;
+    node.request_ok("POST", "/v1/overrides", &drain.to_string()).await;
+    assert_refused(&apply).await;
+    node.request_ok("DELETE", "/v1/overrides/iad", "").await;
+    revision(&node, &format!("/v1/history/{apply}/undo"), "").await;
+
+    let apply = revision(&node, "/v1/config", &moved).await;
+    node.request_ok("POST", "/v1/changes", &drill.to_string()).await;
+    assert_refused(&apply).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
