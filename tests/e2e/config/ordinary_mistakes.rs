@@ -28,9 +28,9 @@ single_site = true
 fn ordinary_mistakes_are_harmless_refused_or_reported() {
     let (cluster, servers) = traffic::probed(1);
     repeated_clear_keeps_the_weight_of_another_author(&cluster);
-    weight_of_a_pool_is_reported_while_it_keeps_clients(&cluster.operator);
+    weight_0_of_a_region_moves_a_pool_with_its_own_weight(&cluster);
     futile_settings_get_a_note(&cluster, &servers);
-    typo_needs_acceptance_with_the_rule(&cluster, &servers);
+    typo_needs_acceptance(&cluster, &servers);
     toggle_switches_a_database_only_if_accepted(&cluster, &servers);
 }
 
@@ -89,13 +89,14 @@ fn repeated_clear_keeps_the_weight_of_another_author(cluster: &Cluster) {
     assert!(history.is_array() && on_call.json("history")["changes"] == history);
 }
 
-fn weight_of_a_pool_is_reported_while_it_keeps_clients(operator: &Operator) {
-    let (advice, warning) = ("set-weight fra --clear --pool web", "pool web has its own weight");
+fn weight_0_of_a_region_moves_a_pool_with_its_own_weight(cluster: &Cluster) {
+    let operator = &cluster.operator;
+    let advice = "set-weight fra --clear --pool web";
     assert_prints(operator, "set-weight fra 100% --pool web", &[], 0, advice);
     operator.run("set-weight fra 0 --wait", &[]);
-    operator.wait_for("status --wide", warning);
+    assert!(traffic::steers_to(1)(&traffic::www().ask(cluster.nodes[0].dns())));
+    assert_prints(operator, "set-weight fra 80% --pool web", &[], 0, "fra stays out");
     operator.run(advice, &["--wait"]);
-    assert!(!operator.attempt("status --wide", &[]).out.contains(warning));
     operator.run("set-weight fra --clear --wait", &[]);
 }
 
@@ -117,13 +118,12 @@ fn futile_settings_get_a_note(cluster: &Cluster, servers: &[Endpoint]) {
     }
 }
 
-fn typo_needs_acceptance_with_the_rule(cluster: &Cluster, servers: &[Endpoint]) {
+fn typo_needs_acceptance(cluster: &Cluster, servers: &[Endpoint]) {
     let (operator, dead) = (&cluster.operator, gslb_tests::loopback::fresh());
     let typo =
         traffic::file(servers).replace(&servers[0].address().to_string(), &format!("{dead}:1"));
     let (file, problem) = (cluster.write("typo.toml", typo), "fail their probes: fra in pool web");
-    assert_prints(operator, "apply --plan --probe -f", &[&file], 0, problem);
-    operator.run("rule add protect-regions protect-regions --reason test", &[]);
+    assert_prints(operator, "apply --plan --probe -f", &[&file], 1, problem);
     assert_prints(operator, "apply -f", &[&file], 1, problem);
     let renamed = std::fs::read_to_string(&file).unwrap().replace("\"web\"", "\"web2\"");
     assert_prints(

@@ -9,7 +9,7 @@ use crate::formats::optional;
 use crate::settings::Origin;
 use crate::{Revision, State};
 use gslb_model::limits::WEIGHT_MAX;
-use gslb_model::{Config, Pool, PoolId, RegionId};
+use gslb_model::{Config, Feature, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,7 +60,7 @@ pub(crate) fn describe_weight((pool, region): &WeightKey, weight: u16) -> String
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weights {
     pub regions: BTreeMap<RegionId, RuntimeWeight>,
-    /// Per-pool weights, which take precedence over the weight of the region.
+    /// Per-pool weights, which take precedence over any weight of the region above 0.
     pub pools: BTreeMap<(PoolId, RegionId), RuntimeWeight>,
 }
 
@@ -128,12 +128,6 @@ impl Weights {
         };
     }
 
-    /// Returns the runtime weight that applies to a region in a pool: the pool's own, or else the region's.
-    fn in_effect(&self, pool: &PoolId, region: &RegionId) -> Option<&RuntimeWeight> {
-        let of_pool = self.pools.get(&(pool.clone(), region.clone()));
-        of_pool.or_else(|| self.regions.get(region))
-    }
-
     /// Drops the runtime weights whose configured weight has changed or whose region or pool was removed.
     pub(crate) fn reconcile(&mut self, config: &Config) {
         self.regions.retain(|region, weight| weight.matches_configured(config, region));
@@ -193,9 +187,28 @@ impl Dial {
 }
 
 impl State {
+    /// Returns whether a whole region has the runtime weight 0, which suspends the runtime weights of its pools.
+    pub fn suspends_pool_weights(&self, region: &RegionId) -> bool {
+        self.has(Feature::RegionWeight0Wins)
+            && self.weights.regions.get(region).is_some_and(|runtime| runtime.weight == 0)
+    }
+
+    /// Returns a pool's own runtime weight in a region, unless it is suspended.
+    pub fn own_runtime_weight(&self, pool: &PoolId, region: &RegionId) -> Option<&RuntimeWeight> {
+        if self.suspends_pool_weights(region) {
+            return None;
+        }
+        self.weights.pools.get(&(pool.clone(), region.clone()))
+    }
+
+    /// Returns the runtime weight that applies to a region in a pool: the pool's own, or else the region's.
+    pub fn runtime_weight(&self, pool: &PoolId, region: &RegionId) -> Option<&RuntimeWeight> {
+        self.own_runtime_weight(pool, region).or_else(|| self.weights.regions.get(region))
+    }
+
     /// Returns a region's effective weight in a pool: its runtime weight, or else its configured weight.
     pub fn weight(&self, pool: &PoolId, region: &RegionId) -> u16 {
-        match self.weights.in_effect(pool, region) {
+        match self.runtime_weight(pool, region) {
             Some(runtime) => runtime.weight,
             None => self.configured_region_weight(region),
         }
@@ -235,7 +248,7 @@ impl State {
 
     /// Returns the fraction of its steered traffic that a region keeps in a pool.
     pub fn dial(&self, pool: &PoolId, region: &RegionId) -> Dial {
-        match self.weights.in_effect(pool, region) {
+        match self.runtime_weight(pool, region) {
             Some(runtime) if runtime.is_dial => {
                 Dial::from_weights(runtime.weight, runtime.declared)
             }
@@ -245,7 +258,7 @@ impl State {
 
     /// Returns whether an operator has set a region's weight in a pool to 0.
     pub fn has_runtime_weight_0(&self, pool: &PoolId, region: &RegionId) -> bool {
-        self.weights.in_effect(pool, region).is_some_and(|runtime| runtime.weight == 0)
+        self.runtime_weight(pool, region).is_some_and(|runtime| runtime.weight == 0)
     }
 
     /// Returns a region's effective weight in pools that have no runtime weight of their own.
@@ -318,6 +331,18 @@ mod tests {
             assert_eq!(State::decode(&next.encode()), Ok(next.clone()));
             next
         });
+    }
+
+    #[test]
+    fn weight_0_of_a_region_suspends_the_weight_of_a_pool_after_the_upgrade() {
+        for (generation, emptied) in [(Generation::TWENTIETH, 800_000), (Generation::NEWEST, 0)] {
+            let mut bench = Bench::new(generation, 1, &traffic_file());
+            bench.done(set(Some("web"), Some(80), true));
+            for (weight, expected) in [(Some(1), 800_000), (Some(0), emptied), (None, 800_000)] {
+                bench.done(set(None, weight, weight.is_some()));
+                assert_eq!(dial(&bench.state), expected, "generation {generation}, {weight:?}");
+            }
+        }
     }
 
     #[test]

@@ -24,8 +24,8 @@ divides the clients for which the policy ranks regions equally, which are all cl
 To take traffic off a region under any policy, give REGION WEIGHT. If the region declares the weight 100, then 20 or 20% \
 leaves it a fifth of its traffic, and sends the rest to the next regions. Among equally ranked regions, this multiplies \
 the region's weight instead. With 0, a region gets traffic only if no other region is up. A weight set with --pool \
-overrides the region's weight in that pool. The weight stays until you clear it or the traffic file declares another \
-one. If every affected pool has `weights` or a split, give a percentage or 0.
+overrides the region's weight, unless that is 0. The weight stays until you clear it or the traffic file declares \
+another one. If every affected pool has `weights` or a split, give a percentage or 0.
 
 With --for, the previous weight or split returns after that time, even if you have repeated the command with --for. A \
 command without --for cancels the expiry. `gslbctl weights` lists both kinds, and `gslbctl undo REVISION` reverts one.

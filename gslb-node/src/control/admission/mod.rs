@@ -11,6 +11,8 @@
 pub(crate) mod alarm;
 mod answers;
 pub(crate) mod delegations;
+mod early_return;
+mod fences;
 mod findings;
 mod geoip;
 mod load;
@@ -54,10 +56,12 @@ enum Check {
     /// The rights for the pools that an apply links to a name with `single_site`.
     Links,
     Switches,
+    EarlyReturn,
     Split,
     /// Collects the demand by the prefixes and places of a new file.
     Regrouping,
     Answers,
+    Fences,
     Delegations,
     RuntimeSettings,
     Capacity,
@@ -67,7 +71,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 15] = [
+const CHECKS: [Check; 17] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -75,9 +79,11 @@ const CHECKS: [Check; 15] = [
     Check::Rules,
     Check::Links,
     Check::Switches,
+    Check::EarlyReturn,
     Check::Split,
     Check::Regrouping,
     Check::Answers,
+    Check::Fences,
     Check::Delegations,
     Check::RuntimeSettings,
     Check::Capacity,
@@ -107,7 +113,7 @@ pub(crate) struct Case {
     pub(crate) report: ConfigApplied,
     /// The rights that the caller of a preview lacks.
     pub(crate) forbidden: Option<String>,
-    /// The finding of `protect-regions` in a cluster without that rule. It leads the reply.
+    /// The warning about changed delegations. It leads the reply.
     pub(crate) warning: Option<Finding>,
     /// Whether the request has `--emergency`, even if a quorum commits it.
     pub(crate) is_urgent: bool,
@@ -183,9 +189,11 @@ impl Case {
                     switches::forbidden_link(self).map_or(Ok(()), |it| self.forbid(it))?
                 }
                 Check::Switches => switches::check(self),
+                Check::EarlyReturn => early_return::check(self),
                 Check::Split => self.check_split().await?,
                 Check::Regrouping => regrouping::collect(changes, self).await?,
                 Check::Answers => answers::check(changes, self).await?,
+                Check::Fences => fences::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
                 Check::Capacity => load::check_capacity(changes, self).await?,
@@ -354,7 +362,7 @@ impl Case {
     /// Applies the change to a copy of the state, and collects everything that `State::apply` would refuse.
     async fn check_rules(&mut self, changes: &Changes) -> Result<()> {
         let changes_answers =
-            self.command.moves_traffic() || self.finishes_upgrade() || self.adds_below_wildcard();
+            self.command.moves_traffic() || self.finishes_upgrade() || self.edits_risky_records();
         if !(self.is_preview() || changes_answers) {
             return Ok(());
         }
@@ -429,8 +437,8 @@ impl Case {
         self.compute(move || check_split(&before, &after, &command)).await?
     }
 
-    fn adds_below_wildcard(&self) -> bool {
-        matches!(&self.command, Command::UpdateRecords(update) if self.before.adds_below_wildcard(update))
+    fn edits_risky_records(&self) -> bool {
+        matches!(&self.command, Command::UpdateRecords(update) if self.before.may_break_answers(update))
     }
 
     /// Runs the trial build of a large change. It is skipped for a change that is refused anyway.

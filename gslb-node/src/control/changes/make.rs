@@ -15,7 +15,7 @@ use super::shift_notes::shift_notes;
 use super::site_notes::site_notes;
 use super::split_notes::{resulting_split, split_notes};
 use super::summaries::omitted_note;
-use super::weights_and_overrides::{early_return_note, override_notes, weight_notes};
+use super::weights_and_overrides::{override_notes, weight_notes};
 use crate::context::finding::{Finding, texts};
 use crate::context::{Body, Operator, Result};
 use crate::control::admission::{Case, propose};
@@ -248,7 +248,6 @@ pub(crate) fn notes(
         switched_notes(state, after),
         override_notes(state, after, command),
         address_notes(state, after, command),
-        Vec::from_iter(early_return_note(state, after, command)),
         failback_notes(state, after, command),
         diversion_notes(state, after, command),
         shift_notes(state, after, command),

@@ -75,8 +75,7 @@ fn runtime_weight_notes(before: &State, after: &State, id: &PoolId) -> Vec<Findi
     let mut notes = Vec::new();
     for region in after.config.pools.get(id).into_iter().flat_map(|pool| pool.regions()) {
         let in_pool = (Some(id.clone()), region.clone());
-        let own = after.weights.get(&in_pool);
-        if let (Some(ended), None) = (before.weights.get(&in_pool), own) {
+        if let (Some(ended), None) = (before.weights.get(&in_pool), after.weights.get(&in_pool)) {
             let problem = format!(
                 "this ends the runtime weight {} of {region} in pool {id}, set by {}",
                 ended.weight, ended.actor
@@ -84,10 +83,10 @@ fn runtime_weight_notes(before: &State, after: &State, id: &PoolId) -> Vec<Findi
             notes.push(Finding::reply(problem));
         }
 
-        let Some(set) = own.or(after.weights.regions.get(region)) else { continue };
+        let Some(set) = after.runtime_weight(id, region) else { continue };
         let option = match &set.origin.for_app {
             Some(app) => format!(" --app {app}"),
-            None if own.is_some() => format!(" --pool {id}"),
+            None if after.own_runtime_weight(id, region).is_some() => format!(" --pool {id}"),
             None => String::new(),
         };
         let problem = format!(

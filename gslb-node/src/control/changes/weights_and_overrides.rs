@@ -8,7 +8,7 @@ use crate::context::text::format_span;
 use gslb_data_path::compile::AllDownAnswer;
 use gslb_data_path::outlook::shortage::all_down_names;
 use gslb_model::document::units::format_ms;
-use gslb_model::{Endpoint, Pool, PoolId, RegionId};
+use gslb_model::{Endpoint, Feature, Pool, PoolId, RegionId};
 use gslb_state::command::{AfterExpiry, OverrideAddresses, OverrideApp, SetWeight};
 use gslb_state::{
     Command, EndpointState, Override, OverrideKind, OverrideTarget, ServedState, State,
@@ -35,7 +35,8 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<Finding> {
     }
     let mut notes: Vec<Finding> = ended_weight_note(state, set).into_iter().collect();
     notes.extend(expiry_note(state, set));
-    if set.pool.is_none() {
+    let empties_all_pools = set.weight == Some(0) && state.has(Feature::RegionWeight0Wins);
+    if set.pool.is_none() && !empties_all_pools {
         let pools = state.weights.pools.iter().filter(|((_, region), _)| *region == set.region);
         notes.extend(pools.map(|((pool, region), own)| {
             let own = own.weight;
@@ -44,10 +45,11 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<Finding> {
             ))
         }));
     }
+    notes.extend(suspended_weight_note(state, set));
     let declared = state.config.regions.get(&set.region).map(|it| it.weight);
     if let Some(pool) = set.pool.as_ref().filter(|_| set.limit.is_none() && set.weight == declared)
     {
-        let problem = format!("pool {pool} now ignores later weights of the whole region");
+        let problem = format!("pool {pool} now ignores later weights above 0 of the whole region");
         let command = format!("gslbctl set-weight {} --clear --pool {pool}", set.region);
         notes.push(Finding::reply(problem).change("To return it to normal instead", command));
     }
@@ -57,6 +59,18 @@ pub(crate) fn weight_notes(state: &State, command: &Command) -> Vec<Finding> {
         notes.push(Finding::reply(note));
     }
     notes
+}
+
+/// Returns a note if the new weight of a pool has no effect yet, because the whole region has the weight 0.
+fn suspended_weight_note(state: &State, set: &SetWeight) -> Option<Finding> {
+    let region = &set.region;
+    if set.pool.is_none() || set.weight? == 0 || !state.suspends_pool_weights(region) {
+        return None;
+    }
+
+    let problem = format!("{region} stays out: the weight 0 of the whole region takes precedence");
+    let command = format!("gslbctl set-weight {region} --clear");
+    Some(Finding::reply(problem).change("To end it", command))
 }
 
 /// Describes the runtime weight that a change ends, with its author, age and reason.
@@ -149,35 +163,6 @@ pub(crate) fn override_notes(
         }
     }
     notes
-}
-
-/// Returns a note if a command replaces a drain with a shorter `force down`, or the reverse. The replaced override does
-/// not return, so a short drill would end a maintenance early.
-pub(super) fn early_return_note(
-    state: &State,
-    after: &State,
-    command: &Command,
-) -> Option<Finding> {
-    // A `clear` or an undo is meant to end the override.
-    if command.clears_overrides() || matches!(command, Command::RestoreOverrides(_)) {
-        return None;
-    }
-
-    let ends_ms = |set: &Override| set.expires_ms.unwrap_or(u64::MAX);
-    for target in command.override_targets(state) {
-        let Some(old) = state.overrides.get(&target) else { continue };
-        let Some(new) = after.overrides.get(&target) else { continue };
-        let both_take_out = old.kind != OverrideKind::ForceUp && new.kind != OverrideKind::ForceUp;
-        if both_take_out && old.kind != new.kind && ends_ms(new) < ends_ms(old) {
-            let problem = format!(
-                "clients return when the {} ends, which is earlier than the {} would have ended",
-                new.kind, old.kind
-            );
-            let advice = format!("To keep them away, repeat the {}", old.kind);
-            return Some(Finding::reply(problem).advice(advice));
-        }
-    }
-    None
 }
 
 /// Returns notes that list the pools of an app, the overrides that end or remain, and a drain of the whole region.
@@ -330,8 +315,7 @@ fn wider_override(state: &State, target: &OverrideTarget) -> Option<Finding> {
 mod tests {
     use super::*;
     use crate::control::live::test_node::declared;
-    use gslb_state::command::SetOverride;
-    use gslb_state::{Generation, Health};
+    use gslb_state::Health;
     use gslb_test_traffic::TrafficFile;
 
     fn traffic_file(all_down: &str) -> String {
@@ -348,32 +332,6 @@ mod tests {
         file.filter("weighted");
         file.name("www.a.example", "web").policy("p");
         file.finish()
-    }
-
-    #[test]
-    fn short_drill_reports_that_it_ends_the_authors_drain_early() {
-        use OverrideKind::{Drain, ForceDown, ForceUp};
-
-        let set = |kind, minutes: u64| {
-            let target = OverrideTarget::Region("fra".parse().unwrap());
-            let for_ms = Some(minutes * 60_000);
-            Command::SetOverride(SetOverride { target, kind, reason: "CHG-1".into(), for_ms })
-        };
-        let state = State { generation: Generation::NEWEST, ..declared(&traffic_file("all")) };
-        let drained = state.dry_run_as("ann", set(Drain, 120)).unwrap();
-        let note = |author: &str, command: Command| {
-            let after = drained.dry_run_as(author, command.clone()).unwrap();
-            early_return_note(&drained, &after, &command).map(|note| note.text())
-        };
-
-        let text = note("ann", set(ForceDown, 10)).unwrap();
-        assert!(text.ends_with("To keep them away, repeat the drain"), "{text}");
-
-        // Another author's drain stays. A longer override, a shorter drain and a `force up` are no surprise.
-        assert_eq!(note("bob", set(ForceDown, 10)), None);
-        assert_eq!(note("ann", set(ForceDown, 180)), None);
-        assert_eq!(note("ann", set(Drain, 10)), None);
-        assert_eq!(note("ann", set(ForceUp, 10)), None);
     }
 
     #[test]

@@ -12,8 +12,9 @@ use super::token;
 use crate::certificates::expiries::Expiries;
 use crate::context::caller::ConnectionInfo;
 use crate::context::caller::unauthorized;
+use crate::context::consistency::has_lost_quorum;
 use crate::context::error::{ApiError, Result};
-use crate::context::{Context, Principal};
+use crate::context::{Context, Principal, now_ms};
 use crate::dns::server::Dns;
 use crate::sso::{Sso, is_sso_token};
 use crate::telemetry::Metrics;
@@ -231,6 +232,10 @@ fn authenticate(
         let (name, token) = found.ok_or_else(|| {
             unauthorized("this token is not known here: it is mistyped, expired or revoked")
         })?;
+        // Only a leader removes an expired token. With a quorum, one node's wrong clock must lock nobody out.
+        if token::has_expired(token, now_ms(&state)) && has_lost_quorum(&context.cluster.status()) {
+            return Err(unauthorized("this token has expired"));
+        }
         return Ok(Principal {
             name: name.to_owned(),
             caller: caller(Proof::Token, String::new()),

@@ -10,6 +10,11 @@ pub(crate) fn find<'a>(access: &'a Access, text: &str) -> Option<(&'a str, &'a T
     Some((name.as_str(), token))
 }
 
+/// Returns whether a token has expired at the cluster time `now_ms`.
+pub(crate) fn has_expired(token: &Token, now_ms: u64) -> bool {
+    token.expires_ms.is_some_and(|expires_ms| expires_ms <= now_ms)
+}
+
 /// Finds the invite for a token. Returns the name of the invited node and the hash of the token.
 pub(crate) fn find_invite(joining: &Joining, text: &str) -> Option<(String, [u8; 32])> {
     let (name, invite) = find_by_hash(&joining.invites, text, |invite| invite.sha256)?;
@@ -35,6 +40,20 @@ mod tests {
     use super::*;
     use gslb_identity::token::generate;
     use gslb_state::{Grant, Role};
+
+    #[test]
+    fn token_expires_at_its_end() {
+        let token = |expires_ms| Token {
+            grant: Grant::new(Role::Viewer),
+            sha256: [0; 32],
+            by: "ann".to_owned(),
+            at_ms: 1,
+            expires_ms,
+        };
+        assert!(!has_expired(&token(Some(100)), 99));
+        assert!(has_expired(&token(Some(100)), 100));
+        assert!(!has_expired(&token(None), u64::MAX));
+    }
 
     #[test]
     fn token_must_match_exactly() {

@@ -52,6 +52,17 @@ async fn operator_accepts_a_standby_but_not_the_last_region() {
 }
 
 #[tokio::test]
+async fn short_force_down_ends_its_authors_drain_only_if_accepted() {
+    let node = start(&traffic_file()).await;
+    node.request_ok("POST", "/v1/overrides", &drain("fra")).await;
+    let toggle = json!({ "target": "fra", "kind": "force_down", "for": "10m", "reason": "x" });
+    for (codes, expected) in [("", "ends-drain"), ("ends-drain", "")] {
+        let reply = node.accepting(codes, "POST", "/v1/overrides", &toggle.to_string()).await;
+        assert_eq!(verdict(reply), expected);
+    }
+}
+
+#[tokio::test]
 async fn removal_needs_its_count_except_in_a_recent_undo() {
     let without = traffic_file().replace("www.g.", "old.g.");
     let node = start(&traffic_file()).await;
@@ -105,9 +116,11 @@ async fn apply_does_not_switch_the_active_site_silently() {
     assert_eq!(check("2.21", "2.22").await, "");
 
     // The clients are in `iad` because of the failover, so this apply makes no switch that an undo could reverse.
-    node.request_ok("PUT", "/v1/config", &reordered).await;
+    let applied = node.request_ok("PUT", "/v1/config", &reordered).await;
     node.request_ok("POST", "/v1/regions/fra/resume", r#"{ "reason": "x"}"#).await;
-    assert_eq!(undo().await, "switches-site");
+    node.request_refused("POST", "/v1/history/newest/undo", "", (409, "conflict")).await;
+    let by_revision = format!("/v1/history/{}/undo", applied["revision"].as_str().unwrap());
+    assert_eq!(verdict(node.accepting("", "POST", &by_revision, "").await), "switches-site");
 }
 
 #[tokio::test]

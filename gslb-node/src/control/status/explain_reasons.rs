@@ -74,12 +74,11 @@ fn kept_reason(dial: Dial, explained: &ExplainedRegion) -> String {
 }
 
 fn weight_reason(state: &State, pool: &str, weight: u16, region: &Region) -> String {
-    let own =
-        state.config.pools.get(pool).and_then(|pool| state.pool_weights(pool).get(&region.id));
-    let mut pool_weights = state.weights.pools.iter();
-    let pool_weight = pool_weights.find(|((p, r), _)| p.as_str() == pool && *r == region.id);
-    let runtime = pool_weight
-        .map(|(_, set)| (set.weight, " for this pool"))
+    let pool = state.config.pools.get(pool);
+    let own = pool.and_then(|pool| state.pool_weights(pool).get(&region.id));
+    let runtime = pool
+        .and_then(|pool| state.own_runtime_weight(&pool.id, &region.id))
+        .map(|set| (set.weight, " for this pool"))
         .or_else(|| Some((state.weights.regions.get(&region.id)?.weight, "")));
     let origin = runtime.map_or_else(String::new, |(runtime, scope)| {
         // Show the value of the runtime weight only if the pool declares a weight for the region. Otherwise the text

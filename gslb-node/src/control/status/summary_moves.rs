@@ -80,7 +80,6 @@ impl SummaryInputs<'_> {
         let &Cause { reason, region, endpoint, .. } = causes.first()?;
         let (pool, _) = state.config.endpoint(endpoint)?;
         let pools: BTreeSet<&PoolId> = causes.iter().map(|cause| cause.pool).collect();
-        let weight = |pool| state.weights.get(&(pool, region.clone()));
         // A failback switches all linked pools, so each of them must have recovered.
         let can_fail_back = || {
             state.linked_pools(&pool.id).pools.iter().all(|linked| {
@@ -106,9 +105,7 @@ impl SummaryInputs<'_> {
             Reason::AwaitsFailback => {
                 format!("{region} has failed over and has not fully recovered")
             }
-            Reason::ZeroWeight
-                if let Some(set) = weight(Some(pool.id.clone())).or(weight(None)) =>
-            {
+            Reason::ZeroWeight if let Some(set) = state.runtime_weight(&pool.id, region) => {
                 let by = if set.actor.is_empty() { "" } else { &format!(" by {}", set.actor) };
                 format!("the weight of {region} was set to 0 {}{by}", self.ago(set.at_ms))
             }

@@ -8,8 +8,8 @@ use gslb_state::State;
 
 pub(super) fn findings(state: &State, stays: &[StayingNames]) -> Vec<Finding> {
     let mut findings = staying_notes(stays);
-    for ((pool, region), own) in state.weights.pools.iter() {
-        findings.extend(kept_by_pool_weight(state, pool, region, own.weight));
+    for (pool, region) in state.weights.pools.keys() {
+        findings.extend(kept_by_pool_weight(state, pool, region));
     }
     findings
 }
@@ -38,14 +38,10 @@ fn staying_names(group: StayingGroup<'_>) -> Finding {
     }
 }
 
-/// Reports the names that a region's runtime weight does not move, because their pool has `own_weight` there. That is a
-/// warning if the operator wants to empty the region, and otherwise a note.
-fn kept_by_pool_weight(
-    state: &State,
-    id: &PoolId,
-    region: &RegionId,
-    own_weight: u16,
-) -> Option<Finding> {
+/// Reports the names that a region's runtime weight does not move, because their pool has its own weight there. That is
+/// a warning for the weight 0, which moves them only after the upgrade, and otherwise a note.
+fn kept_by_pool_weight(state: &State, id: &PoolId, region: &RegionId) -> Option<Finding> {
+    let own_weight = state.own_runtime_weight(id, region)?.weight;
     let weight = state.weights.get(&(None, region.clone()))?.weight;
     let declared_weight = state.config.regions.get(region)?.weight;
     let pool = state.config.pools.get(id)?;

@@ -242,11 +242,10 @@ impl<'w> Truth<'w> {
             world.nodes.fixture.now_ms,
         );
         let lasts = drains.map(|it| it.expires_ms.is_none_or(|at_ms| at_ms > now_ms)).max();
-        let weight = |id| {
-            Some(
-                state.weights.pools.get(&in_pool(id)).or(state.weights.regions.get(id))?.weight
-                    * 10,
-            )
+        // The weight 0 of a whole region wins. Otherwise the weight of the pool does.
+        let weight = |id| match state.weights.regions.get(id) {
+            Some(of_region) if of_region.weight == 0 => Some(0),
+            of_region => Some(state.weights.pools.get(&in_pool(id)).or(of_region)?.weight * 10),
         };
         let drill = |id: &RegionId| {
             let mut drills = state.drills.running.values().filter(|it| {
