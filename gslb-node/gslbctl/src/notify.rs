@@ -74,6 +74,9 @@ impl Add {
             return session.plan(&change).await;
         }
         let applied: Applied = session.client()?.change(&change).await?;
+        if shown.is_some() {
+            session.output.protect_secret();
+        }
         session.output.show(&serde_json::json!({ "applied": applied, "secret": shown }), |o| {
             o.line(&format!("{}: committed at revision {}", applied.change, applied.revision));
             shown

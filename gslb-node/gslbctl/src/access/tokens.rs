@@ -68,6 +68,9 @@ impl Add {
         }
         let applied: Applied = client.change(&change).await?;
         let shown = if self.out.is_none() { Some(&secret) } else { None };
+        if shown.is_some() {
+            session.output.protect_secret();
+        }
         // Ignore errors while waiting: the secret must be printed in any case.
         let waited = wait_for_all_nodes(&client, &applied).await.unwrap_or_default();
         let json = serde_json::json!({ "applied": applied, "token": shown, "out": self.out });

@@ -62,6 +62,8 @@ impl OpenConsole {
         }
         let site = ConsoleSite::open(session.client()?, (self.bind, self.port).into()).await?;
         let address = site.address();
+        // The address contains the key of the session.
+        output.protect_secret();
         output.show(&Opened { address: address.clone() }, |o| {
             o.line(&address);
             o.line("The address works once. Ctrl-C ends the console.");

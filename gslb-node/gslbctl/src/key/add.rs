@@ -65,6 +65,9 @@ impl Add {
         let applied: Applied = session.client()?.change(&change).await?;
         let shown = import.is_none().then(|| key.text());
         let json = serde_json::json!({ "applied": applied, "key": shown });
+        if shown.is_some() {
+            session.output.protect_secret();
+        }
         session.output.show(&json, |o| match &shown {
             Some(text) => o.file(text),
             None => {

@@ -3,6 +3,7 @@
 mod age;
 mod fit;
 mod output;
+mod private_file;
 mod table;
 mod text;
 

@@ -68,7 +68,7 @@ pub struct Cat {
 }
 
 impl Cat {
-    pub(crate) async fn run(self, _session: &Session) -> Result<()> {
+    pub(crate) async fn run(self, session: &Session) -> Result<()> {
         let mut out = io::stdout().lock();
         if out.is_terminal() {
             let message = "a terminal would damage the backup: redirect the output to a file, and run \
@@ -77,6 +77,7 @@ impl Cat {
         }
         open(&self.file)?;
         let mut file = File::open(&self.file).map_err(|error| file_error(&self.file, &error))?;
+        session.output.protect_secret();
         let copied = io::copy(&mut file, &mut out).and_then(|_| out.flush());
         copied.map_err(|error| CtlError::File(format!("cannot copy the backup: {error}")))
     }
