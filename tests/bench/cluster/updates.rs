@@ -35,12 +35,11 @@ pub(crate) fn run_signed(runtime: &Runtime, options: &Options, figures: &mut Fig
     let sign = "dnssec enable large.example --reason bench --wait --timeout 120s";
     let cluster = zone(Records::InFile);
     cluster.operator.run(sign, &[]);
+    let use_nsec = "dnssec hide-names large.example --off --reason bench --wait --timeout 120s";
+    cluster.operator.run(use_nsec, &[]);
     measure(runtime, options, figures, "NSEC, static records", cluster);
     let cluster = zone(Records::ByUpdates);
     cluster.operator.run(sign, &[]);
-    cluster
-        .operator
-        .run("dnssec hide-names large.example --reason bench --wait --timeout 120s", &[]);
     measure(runtime, options, figures, "NSEC3, dynamic records", cluster);
 }
 

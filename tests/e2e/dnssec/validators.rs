@@ -83,6 +83,8 @@ fn all_validators_accept_nsec_and_nsec3_answers() {
     cluster.apply(&(traffic::with_zone(ZONE, &[]) + &steered_names()));
     let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
     operator.run("dnssec enable shop.example --wait --reason", &["CHG-1"]);
+    assert_eq!(records(node, CLIENTS[0], "shop.example.", "NSEC"), "", "NSEC3 is the default");
+    operator.run("dnssec hide-names shop.example --off --wait --reason test", &[]);
     let anchor = operator.run("dnssec ds shop.example --dnskey", &[]).out.trim().to_owned();
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name);

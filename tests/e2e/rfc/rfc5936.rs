@@ -63,16 +63,16 @@ fn section_3_third_party_secondaries_transfer_signed_zone() {
             });
         }
     };
-    verify(" IN NSEC ");
+    verify(" IN NSEC3 ");
     // Operator changes appear in transfers. They must arrive through NOTIFY, because the SOA refresh interval is two
     // hours.
     operator.run("drain fra --for 1h --reason CHG-2", &[]);
     all_give("www", "A", &[iad]);
     operator.run("record set new TXT text", &[]);
     all_give("new", "TXT", &["text"]);
-    verify(" IN NSEC ");
-    operator.run("dnssec hide-names shop.example --reason CHG-3", &[]);
     verify(" IN NSEC3 ");
+    operator.run("dnssec hide-names shop.example --off --reason CHG-3", &[]);
+    verify(" IN NSEC ");
     for node in &cluster.nodes {
         assert!(node.log().contains("IXFR"), "{}", node.log());
     }

@@ -8,6 +8,11 @@ use serde::{Deserialize, Serialize};
 /// Maximum length of the name of an NSEC3 zone, in bytes. It leaves room for the hash label below the apex.
 const ZONE_NAME_LEN_MAX: usize = 255 - 33;
 
+/// Returns whether the name of a zone is short enough for NSEC3.
+pub(super) fn can_hide_names(zone: &DnsName) -> bool {
+    zone.wire().len() <= ZONE_NAME_LEN_MAX
+}
+
 /// Switches a signed zone to NSEC3, which hides its names, or back to NSEC.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HideNames {
@@ -38,7 +43,7 @@ impl Change for HideNames {
         let Some(signed) = state.signed_zone_mut(zone) else {
             refuse!(NotFound, "{zone} is not signed: gslbctl dnssec enable {zone}");
         };
-        if self.hide && zone.wire().len() > ZONE_NAME_LEN_MAX {
+        if self.hide && !can_hide_names(zone) {
             refuse!(
                 Invalid,
                 "the name of the zone is too long: {ZONE_NAME_LEN_MAX} bytes are possible"

@@ -1,9 +1,10 @@
 //! Starts signing a zone.
 
+use super::hide_names::can_hide_names;
 use super::key_command::KeyCommand;
 use super::{SignedZone, Stage};
 use crate::command::change::or_none;
-use crate::{Reply, State};
+use crate::{Feature, Reply, State};
 use gslb_model::limits::SEALED_LEN_MAX;
 use gslb_model::{DnsName, SigningAlgorithm};
 use serde::{Deserialize, Serialize};
@@ -74,6 +75,7 @@ impl KeyCommand for SignZone {
             since_ms,
             // Unsigned answers stay cached until their TTL expires. For negative answers, the SOA record sets that TTL.
             unsigned_cached_until_ms: since_ms.saturating_add(state.longest_ttl_ms(&self.zone)),
+            hides_names: state.has(Feature::HiddenNames) && can_hide_names(&self.zone),
             ..SignedZone::default()
         };
         Arc::make_mut(&mut state.dnssec).insert(self.zone.clone(), signed);

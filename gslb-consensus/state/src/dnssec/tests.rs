@@ -119,6 +119,17 @@ fn signing_waits_for_recently_lowered_ttl() {
 }
 
 #[test]
+fn newly_signed_zone_hides_its_names_from_generation_21() {
+    assert!(signed(1_000).dnssec[&zone()].hides_names);
+
+    let mut older = State { generation: Generation::TWENTIETH, ..state() };
+    assert_eq!(send(&mut older, 1_000, sign("shop.example")), Ok(()));
+    assert!(!older.dnssec[&zone()].hides_names);
+    older.raise_generation(Generation::NEWEST);
+    assert!(!older.dnssec[&zone()].hides_names);
+}
+
+#[test]
 fn nsec3_setting_is_cleared_by_unsigning() {
     let (mut state, zone) = (state(), zone());
     let hide =

@@ -8,9 +8,9 @@ use gslb_api::{ChangeRequest, HideNamesRequest};
 /// Use NSEC3 instead of NSEC, to prevent zone walking.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-By default, a zone uses NSEC records. Each of them contains the next name in the zone, so anyone can list all names. \
-NSEC3 records contain hashes instead. They need more CPU time, and they make the answers for nonexistent names \
-larger. The zone stays valid during the switch.
+A newly signed zone uses NSEC3 records, which contain hashes of its names. Each NSEC record contains the next name in \
+the zone, so anyone can list all names. NSEC needs less CPU time, and its answers for nonexistent names are smaller. \
+The zone stays valid during the switch.
 
 Examples:
   gslbctl dnssec hide-names shop.example --reason \"policy\"
