@@ -1,7 +1,7 @@
 //! Notices that a change of dynamic records took the CNAME target from a name in use.
 //!
-//! DNS updates must stay fast, so no check precedes them. Instead, each member compares the records afterwards, and
-//! keeps what it finds in memory.
+//! DNS updates must stay fast, so no check precedes their removals. Instead, each member compares the records
+//! afterwards, and keeps what it finds in memory.
 
 use super::Capacity;
 use crate::context::record_changes::RecordChanges;

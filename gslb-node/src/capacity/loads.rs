@@ -73,6 +73,12 @@ impl Capacity {
         self.cached_demand_if(|demand| demand.requested.elapsed() < age_max).await
     }
 
+    /// Like [`Self::demand_within`], but does not wait again for a node that the cached demand lacks.
+    pub(crate) async fn responsive_demand_within(&self, age_max: Duration) -> Demand {
+        self.cached_demand_if(|demand| demand.requested.elapsed() < age_max || !demand.is_complete)
+            .await
+    }
+
     /// Returns the demand for a safety check. A cached demand with too few queries would pass the check although
     /// traffic has arrived since, so it is collected again, unless that would wait for an unresponsive node.
     pub(crate) async fn demand_for_check(&self) -> Demand {

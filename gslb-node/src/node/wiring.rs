@@ -58,22 +58,24 @@ impl Wiring<'_> {
         let locations = self.lanes.outputs.locations.subscribe();
         let geoip = Arc::new(Geoip::new(context(), self.sampler.clone(), self.rollout, locations));
         let trial_runner = Arc::new(TrialRunner::new(context(), geoip.clone(), self.trials));
+        let capacity =
+            Capacity::new(context(), self.sampler, geoip.clone(), probes.clone(), self.data);
+        let capacity = Arc::new(capacity);
         let zones = Arc::new(Zones::new(
             context(),
             serving.clone(),
             geoip.clone(),
+            capacity.clone(),
             trial_runner.clone(),
             self.transfer_sources,
         ));
-        let capacity =
-            Capacity::new(context(), self.sampler, geoip.clone(), probes.clone(), self.data);
         Ok(Arc::new(Features {
             context: context(),
             metrics: self.metrics,
             anycast: Arc::default(),
             audit: Arc::new(AuditTrail::new(context(), self.trail)),
             backups: Arc::new(Backups::new(context(), geoip.store.clone(), self.makes_backups)),
-            capacity: Arc::new(capacity),
+            capacity,
             certificates: self.certificates,
             dns: Arc::new(new_dns(Arc::new(DnsRequests::new(zones.clone())))?),
             dnssec: Arc::new(Dnssec::new(context(), serving.keys.clone())),

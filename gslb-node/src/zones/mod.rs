@@ -26,6 +26,7 @@ pub(crate) use secondary::hidden::HiddenReport;
 pub(crate) use secondary::notify::PEER_PATH as NOTIFIED_PATH;
 pub(crate) use secondary::sources::TransferSources;
 
+use crate::capacity::Capacity;
 use crate::context::Context;
 use crate::geoip::Geoip;
 use crate::serving::Serving;
@@ -42,6 +43,7 @@ pub(crate) struct Zones {
     context: Arc<Context>,
     serving: Arc<Serving>,
     geoip: Arc<Geoip>,
+    capacity: Arc<Capacity>,
     trial_runner: Arc<TrialRunner>,
     sources: Arc<TransferSources>,
     prepared: Mutex<Option<Arc<Prepared>>>,
@@ -63,6 +65,7 @@ impl Zones {
         context: Arc<Context>,
         serving: Arc<Serving>,
         geoip: Arc<Geoip>,
+        capacity: Arc<Capacity>,
         trial_runner: Arc<TrialRunner>,
         sources: Arc<TransferSources>,
     ) -> Self {
@@ -72,6 +75,7 @@ impl Zones {
             context,
             serving,
             geoip,
+            capacity,
             trial_runner,
             sources,
             hidden: Mutex::default(),

@@ -75,7 +75,7 @@ fn zone_that_answers_real_queries_with_servfail_is_critical_until_fixed() {
         has_rcode(names, "www.shop.example.", "NOERROR")
     });
 
-    // Deleting a dynamic record is deliberate, even if clients query the name. `names` counts the preceding query.
+    // Deleting a token is deliberate, even if clients query the name. `names` counts the preceding query.
     operator.run("record set token.shop.example TXT x --wait", &[]);
     let token = || Query::new("token.shop.example.", "TXT").ask(node.dns()).rcode;
     assert_eq!(token(), "NOERROR");

@@ -213,10 +213,9 @@ fn dynamic_records_are_judged_by_the_servers_that_remain() {
     };
     wait::until_matches("a warning", remove_good, |reply| reply["harm"].is_string());
     assert_starts_with_warning(&remove_good(), BREAKS_LAB);
-    for line in ["record remove lab.shop.example NS --plan", "record remove lab.shop.example NS"] {
-        let reply = operator.json(line);
-        assert_starts_with_warning(&reply, "this removes the delegation of lab.shop.example");
-    }
+    let refused = operator.attempt("record remove lab.shop.example NS", &[]);
+    assert!(refused.code == 1 && refused.err.contains("--accept lost-answers"), "{refused:?}");
+    operator.run("record remove lab.shop.example NS --accept lost-answers", &[]);
 
     operator
         .run("record set other.shop.example NS good.shop.example. lame.shop.example. --wait", &[]);

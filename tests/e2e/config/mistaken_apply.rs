@@ -171,7 +171,10 @@ fn name_in_use_that_loses_its_cname_target_is_reported() {
     wait::until_matches("the name to be in use", query_and_preview, |out| out.contains("in use"));
 
     operator.run("record remove host-2.mail.example A --wait", &[]);
-    operator.run("record remove host-1.mail.example A --wait", &[]);
+    let remove_target = "record remove host-1.mail.example A --wait";
+    let refused = operator.attempt(remove_target, &[]);
+    assert!(refused.code == 1 && refused.err.contains("busy.mail.example"), "{refused:?}");
+    operator.run(remove_target, &["--accept", "lost-answers"]);
     let status = || operator.attempt("status --check", &[]);
     let check = wait::until_matches("the alarm", status, |check| check.code == 2);
     let problem = "busy.mail.example is a CNAME to host-1.mail.example, which has no address";
@@ -182,7 +185,7 @@ fn name_in_use_that_loses_its_cname_target_is_reported() {
     operator.run("status --check", &[]);
 
     // The alarm also ends when the alias itself is removed on purpose.
-    operator.run("record remove host-1.mail.example A --wait", &[]);
+    operator.run(remove_target, &["--accept", "lost-answers"]);
     wait::until_matches("the second alarm", status, |check| check.code == 2);
     operator.run("apply --accept removal=2,lost-answers -f", &[&without_aliases]);
     operator.run("status --check", &[]);

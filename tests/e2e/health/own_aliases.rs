@@ -83,7 +83,7 @@ impl Scene {
             data == [iad.ip().to_string()]
         });
 
-        operator.run("record remove iad.k8s.shop.example A --wait", &[]);
+        operator.run("record remove iad.k8s.shop.example A --wait --accept lost-answers", &[]);
         operator.wait_for("status --wide", "endpoint app-iad still serves deleted addresses");
         self.wait_for("app", &iad.ip());
         self.set("fra", &[fra.ip()]);

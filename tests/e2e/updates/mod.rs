@@ -3,6 +3,7 @@
 mod against_knot;
 mod mail_provider;
 pub(crate) mod message;
+mod names_in_use;
 mod programs_in_go;
 mod programs_in_python;
 

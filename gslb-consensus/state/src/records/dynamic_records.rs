@@ -1,5 +1,6 @@
 //! Storage of dynamic records by zone and name.
 
+use super::PointerIndex;
 use crate::SharedMap;
 use gslb_model::DnsName;
 use gslb_model::zone::Records;
@@ -15,6 +16,7 @@ type Key = (DnsName, DnsName);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DynamicRecords {
     by_name: SharedMap<Key, Arc<Records>>,
+    pointers: PointerIndex,
     records: usize,
     bytes: usize,
 }
@@ -27,6 +29,10 @@ impl DynamicRecords {
     /// Returns the total packed size of the records, in bytes.
     pub fn bytes(&self) -> usize {
         self.bytes
+    }
+
+    pub fn pointers(&self) -> &PointerIndex {
+        &self.pointers
     }
 
     /// Returns a zone's dynamic records at and below `name`, in canonical order.
@@ -49,22 +55,26 @@ impl DynamicRecords {
     }
 
     pub(crate) fn insert(&mut self, key: Key, records: Arc<Records>) {
+        if let Some(replaced) = self.by_name.insert(key.clone(), Arc::clone(&records)) {
+            self.forget(&key, &replaced);
+        }
+
+        let (zone, name) = &key;
+        self.pointers.insert(zone, name, &records);
         self.records += records.len();
         self.bytes += records.packed().len();
-        let before = self.by_name.insert(key, records);
-        self.forget(before);
     }
 
     pub(crate) fn remove(&mut self, key: &Key) {
-        let before = self.by_name.remove(key);
-        self.forget(before);
+        if let Some(removed) = self.by_name.remove(key) {
+            self.forget(key, &removed);
+        }
     }
 
-    fn forget(&mut self, gone: Option<Arc<Records>>) {
-        if let Some(gone) = gone {
-            self.records -= gone.len();
-            self.bytes -= gone.packed().len();
-        }
+    fn forget(&mut self, (zone, name): &Key, gone: &Records) {
+        self.pointers.remove(zone, name, gone);
+        self.records -= gone.len();
+        self.bytes -= gone.packed().len();
     }
 }
 

@@ -13,6 +13,8 @@ mod clash;
 mod condition;
 mod dynamic_records;
 mod edited_name;
+mod pointers;
+mod risky_edits;
 mod rules;
 mod served;
 mod served_zone;
@@ -24,6 +26,7 @@ mod reference_tests;
 
 pub use condition::Condition;
 pub use dynamic_records::DynamicRecords;
+pub use pointers::{PointerIndex, target_of};
 pub(crate) use rules::RecordRules;
 pub use served::DynamicRecordRef;
 pub use served_zone::{ServedZone, ZoneAdditions};

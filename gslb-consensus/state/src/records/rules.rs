@@ -1,7 +1,5 @@
 //! The rules for dynamic records that changed with format generations 15 and 16.
 
-use super::clash::steered_wildcard;
-use super::update_records::{Edit, UpdateRecords};
 use crate::{OldFeature, State};
 use gslb_model::DnsName;
 use gslb_model::zone::{is_same_rdata, lowercase_names};
@@ -57,7 +55,7 @@ impl RecordRules {
     }
 }
 
-fn is_underscore_label(label: &[u8]) -> bool {
+pub(super) fn is_underscore_label(label: &[u8]) -> bool {
     label.starts_with(b"_")
 }
 
@@ -70,18 +68,6 @@ impl State {
         } else {
             RecordRules::Strict
         }
-    }
-
-    /// Returns whether an update adds records at a name that a steered wildcard matches.
-    pub fn adds_below_wildcard(&self, update: &UpdateRecords) -> bool {
-        let Some(zone) = self.config.zones.get(&update.zone) else { return false };
-        let mut added =
-            update.edits.iter().filter(|edit| matches!(edit, Edit::Add { .. })).map(Edit::name);
-        added.any(|name| {
-            let wildcard = steered_wildcard(&self.config, zone, name);
-            wildcard
-                .is_some_and(|it| RecordRules::Relaxed.underscore_error(name, &it.name).is_some())
-        })
     }
 
     /// Raises the serial of each zone that serves other dynamic records than it did under the rules of `before`.

@@ -2,12 +2,13 @@
 
 use super::answers::{Answers, Failure};
 use super::targets::is_missing;
-use super::view::{Found, View, target_of};
+use super::view::{Found, View};
 use gslb_model::limits::DIAGNOSTICS_MAX;
 use gslb_model::record::rtype;
 use gslb_model::zone::type_mnemonic;
 use gslb_model::{Config, DnsName, Fault, RecordRef};
 use gslb_state::State;
+use gslb_state::records::target_of;
 use std::sync::Arc;
 
 /// Returns a warning for each CNAME, MX, NS or SRV record whose target does not work in the configuration's own zones.

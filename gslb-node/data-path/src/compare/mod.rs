@@ -60,8 +60,8 @@ pub struct Comparison {
     unnamed_nodes: BTreeMap<DnsName, Vec<Host>>,
 }
 
-/// The changes for which the comparison looks for aliases. The search reads every record, because no index leads from
-/// a target to its aliases.
+/// The changes for which the comparison looks for aliases. The search reads every static record, because no index
+/// leads from a target to its static aliases.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Follow {
     Losses,

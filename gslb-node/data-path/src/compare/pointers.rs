@@ -1,10 +1,11 @@
 //! Finds the names whose aliases, or whose MX, NS or SRV records, point to changed names.
 
-use super::view::{rebase, target_of};
+use super::view::rebase;
 use crate::wire::name::ancestry;
 use gslb_model::record::rtype;
 use gslb_model::{DnsName, PoolId, RecordRef, SteeredName, Target};
 use gslb_state::State;
+use gslb_state::records::target_of;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ pub(super) const REDIRECTED_MAX: usize = 10_000;
 /// All records of a state that point to another name.
 pub(super) struct Pointers<'s> {
     state: &'s State,
-    /// The target and the owner of each CNAME, MX, NS and SRV record, in wire format.
+    /// The target and the owner of each static CNAME, MX, NS and SRV record, in wire format.
     records: Vec<(&'s [u8], &'s [u8])>,
     /// The target and the owner of each DNAME record.
     redirects: Vec<(DnsName, DnsName)>,
@@ -25,12 +26,11 @@ pub(super) struct Pointers<'s> {
 }
 
 impl<'s> Pointers<'s> {
-    /// Collects the pointers. This reads every record of the state once.
+    /// Collects the pointers. This reads every static record once; the dynamic records have an index.
     pub(super) fn new(state: &'s State) -> Self {
         let zones = state.apexes().filter_map(|apex| state.zone(apex)).map(|zone| &zone.records);
-        let dynamic = state.dynamic_records.values().map(Arc::as_ref);
         let (mut records, mut redirects, mut by_region) = (Vec::new(), Vec::new(), Vec::new());
-        for record in zones.chain(dynamic).flat_map(|all| all.iter()) {
+        for record in zones.flat_map(|all| all.iter()) {
             let RecordRef { owner, rtype, rdata, .. } = record;
             records.extend(target_of(rtype, rdata).map(|target| (target, owner)));
             if rtype == rtype::DNAME {
@@ -52,6 +52,8 @@ impl<'s> Pointers<'s> {
         let records = self.records.iter().filter(|(target, _)| targets.contains(target));
         let mut names: BTreeSet<DnsName> =
             records.filter_map(|(_, owner)| DnsName::from_wire(owner).ok()).collect();
+        let dynamic = self.state.dynamic_records.pointers();
+        names.extend(changed.iter().flat_map(|name| dynamic.leading_to(name)));
         let by_region = self.by_region.iter().filter(|(target, _)| targets.contains(target));
         names.extend(by_region.map(|(_, name)| (*name).clone()));
         names.extend(self.steered_to(&targets));

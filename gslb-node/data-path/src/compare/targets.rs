@@ -1,9 +1,10 @@
 //! Checks that the targets of MX, NS and SRV records have addresses.
 
 use super::answers::{ADDRESSES, Answers, Rrset};
-use super::view::{Found, View, records_of, target_of};
+use super::view::{Found, View, records_of};
 use gslb_model::DnsName;
 use gslb_model::record::rtype;
+use gslb_state::records::target_of;
 
 /// Returns the targets of MX, NS or SRV records. The root means "no service" (RFC 7505, RFC 2782) and is skipped.
 pub(super) fn targets(record_type: u16, rrset: &Rrset) -> impl Iterator<Item = DnsName> {

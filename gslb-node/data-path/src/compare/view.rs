@@ -189,13 +189,3 @@ pub(super) fn ancestry(name: &DnsName) -> impl Iterator<Item = DnsName> + use<> 
 pub(super) fn rebase(name: &DnsName, from: &DnsName, to: &DnsName) -> Option<DnsName> {
     DnsName::from_wire(&[name.wire().strip_suffix(from.wire())?, to.wire()].concat()).ok()
 }
-
-/// Returns the host name that a record points to, in wire format, or `None` if its type has no target.
-pub(super) fn target_of(record_type: u16, rdata: &[u8]) -> Option<&[u8]> {
-    match record_type {
-        rtype::CNAME | rtype::NS => Some(rdata),
-        rtype::MX => rdata.get(2..),
-        rtype::SRV => rdata.get(6..),
-        _ => None,
-    }
-}

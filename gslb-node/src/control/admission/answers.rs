@@ -45,7 +45,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     let reports_all = case.is_preview() || case.finishes_upgrade();
     let is_waived = case.accepts(Risk::Removal) && case.accepts(Risk::LostAnswers);
     let how: Compare = match () {
-        () if !(case.affects_all_names() || case.adds_below_wildcard()) => return Ok(()),
+        () if !(case.affects_all_names() || case.edits_risky_records()) => return Ok(()),
         () if is_revert => compare_names,
         () if reports_all => compare_all_answers,
         () if is_waived || case.before.config.zones.is_empty() => |_, _| Comparison::default(),

@@ -1,18 +1,18 @@
 //! Dynamic updates (RFC 2136).
 //!
 //! ```text
-//! message -> signature -> read -> permissions of the key -> Raft -> signed response
+//! message -> signature -> read -> permissions of the key -> names_in_use -> Raft -> signed response
 //!        `-> forward, on an observer -> a member
 //! ```
 
 pub(crate) mod forward;
+mod names_in_use;
 mod read;
 
 use super::Zones;
 use super::refusals::{Cause, Incoming, RequestKind};
 use super::requests::reply;
 use super::signature::Authenticated;
-use crate::context::Context;
 use gslb_consensus::raft::Origin;
 use gslb_data_path::wire::code::{option, rcode};
 use gslb_data_path::wire::edns::Edns;
@@ -82,7 +82,7 @@ pub(crate) async fn process(zones: &Zones, message: &[u8], source: IpAddr) -> Up
     };
     let done = match edns {
         Some(edns) if edns.version > 0 => Err(Refusal::new(rcode::BADVERS, "only EDNS 0 is known")),
-        _ => commit(context, &authenticated, message, source).await,
+        _ => commit(zones, &authenticated, message, source).await,
     };
     let mut answer = match &done {
         Ok(_) => reply_with(message, edns, rcode::NOERROR, ""),
@@ -95,13 +95,14 @@ pub(crate) async fn process(zones: &Zones, message: &[u8], source: IpAddr) -> Up
     UpdateOutcome { answer, revision: done.ok() }
 }
 
-/// Checks the permissions of the key, and commits the update in `message`.
+/// Checks the permissions of the key and the names in use, and commits the update in `message`.
 async fn commit(
-    context: &Context,
+    zones: &Zones,
     authenticated: &Authenticated,
     message: &[u8],
     source: IpAddr,
 ) -> Result<Revision, Refusal> {
+    let context = &zones.context;
     let (name, may) = (&authenticated.name, &authenticated.key.may);
     let mut update = read(message, &context.cluster.state().config)?;
     // The TSIG key must be allowed for the zone even if the update has no edits, because prerequisites alone would
@@ -116,6 +117,7 @@ async fn commit(
         let reason = format!("the key may not change this at {forbidden}: it is for {may}");
         return Err(Refusal::new(rcode::REFUSED, reason));
     }
+    names_in_use::check(zones, &update).await?;
     update.reason = format!("DNS update with key {name}");
     // Derive the client ID from the message, so that a retransmission is applied only once, whichever node receives it.
     let digest = sha256(&authenticated.signed);

@@ -106,16 +106,23 @@ async fn find_changed(case: &Case) -> Vec<ChangedDelegation> {
 
     let before = case.before.clone();
     let command = case.command.clone();
+    let is_record_undo = case.is_revert() && case.put().is_none();
     let work = move || {
-        if let Command::PutConfig(put) = &command {
-            let after = State { config: Arc::clone(&put.config), ..State::clone(&before) };
-            let mut changed = changed_delegations(&before, &after);
-            // The comparison of the answers reports the delegations that a configuration removes.
+        let after = match &command {
+            Command::PutConfig(put) => {
+                State { config: Arc::clone(&put.config), ..State::clone(&before) }
+            }
+            _ => match before.dry_run(&command) {
+                Ok(after) => after,
+                Err(_) => return Vec::new(),
+            },
+        };
+        let mut changed = changed_delegations(&before, &after);
+        // The comparison of the answers reports the delegations that other changes remove.
+        if !is_record_undo {
             changed.retain(|delegation| !delegation.records.servers.is_empty());
-            return changed;
         }
-        let after = before.dry_run(&command);
-        after.map(|after| changed_delegations(&before, &after)).unwrap_or_default()
+        changed
     };
     case.compute(work).await.unwrap_or_default()
 }

@@ -54,11 +54,10 @@ pub(super) fn changed_delegations(before: &State, after: &State) -> Vec<ChangedD
 /// Returns the names that have NS records, except for the apexes of the cluster's zones.
 fn delegated_names(state: &State) -> BTreeSet<DnsName> {
     let declared = state.config.zones.values().flat_map(|zone| zone.records.iter());
-    let dynamic = state.dynamic_records.values().flat_map(|records| records.iter());
     declared
-        .chain(dynamic)
         .filter(|record| record.rtype == rtype::NS)
         .map(|record| record.owner_name())
+        .chain(state.dynamic_records.pointers().delegated_names().cloned())
         .filter(|name| !state.config.zones.contains_key(name))
         .collect()
 }
