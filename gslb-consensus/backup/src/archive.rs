@@ -1,5 +1,6 @@
 //! Reads and writes backup files. Format 3 contains GeoIP files in addition to the state. Format 4 has the same layout,
-//! but its state is in the extensible encoding, and it may have no GeoIP files.
+//! but its state is in the extensible encoding, and it may have no GeoIP files. In format 5, the secrets include all
+//! that monitors send.
 //!
 //! Every format, including all future ones, starts with the magic bytes and ends with the SHA-256 of all preceding
 //! bytes. A client can therefore verify a backup that it cannot read.
@@ -19,7 +20,7 @@ use gslb_state::feed::GeoIpFileInfo;
 
 /// The first format with this layout. The older ones hold only the state.
 const WITH_GEOIP: u8 = 3;
-const FORMAT: u8 = Generation::NEWEST.formats().backup;
+const NEWEST_FORMAT: u8 = Generation::NEWEST.formats().backup;
 
 /// File mode of a backup. Only the owner may read the file, because it contains the whole configuration.
 const MODE: u32 = 0o600;
@@ -38,9 +39,10 @@ pub struct Archive {
 impl Archive {
     pub fn write_to(self, out: &mut impl Write) -> io::Result<()> {
         let state = self.backup.encode().map_err(io::Error::other)?;
+        let format = self.backup.state.generation.max(Generation::FLOOR).formats().backup;
         let mut out = Hashed::new(out);
         out.write_all(MAGIC)?;
-        out.write_all(&[b'0' + FORMAT])?;
+        out.write_all(&[b'0' + format])?;
         write_part(&mut out, &state)?;
         drop(state);
         out.write_all(&(self.geoip.len() as u64).to_le_bytes())?;
@@ -131,7 +133,7 @@ fn read_parts(input: &mut Hashed<impl Read>) -> io::Result<Parts> {
         return Err(damaged("it is not a backup file"));
     };
     let format = digit.wrapping_sub(b'0');
-    if !(WITH_GEOIP..=FORMAT).contains(&format) {
+    if !(WITH_GEOIP..=NEWEST_FORMAT).contains(&format) {
         let mut state = head.to_vec();
         input.read_to_end(&mut state)?;
         let checksum = state.last_chunk().copied().ok_or(io::ErrorKind::UnexpectedEof)?;

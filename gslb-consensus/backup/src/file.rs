@@ -83,10 +83,10 @@ impl Backup {
         Ok(self)
     }
 
-    /// Discards the sealed secrets permanently. Also returns the monitors that lose an HTTP header as a result.
+    /// Discards the sealed secrets permanently. Also returns the monitors that lose a value as a result.
     pub fn without_secrets(mut self) -> (Self, Vec<MonitorId>) {
         let affected_monitors = match self.sealed.take() {
-            Some(_) => secrets::remove_hidden_headers(&mut self.state),
+            Some(_) => secrets::continue_without(&mut self.state),
             None => Vec::new(),
         };
         (self, affected_monitors)

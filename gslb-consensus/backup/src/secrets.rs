@@ -1,29 +1,42 @@
-//! Separates the secrets in a state from the rest. The secrets are the HTTP headers that probes send.
+//! Separates the secrets in a state from the rest. The secrets are the secret headers of probes, and from format
+//! generation 21 everything else that probes send and that can be a password.
 //!
-//! They occur in monitors, in the undo data of applied configurations, and in audit records from before format
-//! generation 4. A backup encrypts them with the cluster key. The rest of the backup is readable without that key, so a
-//! cluster can be restored even if all nodes and their keys are lost.
+//! They occur in monitors, in the documents of apps, in the undo data of applied configurations, and in audit records
+//! of older generations. A backup encrypts them with the cluster key. The rest of the backup is readable without that
+//! key, so a cluster can be restored even if all nodes and their keys are lost.
 
 use gslb_model::MonitorId;
-use gslb_model::document::{HIDDEN, has_secrets, hide, remove_hidden};
+use gslb_model::document::{HIDDEN, Secrecy, hide, remove_hidden, text_before_request};
 use gslb_state::{AuditEntry, State};
 use std::sync::Arc;
 
 /// Moves the parts that contain secrets out of `state` into a separate state. Returns `None` if there are no secrets.
 pub(super) fn take(state: &mut State) -> Option<State> {
     let mut secrets = State { generation: state.generation, ..State::default() };
-    if state.had_monitor(has_secrets) {
+    let secrecy = state.stored_secrecy();
+    if state.had_monitor(|monitor| secrecy.applies_to(monitor)) {
         secrets.applied = std::mem::take(&mut state.applied);
     }
-    if state.config.monitors.values().any(|monitor| has_secrets(monitor)) {
-        let with_secrets = state.config.monitors.iter().filter(|(_, monitor)| has_secrets(monitor));
-        let with_secrets = with_secrets.map(|(id, monitor)| (id.clone(), Arc::clone(monitor)));
-        Arc::make_mut(&mut secrets.config).monitors = with_secrets.collect();
-        hide(Arc::make_mut(&mut state.config));
+
+    for (id, monitor) in &state.config.monitors {
+        if !secrecy.applies_to(monitor) {
+            continue;
+        }
+        Arc::make_mut(&mut secrets.config).monitors.insert(id.clone(), Arc::clone(monitor));
+        if let Some(app) = state.apps.owners.monitors.get(id).cloned()
+            && let Some(source) = Arc::make_mut(&mut state.apps).sources.remove(&app)
+        {
+            Arc::make_mut(&mut secrets.apps).sources.insert(app, source);
+        }
     }
+    if !secrets.config.monitors.is_empty() {
+        hide(Arc::make_mut(&mut state.config), |_| secrecy);
+    }
+
     // Move the newest audit entry that may contain a secret, and all older entries, into `secrets`. The entries that
     // stay in the state then still form a hash chain without gaps.
-    let last_with_secret = state.audit.entries.iter().rposition(|entry| may_contain_secret(entry));
+    let last_with_secret =
+        state.audit.entries.iter().rposition(|entry| may_contain_secret(entry, secrecy));
     if let Some(newest) = last_with_secret {
         let audit = Arc::make_mut(&mut state.audit);
         Arc::make_mut(&mut secrets.audit).entries = audit.entries.drain(..=newest).collect();
@@ -35,7 +48,7 @@ pub(super) fn take(state: &mut State) -> Option<State> {
 /// Removes the secrets from `state` permanently.
 pub(super) fn discard(state: &mut State) {
     if take(state).is_some() {
-        remove_hidden_headers(state);
+        continue_without(state);
     }
 }
 
@@ -45,6 +58,7 @@ pub(super) fn put_back(state: &mut State, secrets: State) {
             secrets.config.monitors.iter().map(|(id, monitor)| (id.clone(), Arc::clone(monitor)));
         Arc::make_mut(&mut state.config).monitors.extend(monitors);
     }
+    Arc::make_mut(&mut state.apps).sources.extend(secrets.apps.sources.clone());
     if secrets.applied.iter().next().is_some() {
         state.applied = secrets.applied;
     }
@@ -54,23 +68,23 @@ pub(super) fn put_back(state: &mut State, secrets: State) {
     }
 }
 
-/// Removes the HTTP headers whose secret value was replaced by `(hidden)`, and returns the monitors that had such a
-/// header.
-pub(super) fn remove_hidden_headers(state: &mut State) -> Vec<MonitorId> {
+/// Adapts a state to the loss of the secrets that were taken from it, and returns the monitors that had any.
+pub(super) fn continue_without(state: &mut State) -> Vec<MonitorId> {
     let affected_monitors = remove_hidden(Arc::make_mut(&mut state.config));
     if !affected_monitors.is_empty() {
         // Drop the undo data, because it is valid only for the exact configuration that was applied.
         state.applied = Arc::default();
+        state.assume_unprobed_endpoints_up();
     }
     affected_monitors
 }
 
-/// Returns whether an audit record may contain an HTTP header value. Newer versions write `(hidden)` instead of the
-/// value.
-fn may_contain_secret(entry: &AuditEntry) -> bool {
-    [&entry.before, &entry.after]
-        .into_iter()
-        .any(|text| text.contains("headers") && !text.contains(HIDDEN))
+/// Returns whether an audit record may contain a secret. Newer versions write `(hidden)` instead of the value.
+fn may_contain_secret(entry: &AuditEntry, secrecy: Secrecy) -> bool {
+    [&entry.before, &entry.after].into_iter().any(|text| {
+        let has_headers = text.contains("headers") && !text.contains(HIDDEN);
+        has_headers || (secrecy == Secrecy::Requests && text_before_request(text).is_some())
+    })
 }
 
 #[cfg(test)]
@@ -78,7 +92,7 @@ pub(crate) mod tests {
     use crate::{About, Backup};
     use gslb_identity::ClusterKey;
     use gslb_model::document::read;
-    use gslb_state::{AuditEntry, State};
+    use gslb_state::{AuditEntry, Generation, State};
     use std::sync::Arc;
 
     /// Returns a state with a monitor that sends a secret header. One audit record also contains the secret.
@@ -136,6 +150,36 @@ pub(crate) mod tests {
         let text = gslb_model::document::write(&rest.state.config);
         assert!(text.contains(r#"headers = ["x-probe: yes"]"#), "{text}");
         assert!(!rest.is_sealed());
+    }
+
+    /// Returns a state with a password in a monitor, in the document of the monitor's app, and in an old audit record.
+    fn with_request(generation: Generation) -> State {
+        let text = "[[monitors]]\nid = \"m\"\nkind = \"tcp\"\nport = 1\nsend = \"AUTH YTpi\"\n";
+        let mut state = State { generation, history: 1, index: 7, ..State::default() };
+        state.config = Arc::new(read(text, None, &|_| Err(String::new())).unwrap());
+        let apps = Arc::make_mut(&mut state.apps);
+        let owners = Arc::make_mut(&mut apps.owners);
+        owners.monitors.insert("m".parse().unwrap(), "shop".parse().unwrap());
+        apps.sources.insert("shop".parse().unwrap(), text.into());
+        let after = format!("monitors[m]: {text}");
+        Arc::make_mut(&mut state.audit).add(AuditEntry { after, ..AuditEntry::default() });
+        state
+    }
+
+    #[test]
+    fn requests_are_sealed_from_generation_21() {
+        let key = ClusterKey::create().unwrap();
+        assert!(!backup(with_request(Generation::TWENTIETH)).seal(&key).unwrap().is_sealed());
+
+        let state = with_request(Generation::NEWEST);
+        let bytes = backup(state.clone()).seal(&key).unwrap().encode().unwrap();
+        assert!(!contains_secret(&bytes));
+        let read = Backup::decode(&bytes).unwrap();
+        assert_eq!(read.clone().open(&key).unwrap(), backup(state));
+
+        let (rest, affected_monitors) = read.without_secrets();
+        assert_eq!(affected_monitors, ["m".parse().unwrap()]);
+        assert!(gslb_model::document::has_lost_request(&rest.state.config.monitors["m"]));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! API handlers that list and verify the audit trail, and send its records to other nodes.
 
 use super::AuditTrail;
-use crate::context::{ApiError, Params, Read, Result, now_ms};
+use crate::context::{ApiError, Params, Principal, Read, Result, now_ms};
 use axum::http::StatusCode;
 use axum::{Extension, Json};
 use gslb_api::{
@@ -10,6 +10,7 @@ use gslb_api::{
 };
 use gslb_identity::Peer;
 use gslb_model::digest::{hex, unhex_hash};
+use gslb_model::document::{HIDDEN, Secrecy, text_before_request};
 use gslb_state::audit_retention::Limits;
 use gslb_state::sso::is_actor;
 use gslb_state::takeover::ConflictReason;
@@ -23,6 +24,7 @@ const SEARCHED_MAX: usize = 50_000;
 /// Handles the operation `ListAudit`.
 pub(crate) async fn audit(
     audit: Arc<AuditTrail>,
+    Extension(principal): Extension<Principal>,
     Params(params): Params<AuditParams>,
 ) -> Result<Json<AuditReply>> {
     let (state, label) = audit.context.read(params.consistency).await?;
@@ -46,7 +48,7 @@ pub(crate) async fn audit(
         lines.reverse();
         lines
     };
-    let line = |entry: &AuditEntry| audit_line(entry, &state);
+    let line = |entry: &AuditEntry| audit_line(entry, &state, &principal);
     let mut missing = None;
     let mut entries = if state_covers_request(&state.audit, since_ms, searched) {
         newest(&mut state.audit.entries.iter().map(|entry| line(entry)))
@@ -101,8 +103,17 @@ fn state_covers_request(audit: &Audit, since_ms: u64, limit: usize) -> bool {
         || oldest.is_none_or(|it| it.number <= 1 || (it.at_ms < since_ms && is_in_order()))
 }
 
-fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
+/// Returns an audit text for a reader. A record from before format generation 21 can contain what a monitor sends.
+fn shown_text(text: &str, secrecy: Secrecy) -> String {
+    match text_before_request(text) {
+        Some(start) if secrecy == Secrecy::Requests => format!("{start}{HIDDEN}..."),
+        _ => text.to_owned(),
+    }
+}
+
+fn audit_line(entry: &AuditEntry, state: &State, reader: &Principal) -> AuditLine {
     let origin = state.emergencies.origin_of(entry);
+    let secrecy = reader.secrecy_of(entry.app.as_ref());
     AuditLine {
         number: entry.number,
         revision: entry.revision(),
@@ -113,8 +124,8 @@ fn audit_line(entry: &AuditEntry, state: &State) -> AuditLine {
         from: entry.caller.from.clone(),
         change: entry.change.clone(),
         reason: entry.reason.clone(),
-        before: entry.before.clone(),
-        after: entry.after.clone(),
+        before: shown_text(&entry.before, secrecy),
+        after: shown_text(&entry.after, secrecy),
         app: entry.app.clone(),
         hash: if entry.number == 0 { String::new() } else { hex(&entry.hash) },
         emergency: origin.map(|it| EmergencyOrigin { id: it.id.to_string(), at_ms: it.made_ms }),

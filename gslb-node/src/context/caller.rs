@@ -8,6 +8,8 @@ use gslb_api::WhoReply;
 use gslb_api::operations::{Operation, PlanChange};
 use gslb_api::{ACCEPT_HEADER, Accepted, ErrorCode};
 use gslb_consensus::raft::Origin;
+use gslb_model::AppId;
+use gslb_model::document::Secrecy;
 use gslb_state::access::Action;
 use gslb_state::{Caller, Grant, Proof, Role};
 use gslb_state::{Sender, State};
@@ -95,6 +97,16 @@ impl Principal {
     /// Checks the caller's rights for an action.
     pub(crate) fn permit(&self, state: &State, action: Action<'_>) -> Result<(), ApiError> {
         Ok(state.permit(&self.name, &self.grant, action)?)
+    }
+
+    /// Returns what is hidden from the caller in the monitors of an app, or of the main file for `None`.
+    pub(crate) fn secrecy_of(&self, owner: Option<&AppId>) -> Secrecy {
+        let is_own = owner.is_some_and(|app| self.grant.apps.contains(app));
+        if is_own || self.grant.covers_whole_config() {
+            Secrecy::Headers
+        } else {
+            Secrecy::Requests
+        }
     }
 
     pub(crate) fn describe(self) -> WhoReply {

@@ -63,6 +63,7 @@ pub(crate) fn findings(
     findings.extend(active_sites::warnings(state, now_ms));
     findings.extend(active_sites::diversions(state));
     findings.extend(secret_headers::withheld_warnings(state));
+    findings.extend(secret_headers::lost_request_warnings(state));
     findings.extend(warnings::findings(state, nodes, now_ms));
     findings
 }

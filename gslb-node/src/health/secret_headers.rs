@@ -1,10 +1,11 @@
 //! Warnings and notes about endpoints that are probed without their monitor's secret headers, which can make their
-//! health checks fail.
+//! health checks fail, and about monitors that have lost what they send.
 
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::WarningCode;
-use gslb_model::{EndpointId, MonitorId};
+use gslb_model::document::has_lost_request;
+use gslb_model::{EndpointId, Feature, MonitorId};
 use gslb_state::command::PutConfig;
 use gslb_state::{Grant, State};
 use std::collections::BTreeMap;
@@ -21,6 +22,24 @@ pub(super) fn withheld_warnings(state: &State) -> Vec<Finding> {
             "Whoever may change it can check the address and apply the configuration again";
         let warning = Finding::warning(WarningCode::SecretHeaders, "withheld", problem);
         warnings.push(warning.object(monitor).advice(advice));
+    }
+    warnings
+}
+
+/// Returns a warning for each monitor that sends no probes since a restore without the cluster key.
+pub(super) fn lost_request_warnings(state: &State) -> Vec<Finding> {
+    if !state.has(Feature::HiddenRequests) {
+        return Vec::new();
+    }
+    let mut warnings = Vec::new();
+    for monitor in state.config.monitors.values().filter(|monitor| has_lost_request(monitor)) {
+        let id = &monitor.id;
+        let problem = format!(
+            "monitor {id} has lost what it sends, so its endpoints are not probed and do not fail over"
+        );
+        let advice = "Apply the traffic file with the real value instead of (hidden)";
+        let warning = Finding::warning(WarningCode::ProbesPaused, "lost_request", problem);
+        warnings.push(warning.object(id).advice(advice));
     }
     warnings
 }

@@ -59,7 +59,7 @@ fn restore_includes_geoip_files_or_allows_repair() {
     let active = geoip_ids(&old).remove(0);
     let file = old.directory().join("lab.gslb");
     let saved = old.operator.run("snapshot save --json", &[file.to_str().unwrap()]).json();
-    assert_eq!((&saved["format"], list(&saved["geoip_files"]).len()), (&json!(4), 2), "{saved}");
+    assert_eq!((&saved["format"], list(&saved["geoip_files"]).len()), (&json!(5), 2), "{saved}");
     let backup = fs::read(file).unwrap();
     scheduled_backups_have_the_same_files(&mut old, &saved);
     drop(old);
@@ -74,7 +74,7 @@ fn restore_includes_geoip_files_or_allows_repair() {
     assert_eq!(geoip_ids(&new), [previous.clone(), previous]);
     drop(new);
 
-    // Derive a backup that lacks the GeoIP files. A backup in format 4 wraps a complete backup in an earlier format
+    // Derive a backup that lacks the GeoIP files. A backup in format 5 wraps a complete backup in an earlier format
     // without GeoIP files, so extract that inner backup.
     let length = u64::from_le_bytes(backup[8..16].try_into().unwrap()) as usize;
     let without_files = &backup[16..16 + length];

@@ -15,6 +15,7 @@ pub mod units;
 pub mod write;
 
 mod hidden;
+mod hidden_text;
 mod one_zone;
 pub(super) mod read_location;
 mod read_monitor;
@@ -27,11 +28,17 @@ mod write_monitor;
 mod zone_aliases;
 mod zone_lines;
 
-pub use hidden::{HIDDEN, has_secrets, hide, remove_hidden, reveal, without_secrets};
+pub use hidden::{
+    HIDDEN, Secrecy, differ_in_hidden_value, has_lost_request, has_secrets, hide, remove_hidden,
+    reveal, without_secrets,
+};
+pub use hidden_text::text_before_request;
 pub use read::{Base, Document, Extent, Sources, locate, read, read_into, read_new};
 pub use tolerated_errors::ToleratedErrors;
 pub use write::{write, write_portable};
 
+#[cfg(test)]
+mod hidden_tests;
 #[cfg(test)]
 mod monitor_tests;
 #[cfg(test)]

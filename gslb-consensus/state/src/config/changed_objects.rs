@@ -3,6 +3,7 @@
 use crate::command::change::or_none;
 use crate::old_logs::default_texts::omit_previous_defaults;
 use crate::{OldFeature, State};
+use gslb_model::document::Secrecy;
 use gslb_model::limits::AUDIT_TEXT_MAX;
 use gslb_model::{AppId, Config, DnsName, Endpoint, Feature, Pool, RegionId, differing, document};
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,6 +114,13 @@ fn changed_endpoint_regions(old: &[Endpoint], new: &[Endpoint]) -> BTreeSet<Regi
     one_way(&old, &new).into_iter().chain(one_way(&new, &old)).collect()
 }
 
+impl State {
+    /// Returns the values of monitors that audit texts and the clear part of a backup omit.
+    pub fn stored_secrecy(&self) -> Secrecy {
+        if self.has(Feature::HiddenRequests) { Secrecy::Requests } else { Secrecy::Headers }
+    }
+}
+
 /// Pools with more endpoints than this are described only by their endpoint count.
 const LISTED_ENDPOINTS_MAX: usize = 50;
 
@@ -163,7 +171,7 @@ fn describe_object(state: &State, object: &ChangedObject) -> Option<String> {
     }
     // All members must produce the same audit trail, whichever release they run.
     if state.has(OldFeature::RedactedAudit) {
-        document::hide(&mut alone);
+        document::hide(&mut alone, |_| state.stored_secrecy());
     }
     if !state.has(Feature::SafeDefaults) {
         omit_previous_defaults(&mut alone);

@@ -25,6 +25,7 @@ mod elections;
 mod expire_probing_node;
 mod first_verdicts;
 mod last_good;
+mod lost_requests;
 mod pause_probes;
 mod put_server_shares;
 mod relearn;

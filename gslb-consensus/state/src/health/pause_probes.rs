@@ -127,6 +127,9 @@ impl State {
     /// Returns whether an endpoint's probes are paused, which freezes its committed health. This is the exception *probe
     /// pause* to the order of preference.
     pub fn is_probe_paused(&self, endpoint: &EndpointId) -> bool {
+        if self.lacks_request(endpoint) {
+            return true;
+        }
         if self.probe_pauses.is_empty() && self.app_probe_pauses.is_empty() {
             return false;
         }

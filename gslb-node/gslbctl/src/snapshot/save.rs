@@ -16,7 +16,7 @@ use std::path::PathBuf;
 The command works with any node, even if the cluster has no leader. It never writes an incomplete or damaged backup.
 
 The backup contains the zones, policies, weights, overrides, health states, the newest audit records, and the GeoIP \
-databases from `geo rollout`. DNSSEC keys and the secret headers of health checks are encrypted with cluster.key, so \
+databases from `geo rollout`. DNSSEC keys and the secret values of health checks are encrypted with cluster.key, so \
 keep a copy of that file too.
 
 Examples:

@@ -2,11 +2,11 @@
 
 use super::history::applied_line;
 use super::replace::{Source, replace};
-use crate::context::{ApiError, Operator, Params, Read, Result, Text};
+use crate::context::{ApiError, Operator, Params, Principal, Read, Result, Text};
 use crate::control::changes::Changes;
-use axum::Json;
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use gslb_api::{
     AppLine, AppsReply, ChangeKind, ConfigApplied, ConfigParams, ObjectChange, RollbackLine,
 };
@@ -54,15 +54,22 @@ pub(crate) async fn list(Read { state, read }: Read) -> Json<AppsReply> {
 }
 
 /// Handles the operation `GetApp`.
-pub(crate) async fn get(Path(app): Path<String>, Read { state, .. }: Read) -> Result<Response> {
+pub(crate) async fn get(
+    Extension(principal): Extension<Principal>,
+    Path(app): Path<String>,
+    Read { state, .. }: Read,
+) -> Result<Response> {
     let app = parse(&app)?;
     state.check_app(&app)?;
-    if let Some(source) = state.apps.sources.get(&app) {
+    let secrecy = principal.secrecy_of(Some(&app));
+    let mut own = Arc::unwrap_or_clone(state.declared_by(Some(&app)));
+    if let Some(source) = state.apps.sources.get(&app)
+        && !own.monitors.values().any(|monitor| secrecy.applies_to(monitor))
+    {
         let document: Value = serde_json::from_str(source).map_err(ApiError::internal)?;
         return Ok(Json(document).into_response());
     }
-    let mut own = Arc::unwrap_or_clone(state.declared_by(Some(&app)));
-    document::hide(&mut own);
+    document::hide(&mut own, |_| secrecy);
     let document: Value = toml::from_str(&document::write(&own)).map_err(ApiError::internal)?;
     Ok(Json(document).into_response())
 }
@@ -163,7 +170,7 @@ pub(super) fn adoptions(state: &State, put: &PutConfig) -> Vec<ObjectChange> {
     changes
 }
 
-/// Returns the document to store with an app: JSON of moderate size, if the app has no secrets.
+/// Returns the document to store with an app: JSON of moderate size, if the app has no secret headers.
 pub(super) fn source(text: &str, own: &Config) -> Option<Arc<str>> {
     let has_secrets = own.monitors.values().any(|monitor| document::has_secrets(monitor));
     let compact = serde_json::from_str::<Value>(text).ok().filter(|_| !has_secrets)?.to_string();

@@ -1,8 +1,9 @@
 //! Compares two configurations object by object.
 
 use gslb_api::{ChangeKind, ObjectChange};
+use gslb_model::document::{Secrecy, differ_in_hidden_value};
 use gslb_model::zone::{Records, Zone, write::line};
-use gslb_model::{Config, LocationOverride, differing, document};
+use gslb_model::{Config, LocationOverride, Monitor, differing, document};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -17,7 +18,6 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
                 let text = |value: &Arc<_>| {
                     let mut alone = Config::default();
                     alone.$field.insert(key.clone(), Arc::clone(value));
-                    document::hide(&mut alone);
                     qualify_lines(&document::write(&alone))
                 };
                 a.map_or_else(Vec::new, |a| differing_lines(&text(a), &text(b)))
@@ -43,7 +43,11 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
             .map(|it| format!("cap_negative_ttl = {it}"));
         [differing_lines(&was, &is), records(a, b)].concat()
     });
-    compare!(regions, monitors, pools, policies, names);
+    compare!(regions);
+    compare("monitors", &old.monitors, &new.monitors, &mut changes, |_, a, b| {
+        a.map_or_else(Vec::new, |a| monitor_lines(a, b))
+    });
+    compare!(pools, policies, names);
     let by_prefix = |config: &Config| -> BTreeMap<String, Arc<LocationOverride>> {
         config.places.iter().map(|p| (p.prefix.to_string(), Arc::new(p.clone()))).collect()
     };
@@ -55,6 +59,22 @@ pub(crate) fn diff(old: &Config, new: &Config) -> Vec<ObjectChange> {
         a.map_or_else(Vec::new, |a| differing_lines(&text(a), &text(b)))
     });
     changes
+}
+
+/// Returns the diff lines of a changed monitor. They hide what it sends from every role, because previews end up in the
+/// logs of pipelines.
+fn monitor_lines(old: &Arc<Monitor>, new: &Arc<Monitor>) -> Vec<String> {
+    let [old_text, new_text] = [old, new].map(|monitor| {
+        let mut alone = Config::default();
+        alone.monitors.insert(monitor.id.clone(), Arc::clone(monitor));
+        document::hide(&mut alone, |_| Secrecy::Requests);
+        document::write(&alone)
+    });
+    let mut lines = differing_lines(&old_text, &new_text);
+    if differ_in_hidden_value(old, new) {
+        lines.push("  a hidden value changes".to_owned());
+    }
+    lines
 }
 
 /// Appends the differences for one kind of object. `lines_of` returns the diff lines of an object that was changed or

@@ -2,12 +2,12 @@
 
 use super::dynamic_records;
 use super::notes::runtime_notes;
-use crate::context::{ApiError, Context, Params, Read, Result};
-use axum::Json;
+use crate::context::{ApiError, Context, Params, Principal, Read, Result};
 use axum::extract::Path;
 use axum::http::HeaderName;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use gslb_api::{EXPORT_HEADER_PREFIX, ExportParams, PolicyReply};
 use gslb_model::text::sanitize;
 use gslb_model::{Config, document};
@@ -21,6 +21,7 @@ const CONFIG_REVISION: HeaderName = HeaderName::from_static("gslb-config");
 /// Handles the operation `ExportConfig`.
 pub(crate) async fn export(
     context: Arc<Context>,
+    Extension(principal): Extension<Principal>,
     Params(ExportParams { consistency, app, all }): Params<ExportParams>,
 ) -> Result<Response> {
     let (state, _) = context.read(consistency).await?;
@@ -45,7 +46,7 @@ pub(crate) async fn export(
     }
     let declared = if all { Arc::clone(&state.config) } else { state.declared_by(app.as_ref()) };
     let mut redacted = Arc::unwrap_or_clone(declared);
-    document::hide(&mut redacted);
+    document::hide(&mut redacted, |id| principal.secrecy_of(state.apps.owners.monitors.get(id)));
     text.push_str(&document::write(&redacted));
     let headers =
         [(CONTENT_TYPE, "application/toml".to_owned()), (CONFIG_REVISION, at.to_string())];

@@ -7,6 +7,7 @@ mod config_parts;
 mod documented;
 mod edited_databases;
 mod gslbctl;
+mod hidden_requests;
 mod lost_answers;
 mod reads;
 mod rights;

@@ -12,6 +12,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::balancer::out_of_service;
+use super::echo;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 
@@ -33,7 +34,7 @@ impl AgentProbe {
         if let Some(text) = &self.send {
             stream.write_all(text.as_bytes()).await?;
         }
-        evaluate(&read_line(stream).await?)
+        evaluate(&read_line(stream).await?, self.send.as_deref())
     }
 }
 
@@ -109,9 +110,10 @@ fn parse_weight(weight: &str) -> Option<u8> {
     u8::try_from(number.parse::<i64>().ok()?.min(100)).ok()
 }
 
-/// Returns the verdict on a status line.
-fn evaluate(line: &str) -> Result<Passed, Failure> {
+/// Returns the verdict on a status line, which is the reply to `sent`.
+fn evaluate(line: &str, sent: Option<&str>) -> Result<Passed, Failure> {
     let Reply { is_down, admin, percent, has_keyword } = Reply::parse(line);
+    let line = echo::quote(line, sent.as_slice());
     if is_down || admin != AdminState::Ready || percent == Some(0) {
         // A server in maintenance is expected to be down.
         return Err(if is_down && admin != AdminState::Maint {
@@ -120,8 +122,7 @@ fn evaluate(line: &str) -> Result<Passed, Failure> {
             out_of_service(format!("planned stop, the agent reports: {line}"), false)
         });
     }
-    let reason =
-        if has_keyword { line.to_owned() } else { format!("no agent-check keyword in {line:?}") };
+    let reason = if has_keyword { line } else { format!("no agent-check keyword in {line:?}") };
     Ok(Passed { level: Some(percent.unwrap_or(100)), ..Passed::with_reason(reason) })
 }
 
@@ -132,7 +133,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     fn verdict(line: &str) -> String {
-        match evaluate(line) {
+        match evaluate(line, None) {
             Ok(Passed { level, .. }) => level.unwrap().to_string(),
             Err(Failure { evidence, .. }) => format!("{evidence:?}"),
         }
@@ -173,13 +174,17 @@ mod tests {
 
     #[test]
     fn reason_shows_the_line() {
-        assert_eq!(evaluate("up 75% load=0.42").unwrap().reason, "up 75% load=0.42");
+        assert_eq!(evaluate("up 75% load=0.42", None).unwrap().reason, "up 75% load=0.42");
         assert_eq!(
-            evaluate("down # disk full").unwrap_err().reason,
+            evaluate("down # disk full", None).unwrap_err().reason,
             "the agent reports: down # disk full"
         );
-        assert_eq!(evaluate("0%").unwrap_err().reason, "planned stop, the agent reports: 0%");
-        assert_eq!(evaluate("SSH-2.0").unwrap().reason, "no agent-check keyword in \"SSH-2.0\"");
+        assert_eq!(evaluate("0%", None).unwrap_err().reason, "planned stop, the agent reports: 0%");
+        assert_eq!(
+            evaluate("SSH-2.0", None).unwrap().reason,
+            "no agent-check keyword in \"SSH-2.0\""
+        );
+        assert_eq!(evaluate("up # hunter2", Some("hunter2\n")).unwrap().reason, "up # (hidden)");
     }
 
     proptest! {

@@ -14,6 +14,7 @@
 mod agent;
 pub(super) mod balancer;
 mod dns;
+mod echo;
 mod grpc;
 mod http;
 mod icmp;

@@ -8,6 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::echo;
 use super::prober::READ_MAX;
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
@@ -68,14 +69,14 @@ impl TcpProbe {
             }
             stream.write_all(text.as_bytes()).await?;
         }
-        wait_for(self.expect.as_ref(), &mut stream, &mut read, until).await?;
+        self.wait_for(self.expect.as_ref(), &mut stream, &mut read, until).await?;
         for (send, expect) in &self.steps {
             if let Some(text) = send {
                 // Discard earlier data, which cannot be the reply to this step.
                 read.clear();
                 stream.write_all(text.as_bytes()).await?;
             }
-            wait_for(expect.as_ref(), &mut stream, &mut read, until).await?;
+            self.wait_for(expect.as_ref(), &mut stream, &mut read, until).await?;
         }
         let is_answered =
             self.expect.is_some() || self.steps.iter().any(|(_, expect)| expect.is_some());
@@ -84,30 +85,35 @@ impl TcpProbe {
             false => "connected",
         }))
     }
+
+    async fn wait_for(
+        &self,
+        expect: Option<&Regex>,
+        stream: &mut TcpStream,
+        read: &mut Vec<u8>,
+        until: Instant,
+    ) -> Result<(), Failure> {
+        while expect.is_some_and(|expect| !expect.is_match(read)) {
+            match timeout_at(until, read_more(stream, read)).await {
+                Ok(more) => more?,
+                Err(_) if read.is_empty() => return std::future::pending().await,
+                Err(_) => return Err(self.unexpected_reply(read)),
+            }
+        }
+        Ok(())
+    }
+
+    fn unexpected_reply(&self, reply: &[u8]) -> Failure {
+        let of_steps = self.steps.iter().filter_map(|(send, _)| send.as_deref());
+        let sent: Vec<&str> = self.send.as_deref().into_iter().chain(of_steps).collect();
+        let quoted = echo::quote(&String::from_utf8_lossy(reply), &sent);
+        Failure::rejection(format!("unexpected reply: {}", quoted.trim_end()))
+    }
 }
 
 /// Reads the first line. A closed connection is no failure here: only `expect` requires a reply.
 async fn read_greeting(stream: &mut TcpStream, read: &mut Vec<u8>) {
     while !read.contains(&b'\n') && read_more(stream, read).await.is_ok() {}
-}
-
-async fn wait_for(
-    expect: Option<&Regex>,
-    stream: &mut TcpStream,
-    read: &mut Vec<u8>,
-    until: Instant,
-) -> Result<(), Failure> {
-    while expect.is_some_and(|expect| !expect.is_match(read)) {
-        match timeout_at(until, read_more(stream, read)).await {
-            Ok(more) => more?,
-            Err(_) if read.is_empty() => return std::future::pending().await,
-            Err(_) => {
-                let got = String::from_utf8_lossy(read);
-                return Err(Failure::rejection(format!("unexpected reply: {}", got.trim_end())));
-            }
-        }
-    }
-    Ok(())
 }
 
 async fn read_more(stream: &mut TcpStream, read: &mut Vec<u8>) -> Result<(), Failure> {

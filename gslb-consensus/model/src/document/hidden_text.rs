@@ -1,0 +1,72 @@
+//! Finds what monitors send in audit texts from before format generation 21, which the hash chain keeps unchanged.
+//!
+//! Such a text joins the lines of the canonical form, and may be cut anywhere, so it cannot be parsed as TOML.
+
+use super::hidden::{HIDDEN, is_secret};
+
+/// Returns the start of an audit text up to the first value that can be a password. Returns `None` if there is none.
+pub fn text_before_request(text: &str) -> Option<&str> {
+    let (_, monitors) = text.split_once("monitors[")?;
+
+    // Each candidate is the rest of the text, from the start of a value.
+    let mut candidates = Vec::new();
+    for (_, rest) in split_at_each(monitors, "send = ") {
+        candidates.push(rest.strip_prefix('"').unwrap_or(rest));
+    }
+    for (_, rest) in split_at_each(monitors, "path = ") {
+        // A path has no spaces.
+        if let Some((page, query)) = rest.split_once('?')
+            && !page.contains(' ')
+        {
+            candidates.push(query);
+        }
+    }
+    for (before, rest) in split_at_each(monitors, ": ") {
+        if let Some((_, name)) = before.rsplit_once(['"', '\''])
+            && !name.contains(' ')
+            && is_secret(name)
+        {
+            candidates.push(rest);
+        }
+    }
+
+    let exposed = candidates.into_iter().filter(|rest| !starts_with_placeholder(rest));
+    text.strip_suffix(exposed.max_by_key(|rest| rest.len())?)
+}
+
+/// Returns the text before and after each occurrence of `separator`.
+fn split_at_each<'t>(text: &'t str, separator: &str) -> Vec<(&'t str, &'t str)> {
+    let parts = text
+        .match_indices(separator)
+        .filter_map(|(start, _)| Some((text.get(..start)?, text.get(start + separator.len()..)?)));
+    parts.collect()
+}
+
+fn starts_with_placeholder(rest: &str) -> bool {
+    let is_cut = rest.strip_suffix("...").is_some_and(|start| HIDDEN.starts_with(start));
+    is_cut || rest.starts_with(HIDDEN)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn text_ends_before_the_first_exposed_value() {
+        for (settings, expected) in [
+            (r#"send = "AUTH x"; expect = "+OK""#, Some(r#"send = ""#)),
+            (r#"send = '{"password": 1}'"#, Some("send = ")),
+            (r#"path = "/up?token=x"; send = "y""#, Some(r#"path = "/up?"#)),
+            (r#"headers = ["authorization: Basic x"]"#, Some(r#"headers = ["authorization: "#)),
+            (r#"send = "(hidden)"; path = "/?tok..."#, Some(r#"send = "(hidden)"; path = "/?"#)),
+            (r#"path = "/up?(hidden)"; headers = ["x-key: (hidden)", "x-probe: yes"]"#, None),
+            (r#"path = "/up"; body_regex = "ok?" | pools[auth]: id = "auth""#, None),
+            (r#"send = "(hid..."#, None),
+        ] {
+            let text = format!("monitors[m]: {settings}");
+            let expected = expected.map(|start| format!("monitors[m]: {start}"));
+            assert_eq!(text_before_request(&text), expected.as_deref(), "{text}");
+        }
+        assert_eq!(text_before_request(r#"a.example. TXT "send = x""#), None);
+    }
+}
