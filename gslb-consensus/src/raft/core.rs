@@ -24,6 +24,7 @@ use super::timers::Timers;
 use super::types::{Membership, Raft, TypeConfig};
 use super::view::View;
 use crate::follow::FeedServer;
+use crate::raft::disk::followed::Followed;
 use crate::raft::disk::from_memory::MemoryFollowers;
 use crate::raft::disk::log::LogStore;
 use crate::raft::disk::snapshots::SnapshotDir;
@@ -94,6 +95,7 @@ pub(crate) struct Core {
     /// The leader of the quorum that this node follows from memory, because it cannot write its log.
     pub(crate) memory_leader: Mutex<Option<u64>>,
     pub(crate) memory_followers: MemoryFollowers,
+    pub(crate) followed: Followed,
     /// Number of log entries between two snapshots. The same number of entries stays in the log after a snapshot, for
     /// lagging nodes.
     pub(crate) log_entries: u64,

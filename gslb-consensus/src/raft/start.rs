@@ -25,6 +25,7 @@ use super::takeover::{self, TakeoverPart};
 use super::timers::SNAPSHOT_ENTRIES;
 use crate::raft::agreement;
 use crate::raft::changes::distribute::Series;
+use crate::raft::disk::followed::{self, Followed};
 use crate::raft::disk::from_memory::{self, MemoryFollowers};
 use crate::raft::disk::log::DataDir;
 use crate::raft::disk::snapshots::SnapshotDir;
@@ -114,6 +115,7 @@ pub(super) fn new_core(
         quorum: Default::default(),
         memory_leader: Mutex::default(),
         memory_followers: MemoryFollowers::default(),
+        followed: Followed::default(),
         log_entries: log_entries.unwrap_or(SNAPSHOT_ENTRIES),
         fault_injector,
     })
@@ -166,6 +168,7 @@ pub(super) async fn start_tasks(
         Err(StartError::Halted(_)) => None,
         Err(error) => return Err(error),
     };
+    core.load_followed();
     let mut tasks = JoinSet::new();
     tasks.spawn(supervise(Arc::clone(core), data_dir, running));
     tasks.spawn(restart_on_panic(Arc::clone(core), leader::tasks::run));
@@ -175,6 +178,7 @@ pub(super) async fn start_tasks(
     tasks.spawn(restart_on_panic(Arc::clone(core), search::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), space_keeper::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), from_memory::run));
+    tasks.spawn(restart_on_panic(Arc::clone(core), followed::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), membership::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), clock_check::run));
     tasks.spawn(restart_on_panic(Arc::clone(core), format_upgrade::run));

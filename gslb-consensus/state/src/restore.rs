@@ -1,6 +1,7 @@
 //! Prepares the state of a cluster that is restored from a backup.
 
 use crate::{AuditEntry, Caller, Generation, NodeRecord, Proof, State};
+use gslb_model::DnsName;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -63,6 +64,16 @@ impl State {
         }
         self.audit_restore(details);
         self
+    }
+
+    /// Keeps the active sites of a `newer` state of the same cluster, and its removals of tokens, users and keys.
+    ///
+    /// # Errors
+    /// Returns the names with `single_site` that would switch, because the backup lacks their active site.
+    pub fn with_decisions_of(mut self, newer: &Self) -> Result<Self, Vec<DnsName>> {
+        self.keep_active_sites_of(newer)?;
+        self.keep_revocations_of(newer);
+        Ok(self)
     }
 
     /// Adapts a restored state to a new CA. Observers certified by the old CA no longer belong to the cluster, and no

@@ -81,6 +81,9 @@ fn add_non_raft_files(dir: &Path, report: &mut DataReport) {
             "events" => (Verdict::Skipped, "the history of incidents".to_owned()),
             "failovers" => (Verdict::Skipped, "failovers without a quorum".to_owned()),
             "load" => (Verdict::Skipped, "the load of the last days".to_owned()),
+            "served-revision" => {
+                (Verdict::Skipped, "the last revision that was followed from memory".to_owned())
+            }
             "upgraded-from" => (Verdict::Skipped, "the format before the upgrade".to_owned()),
             "places" => (Verdict::Skipped, "rolled-out GeoIP files".to_owned()),
             _ => (Verdict::Skipped, "DNSSEC signatures that were made before".to_owned()),

@@ -39,7 +39,6 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
     let known = known.map(|node| (node.id, node.name.as_str()));
     let others = other_nodes(&identity.name, known, is_same_cluster.then_some(&backup.state));
     let unconfirmed = backup.state.pending_rollbacks().map(|(_, pending)| pending.revision).max();
-    let active_sites = backup.state.describe_active_sites();
     let record = NodeRecord {
         name: identity.name.clone(),
         raft: config.raft.advertise.clone(),
@@ -61,7 +60,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         reason: reason.to_owned(),
         at_ms: gslb_clock::unix_ms(),
     };
-    let done = restore_if_confirmed(request, args.confirm.as_deref(), output)?;
+    let done = restore_if_confirmed(request, args.confirm.as_deref())?;
     let missing_geoip = restore_files(&file, &config.data, done.before.as_deref())?;
     let summary = serde_json::json!({
         "cluster": identity.cluster,
@@ -75,7 +74,8 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         "without_zone_key": lost.zones,
         "without_secret": lost.keys,
         "missing_geoip_files": missing_geoip,
-        "active_sites": active_sites,
+        "active_sites": done.active_sites,
+        "kept_from": done.kept_from.map(|revision| revision.to_string()),
     });
     output.show(&summary, |o| {
         let (from, now) = (about.revision(), done.revision);
@@ -90,7 +90,7 @@ pub(super) fn restore(args: SnapshotRestore, output: Output) -> Result<(), CtlEr
         print_lost_keys(&lost.zones, &lost.keys, o);
         print_missing_geoip(&missing_geoip, o);
         print_cancelled_rollback(unconfirmed, o);
-        print_active_sites(&active_sites, o);
+        print_active_sites(&done, o);
         print_next_steps(&others, done.new_cluster, o);
         print_address_hint(o);
     })
@@ -107,17 +107,10 @@ fn print_address_hint(o: Output) {
 }
 
 /// Restores the data directory. A cluster that has already run needs a confirmation first.
-fn restore_if_confirmed(
-    request: Restore<'_>,
-    answer: Option<&str>,
-    output: Output,
-) -> Result<Restored, CtlError> {
+fn restore_if_confirmed(request: Restore<'_>, answer: Option<&str>) -> Result<Restored, CtlError> {
     let done = match restore_data(request.clone()) {
         Err(RestoreError::NeedsConfirmation) => {
             let is_new = !request.identity.founder && !request.data_dir.join("data.toml").exists();
-            if answer.is_none() && std::io::stdin().is_terminal() {
-                print_active_sites(&request.backup.state.describe_active_sites(), output);
-            }
             confirm(&request.identity.cluster, is_new, answer)?;
             restore_data(Restore { confirmed: true, ..request })
         }
@@ -152,13 +145,19 @@ fn restore_files(
     Ok(missing.map(|geoip| geoip.name.clone()).collect())
 }
 
-fn print_active_sites(sites: &[String], o: Output) {
-    if !sites.is_empty() {
-        let warning = "warning: the backup sets these active sites. If a name has switched since then, stop its \
-                       servers at the listed site before you start the node, and run gslbctl switchover:";
+fn print_active_sites(done: &Restored, o: Output) {
+    if let Some(revision) = done.kept_from {
+        let line = format!(
+            "the data directory had the newer revision {revision}: its active sites are kept, and so are its \
+             removals of tokens, users and keys"
+        );
+        o.line(&line);
+    } else if !done.active_sites.is_empty() {
+        let warning = "warning: the data directory had no newer state. If a name has switched since the backup, \
+                       stop its servers at the listed site before you start the node, and run gslbctl switchover:";
         o.paragraph(Tone::Warn, warning);
-        sites.iter().for_each(|site| o.line(&format!("  {site}")));
     }
+    done.active_sites.iter().for_each(|site| o.line(&format!("active site {site}")));
 }
 
 fn print_missing_geoip(files: &[String], o: Output) {
@@ -186,14 +185,18 @@ fn print_cancelled_rollback(unconfirmed: Option<gslb_state::Revision>, o: Output
 fn print_lost_headers(monitors: &[String], o: Output) {
     if !monitors.is_empty() {
         let monitors = monitors.join(", ");
-        o.line(&format!("these monitors have lost their secret headers: {monitors}. Until you"));
-        o.line("apply the headers again, healthy endpoints may be reported as down.");
+        o.line(&format!(
+            "these monitors have lost `send`, a query string or secret headers: {monitors}."
+        ));
+        let advice = "Apply their values again. Until then, an HTTP check that lacks only headers may report \
+                      healthy endpoints as down. The endpoints of the other monitors are not probed, and count as up.";
+        o.paragraph(Tone::Warn, advice);
     }
 }
 
 /// Objects whose secrets were lost, because no available key decrypts them.
 struct LostSecrets {
-    /// Monitors that lost their secret headers.
+    /// Monitors that lost their secret values.
     headers: Vec<String>,
     /// Signed zones that lost their DNSSEC keys.
     zones: Vec<String>,
@@ -219,8 +222,8 @@ fn reseal_secrets(
     Ok((backup, LostSecrets { headers, zones, keys }))
 }
 
-/// Decrypts the monitors' secret headers in the backup, or drops them if `--without-secrets` is set. Returns the backup
-/// and the monitors that lost their headers.
+/// Decrypts the monitors' secret values in the backup, or drops them if `--without-secrets` is set. Returns the backup
+/// and the monitors that lost their values.
 fn open_monitor_secrets(
     backup: Backup,
     identity: &Identity,

@@ -66,6 +66,7 @@ pub(crate) async fn take_over(
         lost: plan.lost.values().cloned().collect(),
         unconfirmed: plan.unconfirmed,
         stalled: plan.stalled,
+        outdated: plan.outdated,
         active_sites: cluster.served_state().describe_active_sites(),
     }))
 }

@@ -25,9 +25,10 @@ const PREVIOUS_DEFAULTS: [&str; 3] =
     ["degrade = \"20%\"", "redirects = 0", "families = \"separate\""];
 
 /// The entries of a data directory that 0.4 knows. A new entry needs a check that a downgrade loses nothing with it.
-/// 0.4 ignores `events` and `cache`, which hold nothing that it serves.
-const RELEASED_FILES: &str = "LOCK audit backups builds cache data.toml emergency events feed-deaths load \
-                              log.redb places serving serving-traffic serving.gslb signatures snapshots";
+/// 0.4 ignores `events`, `cache` and `served-revision`, which hold nothing that it serves.
+const RELEASED_FILES: &str = "LOCK audit backups builds cache data.toml emergency events failovers feed-deaths load \
+                              log.redb places served-revision serving serving-traffic serving.gslb \
+                              signatures snapshots";
 
 struct Lab {
     cluster: Cluster,

@@ -5,7 +5,8 @@
 //! ```
 //!
 //! The node takes only entries that are already committed, so it neither votes nor acknowledges anything. When Raft runs
-//! again, it catches up as usual, and the view ignores the states that it has already published.
+//! again, it catches up as usual, and the view ignores the states that it has already published. Until then,
+//! `followed` stores the newest state for a restart.
 //!
 //! The node still probes. Its polls go to the leader, which keeps its health votes for as long as the polls advance.
 
@@ -124,12 +125,12 @@ impl Core {
                 let entries: Vec<Entry> = entries.collect::<Result<_, _>>().ok()?;
                 advance(&mut meta, &entries);
                 let state = in_background(move || apply_all(&state, &entries)).await.ok()?;
-                self.view.publish(&state, &meta);
+                self.publish_followed(&state, &meta);
             }
             None => {
                 let whole = self.download(source, COMMITTED, Branch::of(&state));
                 let (meta, state) = whole.await.ok()?;
-                self.view.publish(&state, &meta);
+                self.publish_followed(&state, &meta);
             }
         }
         // A follower of this node cannot confirm its quorum.

@@ -11,16 +11,24 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
-use super::log::{DataDir, OpenError, is_as_restored, last_entry, lock, write_restored};
+use super::log::{
+    DataDir, OpenError, cluster_of, is_as_restored, last_entry, lock, write_restored,
+};
 use super::replay::last_state;
 use super::snapshots::SnapshotDir;
+use crate::raft::emergency::failovers;
 use crate::raft::types::{Dial, LeaderId, LogId, Membership, SnapshotMeta, StoredMembership};
 use gslb_backup::Backup;
 use gslb_identity::Identity;
+use gslb_model::DnsName;
+use gslb_model::text::abbreviated_list;
 use gslb_state::{NodeRecord, RestoreDetails, Revision, State};
 
 const TERM: u64 = 1;
+
+const NAMES_LISTED_MAX: usize = 8;
 
 /// The files that a node needs. `data.toml` is moved into place last, because its presence marks the directory as
 /// complete.
@@ -52,6 +60,10 @@ pub struct Restored {
     pub before: Option<PathBuf>,
     /// Whether the restore starts a new cluster, whose other initial members then join automatically.
     pub new_cluster: bool,
+    /// The revision of the newer state in the data directory whose active sites and revocations were kept, if any.
+    pub kept_from: Option<Revision>,
+    /// The active sites of the names with manual failback, as in `iad: db.example`.
+    pub active_sites: Vec<String>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -63,6 +75,12 @@ pub enum RestoreError {
          backup: confirmation is required"
     )]
     NeedsConfirmation,
+    #[error(
+        "nothing was restored: the backup lacks the active site of {}, so the writers would get a site that may have \
+         stale data. Restore a newer backup. If that active site is lost, move the data directory aside first",
+        abbreviated_list(.0, NAMES_LISTED_MAX)
+    )]
+    MissingSites(Vec<DnsName>),
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error("{path}: {1}", path = .0.display())]
@@ -72,9 +90,9 @@ pub enum RestoreError {
 /// Restores a backup into a data directory.
 ///
 /// # Errors
-/// Fails if the node is running, if the cluster has already started and the restore is not confirmed, or if a file
-/// cannot be written. The previous data is preserved. If it was already moved, it is in the directory `before-H`, where
-/// H is the new history number.
+/// Fails if the node is running, if the cluster has already started and the restore is not confirmed, if a name with
+/// `single_site` would switch, or if a file cannot be written. The previous data is preserved. If it was already moved,
+/// it is in the directory `before-H`, where H is the new history number.
 pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     let dir = request.data_dir;
     fs::create_dir_all(dir).map_err(|error| RestoreError::File(dir.to_path_buf(), error))?;
@@ -98,7 +116,16 @@ pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
         fs::remove_dir_all(&work).map_err(file)?;
     }
     let previous_data = describe_previous_data(dir, previous_history);
-    let state = state(&request, history, previous_data, new_cluster);
+    let replaced = Arc::new(last_state(dir)).raised_copy();
+    let mut state = state(&request, history, previous_data, new_cluster, &replaced);
+
+    let is_newer = replaced.revision() > request.backup.state.revision();
+    let kept_from = (is_newer && has_data_of_same_cluster(&request)).then(|| replaced.revision());
+    if kept_from.is_some() {
+        state = state.with_decisions_of(&replaced).map_err(RestoreError::MissingSites)?;
+    }
+    let state = state.with_starting_sites(&failovers::stored_in(dir));
+
     write(&work, &request, &state)?;
     let before = if used { Some(set_aside(dir, history)?) } else { None };
     // Mark the cluster as founded, so that the founder does not create another cluster if it loses its data again.
@@ -110,7 +137,9 @@ pub fn restore(request: Restore<'_>) -> Result<Restored, RestoreError> {
     }
     fs::remove_dir_all(&work).map_err(file)?;
     tracing::info!(id, history, index, "restored");
-    Ok(Restored { revision: Revision { history, index }, before, new_cluster })
+    let revision = Revision { history, index };
+    let active_sites = state.describe_active_sites();
+    Ok(Restored { revision, before, new_cluster, kept_from, active_sites })
 }
 
 /// Returns the highest history number found in the data directory, including the directories left by earlier restores.
@@ -129,6 +158,14 @@ fn history_of(dir: &Path) -> u32 {
 
 fn is_from_other_cluster(request: &Restore<'_>) -> bool {
     request.backup.about.cluster_uuid != request.identity.cluster_uuid
+}
+
+/// Returns whether the data directory belongs to the cluster that has saved the backup.
+fn has_data_of_same_cluster(request: &Restore<'_>) -> bool {
+    match cluster_of(request.data_dir) {
+        Some(uuid) => uuid == request.backup.about.cluster_uuid,
+        None => !is_from_other_cluster(request),
+    }
 }
 
 /// Returns whether the directory holds a restore into a new cluster, and the node has not started since.
@@ -162,12 +199,17 @@ fn audit_details(request: &Restore<'_>, previous_data: String) -> RestoreDetails
     }
 }
 
-fn state(request: &Restore<'_>, history: u32, previous_data: String, new_cluster: bool) -> State {
+fn state(
+    request: &Restore<'_>,
+    history: u32,
+    previous_data: String,
+    new_cluster: bool,
+    replaced: &State,
+) -> State {
     let (id, record, details) =
         (request.identity.node_id, request.record.clone(), audit_details(request, previous_data));
     let mut state = request.backup.state.clone().restored(history, id, record, details);
-    let (saved_ms, replaced) = (request.backup.about.made_ms, last_state(request.data_dir));
-    state = state.with_unused_serials(saved_ms, request.at_ms, &replaced);
+    state = state.with_unused_serials(request.backup.about.made_ms, request.at_ms, replaced);
     if is_from_other_cluster(request) {
         state = state.with_new_ca();
     }

@@ -56,7 +56,7 @@ async fn new_cluster_starts_from_backup_with_higher_history() {
     shutdown([one, two, three]).await;
     let lab = TestCluster::new();
     let done = restored(&lab, 1, &saved, false).unwrap();
-    assert_eq!((done.revision.history, done.before), (1, None));
+    assert_eq!((done.revision.history, done.before, done.kept_from), (1, None, None));
     assert!(!verify_data(&lab.data(1)).unwrap().has(Verdict::Damaged));
     let one = lab.start(1).await;
     assert!(one.state().revision() > saved.about.revision(), "{:?}", one.state().revision());
@@ -96,6 +96,7 @@ async fn confirmed_restore_on_survivor_keeps_old_data() {
     for history in [1, 2] {
         let done = restored(&lab, 3, &saved, true).unwrap();
         assert_eq!(done.revision.history, history, "each restore raises the history number");
+        assert!(history == 1 || done.kept_from.is_some_and(|newer| newer.history == 1));
         assert!(done.before.unwrap().join("log.redb").exists());
         let three = lab.start(3).await;
         let restored = restore_audit_entry(&three, &saved);

@@ -25,6 +25,9 @@ const RETAINED_SNAPSHOTS: usize = 2;
 /// The name of the first snapshot of a branch, until the log and the snapshots of the previous branch are gone.
 pub(crate) const NEXT_BRANCH: &str = "next-branch";
 
+/// The name of the newest state that this node has followed from memory. Raft does not read it.
+pub(crate) const FOLLOWED: &str = "followed";
+
 pub(crate) const SNAPSHOT_MAX_BYTES: u64 = 4 << 30;
 
 #[derive(Clone, Debug)]
@@ -123,6 +126,29 @@ impl SnapshotDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             read => read.map(Some),
         }
+    }
+
+    pub(crate) fn write_followed(&self, meta: &SnapshotMeta, state: &State) -> io::Result<()> {
+        let bytes = encode_file(meta, state).map_err(io::Error::other)?;
+        write_atomic(&self.dir.join(FOLLOWED), &bytes, 0o600)
+    }
+
+    /// Returns the state that was followed from memory, or `None` if it is missing or corrupt.
+    pub(crate) fn followed(&self) -> Option<(SnapshotMeta, State)> {
+        let file = SnapshotFile { path: self.dir.join(FOLLOWED) };
+        match file.read() {
+            Ok(followed) => Some(followed),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => {
+                tracing::error!(%error, "snapshot skipped");
+                None
+            }
+        }
+    }
+
+    /// Deletes an obsolete followed state. A failure only wastes space.
+    pub(crate) fn remove_followed(&self) {
+        let _ = fs::remove_file(self.dir.join(FOLLOWED));
     }
 
     /// Replaces all snapshots with the first snapshot of the next branch.

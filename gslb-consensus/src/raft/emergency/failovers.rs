@@ -6,7 +6,9 @@
 //!                 `--quorum--> RecordFailovers: reversed if another site had a quorum throughout, otherwise kept
 //! ```
 
+use super::reserved_file;
 use super::served_alone::ServedAlone;
+use super::served_apart::ServedApart;
 use parking_lot::MutexGuard;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -16,7 +18,6 @@ use std::sync::Arc;
 use axum::Json;
 use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt as _};
-use gslb_identity::write_atomic;
 use gslb_state::served::LocalChanges;
 use gslb_state::traffic::{LocalFailover, RecordFailovers};
 use gslb_state::{Command, Revision, State, Subject, decode_message, encode_message};
@@ -33,6 +34,10 @@ use crate::raft::transport::client::Lane;
 pub(in crate::raft) const PATH: &str = "/cluster/v1/failovers";
 pub(in crate::raft) const CHANGES_PATH: &str = "/cluster/v1/local-changes";
 const FILE: &str = "failovers";
+
+/// The space that the file reserves for the failovers of every `POOLS_PER_RESERVE` pools with manual failback.
+const RESERVE_BYTES: usize = 64 << 10;
+const POOLS_PER_RESERVE: usize = 256;
 
 /// The content of the file, as JSON.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -58,6 +63,23 @@ impl Stored {
             Self::V2 { changes, .. } => decode_message(changes).unwrap_or_default(),
         }
     }
+
+    /// Writes the file. On a full disk, uses its reserved space, and omits the probe results unless they fit too.
+    fn write(&self, path: &Path, reserved_bytes: usize) -> io::Result<()> {
+        let json = serde_json::to_vec(self)?;
+        let Err(error) = reserved_file::replace(path, &json, reserved_bytes) else { return Ok(()) };
+        if reserved_file::overwrite(path, &json).is_ok() {
+            return Ok(());
+        }
+        let Self::V2 { own, .. } = self else { return Err(error) };
+        let only_failovers = Self::V2 { own: own.clone(), changes: Vec::new() };
+        reserved_file::overwrite(path, &serde_json::to_vec(&only_failovers)?).or(Err(error))
+    }
+}
+
+/// Returns the failovers that the node of a data directory has made without a quorum.
+pub(in crate::raft) fn stored_in(data_dir: &Path) -> Vec<LocalFailover> {
+    Memory::load(data_dir).own
 }
 
 /// The time within which a node finds a new quorum over a working link, in ms.
@@ -259,7 +281,8 @@ pub(in crate::raft) async fn run(core: Arc<Core>) {
         reports: BTreeMap::new(),
         unstable_at: Instant::now(),
         alone: ServedAlone::default(),
-        file: Saved::new(core.failovers().saved.clone(), core.disk.watch.clone()),
+        apart: ServedApart::default(),
+        file: Saved::new((core.failovers().saved.clone(), 0), core.disk.watch.clone()),
     };
     let mut held = core.emergency.store.watch();
     loop {
@@ -282,7 +305,9 @@ struct Exchange<'c> {
     /// The last time at which this node had no leader.
     unstable_at: Instant,
     alone: ServedAlone,
-    file: Saved<Stored>,
+    apart: ServedApart,
+    /// The content of the file, and its reserved size in bytes.
+    file: Saved<(Stored, usize)>,
 }
 
 impl Exchange<'_> {
@@ -302,10 +327,10 @@ impl Exchange<'_> {
             // A node without a quorum may lack the configuration that its file refers to.
             memory.own.retain(|failover| !has_quorum || state.is_unsettled(failover));
         });
-        let splits = self.alone.update(&state, &view.served, has_quorum, now_ms);
+        let splits = self.unrecorded_splits(&state, &view.served, has_quorum, now_ms);
         self.record(Vec::new(), splits).await;
-        if let Err(error) = self.save().await {
-            tracing::error!(%error, "cannot store a failover; retrying");
+        if let Err(error) = self.save(&state).await {
+            tracing::error!(%error, "cannot write the file for failovers; retrying");
         }
         let is_settled = self.unstable_at.elapsed() > timers.quorum_timeout()
             && core.failovers().all().is_empty();
@@ -340,10 +365,31 @@ impl Exchange<'_> {
         self.record(kept, overruled).await;
     }
 
-    async fn save(&self) -> io::Result<()> {
+    /// Returns the periods in which this node has served another single site than the rest of the cluster.
+    fn unrecorded_splits(
+        &mut self,
+        committed: &State,
+        served: &Arc<State>,
+        has_quorum: bool,
+        now_ms: u64,
+    ) -> Vec<LocalFailover> {
+        let core = self.core;
+        let mut splits = self.alone.update(committed, served, has_quorum, now_ms);
+        if core.observer.is_none() && !core.identity.witness {
+            let has_adopted = !core.failovers().adopted.is_empty();
+            self.apart.update(core.identity.node_id, served, has_adopted, now_ms);
+        }
+        if has_quorum {
+            splits.extend(self.apart.unrecorded(committed));
+        }
+        splits
+    }
+
+    async fn save(&self, state: &State) -> io::Result<()> {
         let (core, path) = (self.core, self.core.data_dir.join(FILE));
-        let write = move |it: &Stored| write_atomic(&path, &serde_json::to_vec(it)?, 0o600);
-        self.file.update(|| core.failovers().stored(), write).await
+        let reserved_bytes = state.active_sites.len().div_ceil(POOLS_PER_RESERVE) * RESERVE_BYTES;
+        let write = move |(stored, reserved): &(Stored, usize)| stored.write(&path, *reserved);
+        self.file.update(|| (core.failovers().stored(), reserved_bytes), write).await
     }
 
     /// Returns whether other nodes have served a single site that this node had left, because they returned and formed

@@ -13,8 +13,10 @@
 
 mod exchange;
 pub(super) mod failovers;
+mod reserved_file;
 mod routes;
 mod served_alone;
+mod served_apart;
 mod submit;
 mod tasks;
 mod unconfirmed;

@@ -6,9 +6,9 @@ use gslb_state::traffic::LocalFailover;
 use std::collections::BTreeMap;
 
 /// A shorter time without a quorum is an election or a start, in which the node has no probe results of its own.
-const ALONE_MS_MIN: u64 = 15_000;
+pub(super) const ALONE_MS_MIN: u64 = 15_000;
 /// The time after the return of the quorum in which the failovers of other nodes can still be committed.
-const REMEMBERED_MS: u64 = 120_000;
+pub(super) const REMEMBERED_MS: u64 = 120_000;
 
 #[derive(Default)]
 pub(super) struct ServedAlone {
@@ -37,24 +37,25 @@ impl ServedAlone {
             return all.filter(|it| committed.is_unrecorded_split(it)).collect();
         }
         if now_ms >= *self.since_ms.get_or_insert(now_ms) + ALONE_MS_MIN {
-            let pools = served
-                .config
-                .names
-                .index()
-                .single_site
-                .iter()
-                .filter_map(|id| served.config.pools.get(id));
-            let working = pools.filter_map(|pool| {
-                let region =
-                    served.single_site(pool).filter(|id| !served.site(pool, id).has_failed())?;
-                let is_guarded = pool
-                    .endpoints
-                    .iter()
-                    .any(|it| it.region == *region && served.is_guarded(&it.id));
-                (!is_guarded).then(|| ((pool.id.clone(), region.clone()), now_ms))
-            });
-            self.sites = working.collect();
+            self.sites = working_sites(served).into_iter().map(|site| (site, now_ms)).collect();
         }
         Vec::new()
     }
+}
+
+/// Returns the single sites that work, and get the clients of a node that serves this state.
+pub(super) fn working_sites(served: &State) -> Vec<(PoolId, RegionId)> {
+    let mut sites = Vec::new();
+    for id in &served.config.names.index().single_site {
+        let Some(pool) = served.config.pools.get(id) else { continue };
+        let Some(region) = served.single_site(pool) else { continue };
+        let is_guarded = pool
+            .endpoints
+            .iter()
+            .any(|endpoint| endpoint.region == *region && served.is_guarded(&endpoint.id));
+        if !is_guarded && !served.site(pool, region).has_failed() {
+            sites.push((id.clone(), region.clone()));
+        }
+    }
+    sites
 }

@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
 
 use super::branch::Branch;
 use super::pause::{PAUSE_TIMEOUT, Paused};
 use super::reports::{Survivor, TakeoverError, TakeoverPlan};
-use super::routes::{FREEZE, NEWEST};
+use super::routes::{FREEZE, NEWEST, SERVED};
 use super::standing::{Sighting, Standing};
 use super::tail::{LogEnd, LogSummary};
 use crate::background::in_background;
@@ -114,12 +114,19 @@ impl Core {
     ) -> Result<TakeoverPlan, TakeoverError> {
         let survey = self.survey_without_quorum().await?;
         let stalled = survey.names(|_, standing| standing.hanging_ms > 0);
+        let served = self.served_before_starts(&survey).await;
         let start = self.start_branch(survey, &by, mode, Arc::new(|_: &mut Start| Ok(()))).await?;
         let pending = match mode {
             Mode::Plan => BTreeSet::new(),
             Mode::Execute => self.wait_for_survivors(&start).await,
         };
         let Start { state, survivors, source, unconfirmed, .. } = start;
+        let from = state.takeovers.records.last().map(|takeover| takeover.from);
+        let outdated = survivors
+            .iter()
+            .filter(|survivor| served.get(&survivor.id).copied() > from)
+            .map(|survivor| survivor.name.clone())
+            .collect();
         let lost = state.nodes.iter().filter(|(id, _)| state.is_lost(**id));
         let lost: BTreeMap<_, _> = lost.map(|(id, record)| (*id, record.name.clone())).collect();
         Ok(TakeoverPlan {
@@ -130,7 +137,20 @@ impl Core {
             pending,
             unconfirmed,
             stalled,
+            outdated,
         })
+    }
+
+    /// Returns the revision that each survivor has followed from memory before its start. Version 0.9 reports none.
+    async fn served_before_starts(&self, survey: &Survey) -> BTreeMap<u64, Revision> {
+        let requests = survey.logs.keys().copied().map(|id| async move {
+            if id == self.identity.node_id {
+                return Some((id, self.served_before_start()));
+            }
+            let served = self.request(id, SERVED, &(), self.timers.election() * 2).await;
+            served.ok().map(|revision: Revision| (id, revision))
+        });
+        join_all(requests).await.into_iter().flatten().collect()
     }
 
     /// Polls every known member. Fails if this node cannot coordinate.

@@ -31,6 +31,8 @@ pub struct TakeoverPlan {
     pub unconfirmed: Vec<String>,
     /// The names of the lost members that still run, but whose disks hang.
     pub stalled: Vec<String>,
+    /// The names of the survivors that have served a newer state than any survivor has stored.
+    pub outdated: Vec<String>,
 }
 
 /// The effect of an admin's choice between the sides of a conflict, planned or carried out.

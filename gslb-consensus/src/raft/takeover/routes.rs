@@ -33,6 +33,7 @@ pub(super) const STANDING: &str = "/takeover/v1/standing";
 pub(super) const FREEZE: &str = "/takeover/v1/freeze";
 pub(super) const NEWEST: &str = "/takeover/v1/newest";
 pub(in crate::raft) const COMMITTED: &str = "/takeover/v1/committed";
+pub(super) const SERVED: &str = "/takeover/v1/served";
 pub(super) const REJOIN: &str = "/takeover/v1/rejoin";
 pub(super) const REVIEW: &str = "/takeover/v1/review";
 pub(super) const CHOOSE: &str = "/takeover/v1/choose";
@@ -43,6 +44,7 @@ pub(in crate::raft) fn member_routes() -> Router<Arc<Core>> {
         .route(FREEZE, post(freeze))
         .route(NEWEST, post(newest))
         .route(COMMITTED, post(committed))
+        .route(SERVED, post(served))
         .route(REJOIN, post(rejoin))
         .route(REVIEW, post(review))
         .route(CHOOSE, post(choose))
@@ -116,6 +118,10 @@ async fn newest(request: MemberRequest<()>) -> Response {
 async fn committed(request: MemberRequest<()>) -> Response {
     let (meta, state) = request.core.view.committed();
     respond_with_state(meta, state).await
+}
+
+async fn served(request: MemberRequest<()>) -> Response {
+    respond(Ok(request.core.served_before_start()))
 }
 
 async fn rejoin(request: MemberRequest<(Branch, Rejoin)>) -> Response {

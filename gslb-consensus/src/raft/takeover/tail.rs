@@ -83,11 +83,13 @@ impl Core {
         let (mut meta, applied) = self.view.committed();
         let applied_index = LogEnd::of(&meta).index;
         let next = meta.last_log_id.map_or(0, |id| id.index + 1);
-        let (purged, _, entries) = log.entries_from(next);
+        let (purged, _, mut entries) = log.entries_from(next);
         if purged.is_some_and(|id| id.index >= next) {
             let reason = format!("{} is installing a snapshot", self.identity.name);
             return Err(TakeoverError::failed(reason));
         }
+        // A state that was followed from memory can come from a later leader, which has replaced these entries.
+        entries.retain(|entry| Some(entry.log_id) > meta.last_log_id);
         advance(&mut meta, &entries);
         Ok(Tail { applied, applied_index, entries, meta })
     }

@@ -138,6 +138,11 @@ impl State {
         RevokedCredentials { users, others: (*self.revocations).clone() }
     }
 
+    /// Revokes the credentials that a newer state of the same cluster has revoked.
+    pub(crate) fn keep_revocations_of(&mut self, newer: &Self) {
+        self.merge_revocations(&newer.revoked_credentials());
+    }
+
     /// Revokes the users, tokens, invites and TSIG keys that another side has revoked.
     pub(super) fn merge_revocations(&mut self, other: &RevokedCredentials) {
         let revoked: BTreeSet<&Fingerprint> = other.others.0.iter().collect();

@@ -40,6 +40,9 @@ pub struct TakeOverReply {
     /// The names of the lost members that still run, but whose disks hang. Stop them before the takeover.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stalled: Vec<String>,
+    /// The names of the survivors whose state may be older than what they have served before a restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outdated: Vec<String>,
     /// The active sites of the names with manual failback afterwards, such as `iad: db.example`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub active_sites: Vec<String>,

@@ -12,7 +12,8 @@ pub type Restore = fn(SnapshotRestore, Output) -> Result<()>;
 /// Restore a backup on the machine of a stopped node.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-WARNING: Every change that was made after the backup is lost.
+WARNING: The changes that were made after the backup are lost. If the data directory has a newer state of the same \
+cluster, its active sites are kept, and so are its removals of tokens, users and keys.
 
 The node starts from the backup as the only voter, with revisions above all earlier ones. The old contents of its \
 data directory are moved aside, not deleted. GeoIP databases from `geo rollout` are also restored. If the backup \
@@ -23,13 +24,13 @@ To restore into a new cluster:
   1. Create the cluster with `gslbctl cluster init`.
   2. Restore on its first node, before that node starts. Pass the old cluster's
      cluster.key with --cluster-key, to decrypt the DNSSEC keys and the secret
-     headers of health checks.
+     values of health checks.
   3. Start all nodes. They join automatically.
   4. If the nodes have new addresses, change the address records of the name
      servers, and the glue in the parent zones.
 
 If the old cluster.key is lost, --without-secrets restores everything else. Queries for signed zones then get \
-SERVFAIL, and the command lists the headers that you must set again.
+SERVFAIL, and the command lists the secrets that you must set again.
 
 If the quorum is lost but a member still runs, use `gslbctl cluster take-over`, which needs no backup and no restart. \
 To return such a cluster to a backup instead:

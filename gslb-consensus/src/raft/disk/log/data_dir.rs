@@ -233,6 +233,11 @@ fn new_manifest(path: &Path, identity: &Identity) -> Result<Manifest, OpenError>
     })
 }
 
+/// Returns the UUID of the cluster that a data directory belongs to, or `None` if `data.toml` cannot be read.
+pub(in crate::raft) fn cluster_of(root: &Path) -> Option<String> {
+    read_manifest(&root.join("data.toml")).ok().map(|manifest| manifest.cluster_uuid)
+}
+
 fn read_manifest(path: &Path) -> Result<Manifest, OpenError> {
     let text = fs::read_to_string(path)
         .map_err(|source| OpenError::File { path: path.to_path_buf(), source })?;

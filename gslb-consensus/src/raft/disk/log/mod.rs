@@ -34,6 +34,7 @@ pub use open_error::OpenError;
 pub use verify::{DataReport, FileReport, NON_RAFT_ENTRIES, Verdict, verify_data};
 
 pub(crate) use data_dir::DataDir;
+pub(in crate::raft) use data_dir::cluster_of;
 pub(in crate::raft) use database::read_entries;
 pub(crate) use database::{is_as_restored, last_entry, reset_log, write_restored};
 pub(in crate::raft) use dir_lock::lock;

@@ -18,11 +18,11 @@ use super::data_dir::Manifest;
 use super::database::{Contents, Database};
 use super::dir_lock;
 use crate::raft::acceptance::RETIRED_FILE;
-use crate::raft::disk::snapshots::{NEXT_BRANCH, SnapshotFile, check_owner, file_name};
+use crate::raft::disk::snapshots::{FOLLOWED, NEXT_BRANCH, SnapshotFile, check_owner, file_name};
 use crate::raft::types::LogId;
 
 /// The entries of the data directory that do not belong to Raft. Each entry is verified by the module that owns it.
-pub const NON_RAFT_ENTRIES: [&str; 15] = [
+pub const NON_RAFT_ENTRIES: [&str; 16] = [
     "audit",
     "backups",
     "builds",
@@ -34,6 +34,7 @@ pub const NON_RAFT_ENTRIES: [&str; 15] = [
     "load",
     "places",
     "queries",
+    "served-revision",
     "serving",
     "serving-traffic",
     "signatures",
@@ -217,6 +218,10 @@ fn check_snapshots(
     let mut newest = None;
     for name in if dir.is_dir() { names(&dir)? } else { BTreeSet::new() } {
         let shown = format!("snapshots/{name}");
+        if name == FOLLOWED {
+            report.add(&shown, Verdict::Skipped, "the state that was followed from memory");
+            continue;
+        }
         if !name.ends_with(".snp") && name != NEXT_BRANCH {
             report.add(&shown, Verdict::Foreign, describe_foreign_file(&name));
             continue;

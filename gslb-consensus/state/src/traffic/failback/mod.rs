@@ -22,11 +22,12 @@
 //! | `planned_failures` | failures during a drain, which cause no failover |
 //! | `single_site`, `known_sites` | the stricter rules for databases |
 //! | `resume`, `switchover`, `local_failovers` | the commands |
-//! | `after_undo` | what survives an undo or a rollback |
+//! | `after_undo`, `after_restore` | what survives an undo, a rollback or a restore |
 //!
 //! Only this module can modify the five tables below.
 
 mod active_site;
+mod after_restore;
 mod after_undo;
 mod decision;
 mod known_sites;
@@ -41,6 +42,8 @@ mod switchover;
 
 #[cfg(test)]
 mod active_site_tests;
+#[cfg(test)]
+mod after_restore_tests;
 #[cfg(test)]
 mod decision_tests;
 #[cfg(test)]

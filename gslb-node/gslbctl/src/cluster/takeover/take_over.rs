@@ -97,6 +97,13 @@ fn print(output: Output, reply: &TakeOverReply) {
     }
     output.table(&table);
     reply.active_sites.iter().for_each(|site| output.line(&format!("active site {site}")));
+    for name in &reply.outdated {
+        let warning = format!(
+            "The state of {name} may be older than what it has served: the node restarted before its disk could \
+             store the last changes. Check the active sites, and start a lost node if you can."
+        );
+        output.paragraph(Tone::Warn, &warning);
+    }
     for change in &reply.unconfirmed {
         output.styled_line(
             Tone::Warn,
