@@ -5,6 +5,7 @@ use crate::address::prefix::Prefix;
 use crate::address::runs::{Runs, exact};
 use crate::address::special::{embedded, shortest_length_outside};
 use crate::database::builtin;
+use crate::database::contents::Field;
 use crate::database::edition::{Edition, EditionId, SourceFile};
 use crate::database::merge::Interner;
 use crate::location::country;
@@ -164,6 +165,15 @@ impl PlaceTable {
     #[must_use]
     pub fn places(&self) -> &[Place] {
         &self.data().places
+    }
+
+    /// Returns whether any location has a field. Unlike [`Self::contents`], this reads no address ranges.
+    #[must_use]
+    pub fn has(&self, field: Field) -> bool {
+        match &self.storage {
+            Storage::Own(own) => own.places.iter().any(|place| field.is_in(place)),
+            Storage::Builtin => field == Field::Country,
+        }
     }
 
     /// Returns the number of IPv4 ranges and of IPv6 ranges, including ranges with an unknown location.

@@ -175,6 +175,21 @@ fn cyclic_or_exponential_tree_is_rejected_quickly() {
     assert!(matches!(error.fault, LoadFault::Tree), "{error}");
 }
 
+#[test]
+fn registered_country_must_agree_with_the_continent() {
+    for (registered, expected) in [("NL", Some("NL")), ("US", None)] {
+        let record = Value::map([
+            ("continent", Value::map([("code", "EU")])),
+            ("registered_country", Value::map([("iso_code", registered)])),
+        ]);
+        let bytes = file(IpVersion::V4, &[("192.0.2.0/24", record)]);
+        let table = PlaceTable::from_bytes(&[("city", &bytes)]).unwrap();
+        let (place, _) = table.place_of(ip("192.0.2.1"));
+        assert_eq!(place.continent, "EU".parse().ok());
+        assert_eq!(place.country, expected.map(|code| code.parse().unwrap()));
+    }
+}
+
 fn flat() -> Value {
     Value::map([
         ("country_code", Value::from("NL")),

@@ -8,7 +8,7 @@ use geo::PlaceTable;
 use gslb_consensus::background::{Priority, on_thread};
 use gslb_state::{ServedState, State};
 use parking_lot::{Mutex, MutexGuard};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::num::NonZero;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -113,8 +113,12 @@ impl SharedCompiler {
     }
 
     /// Returns a copy of the compiler. The copy shares the compiled data with the original.
+    ///
+    /// The copy closes no fence for lack of GeoIP data, because transfers and trials must be the same on every node.
     pub(crate) fn copy(&self) -> Compiler {
-        self.lock().clone()
+        let mut copy = self.lock().clone();
+        copy.set_missing_fields(&BTreeSet::new());
+        copy
     }
 
     /// Recompiles all names on a copy of the compiler, so that other builds can continue. Returns the copy, so that a

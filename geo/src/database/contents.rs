@@ -24,7 +24,19 @@ impl Field {
     const ALL: [Self; 5] =
         [Self::Country, Self::Subdivision, Self::City, Self::Coordinates, Self::Asn];
 
-    fn is_in(self, place: &Place) -> bool {
+    /// Returns the English name of the field's values, such as `cities`.
+    #[must_use]
+    pub fn plural(self) -> &'static str {
+        match self {
+            Self::Country => "countries",
+            Self::Subdivision => "subdivisions",
+            Self::City => "cities",
+            Self::Coordinates => "coordinates",
+            Self::Asn => "AS numbers",
+        }
+    }
+
+    pub(crate) fn is_in(self, place: &Place) -> bool {
         match self {
             Self::Country => place.country.is_some() || place.continent.is_some(),
             Self::Subdivision => place.subdivision.is_some(),

@@ -48,8 +48,9 @@ impl Interner {
 pub(crate) fn fill(place: &Place, filler: &Place) -> Place {
     let mut filled = place.clone();
     filled.asn = place.asn.or(filler.asn);
+    let filler_continent = || filler.continent.or_else(|| filler.country?.place().continent);
     let agree = agrees(&place.country, &filler.country)
-        && (place.country.is_some() || agrees(&place.continent, &filler.continent));
+        && (place.country.is_some() || agrees(&place.continent, &filler_continent()));
     if !agree {
         return filled;
     }
@@ -105,6 +106,8 @@ mod tests {
         let other_continent = Place { continent: "EU".parse().ok(), ..Place::default() };
         let asian = Place { continent: "AS".parse().ok(), ..place("JP", "Tokyo", 0) };
         assert_eq!(fill(&other_continent, &asian), other_continent);
+        assert_eq!(fill(&other_continent, &place("US", "", 0)), other_continent);
+        assert_eq!(fill(&other_continent, &place("NL", "", 0)).country, "NL".parse().ok());
     }
 
     #[test]

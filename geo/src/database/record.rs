@@ -54,9 +54,15 @@ impl<'a> Record<'a> {
         let location = point.and_then(|(lat, lon)| Point::from_degrees(lat, lon));
         // IP2Location uses a hyphen for unknown values.
         let city = self.city.filter(|name| !matches!(*name, "" | "-"));
+        let continent = self.continent.and_then(|code| code.parse().ok());
+        // A provider can be registered on another continent than its network.
+        let registered = || {
+            country(self.registered_country)
+                .filter(|country| continent.is_none() || country.place().continent == continent)
+        };
         Place {
-            continent: self.continent.and_then(|code| code.parse().ok()),
-            country: country(self.country).or_else(|| country(self.registered_country)),
+            continent,
+            country: country(self.country).or_else(registered),
             subdivision: self.subdivision.and_then(|code| code.parse().ok()),
             city: city.map(Into::into),
             location,

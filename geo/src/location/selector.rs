@@ -1,5 +1,6 @@
 //! Selectors, which describe the set of locations that a routing rule matches.
 
+use crate::database::contents::Field;
 use crate::location::place::{Continent, Country, Place, Subdivision};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -35,6 +36,17 @@ impl Selector {
                 place.country == Some(*country)
                     && place.city.as_deref().is_some_and(|c| c.eq_ignore_ascii_case(city))
             }
+        }
+    }
+
+    /// Returns the most specific kind of data that a match needs, or `None` if every location matches.
+    #[must_use]
+    pub fn field(&self) -> Option<Field> {
+        match self {
+            Self::Anywhere => None,
+            Self::Continent(_) | Self::Country(_) => Some(Field::Country),
+            Self::Subdivision(..) => Some(Field::Subdivision),
+            Self::City(..) => Some(Field::City),
         }
     }
 

@@ -1,11 +1,13 @@
 //! Loads this node's own GeoIP files at startup, and reloads them when a file is replaced.
 
-use geo::PlaceTable;
+use geo::{Field, PlaceTable};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
+use super::fence_data::FIELDS;
 use super::tables::GeoipTables;
 use crate::table_cache::{Slot, TableCache};
 use crate::telemetry::Metrics;
@@ -27,9 +29,9 @@ pub(crate) struct GeoipFiles {
 }
 
 impl GeoipFiles {
-    /// Creates the watcher with an empty table. [`Self::load_first`] loads the files.
+    /// Creates the watcher with the built-in table. [`Self::load_first`] loads the files.
     pub(crate) fn new(files: &[PathBuf], metrics: &Metrics) -> Self {
-        let table = PlaceTable::empty();
+        let table = PlaceTable::builtin();
         Self {
             files: WatchedFiles::new(files.to_vec()),
             source: None,
@@ -49,12 +51,12 @@ impl GeoipFiles {
     /// Loads the files, or the built-in table if there are none.
     ///
     /// Missing or corrupt files do not prevent the node from starting. Until there is a valid file, the node reports
-    /// the problem and answers with the default region order of each name.
+    /// the problem and keeps the built-in table.
     pub(crate) fn load_first(&mut self) {
         match read(&self.files.paths, &self.cache) {
             Ok(table) => self.activate(table),
             Err(error) => {
-                tracing::error!(%error, "no GeoIP data: every client is treated as unknown");
+                tracing::error!(%error, "cannot load the GeoIP files; using the built-in table");
                 self.note_refused(error.to_string());
             }
         }
@@ -118,6 +120,8 @@ pub(crate) struct GeoipReport {
     pub(crate) built_s: u64,
     /// The loaded files, in order. Empty if the built-in table is used.
     pub(crate) files: Vec<PathBuf>,
+    /// The fields that a fence can use, and that the data lacks.
+    pub(crate) lacking: BTreeSet<Field>,
     /// The reason why the current files were rejected, while the previous data stays in use.
     pub(crate) refused: Option<String>,
     /// Log index of the pending rollout, if this node has loaded its files.
@@ -140,6 +144,7 @@ pub(crate) fn report_of(table: &PlaceTable, files: &[PathBuf]) -> GeoipReport {
         label: edition.label.clone(),
         built_s: edition.build_epoch_s,
         files: files.to_vec(),
+        lacking: FIELDS.into_iter().filter(|field| !table.has(*field)).collect(),
         refused: None,
         next: None,
     }
@@ -168,6 +173,7 @@ mod tests {
         geoip.load_first();
         let (tables, mut reports) = (geoip.tables.subscribe(), geoip.reports.subscribe());
         assert!(reports.borrow_and_update().refused.as_ref().unwrap().contains("cannot be read"));
+        assert_eq!(tables.borrow().own.edition(), PlaceTable::builtin().edition());
         let task = tokio::spawn(geoip.watch_files());
         fs::write(&file, "no database").unwrap();
         let is_invalid =

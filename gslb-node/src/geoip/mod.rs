@@ -7,9 +7,11 @@
 //! [place] in node.toml, or the feed of an observer -> files ----+
 //! routes: upload -> Raft -> rollout: downloads, loads, builds --+-> tables -> serving -> lookup, rule_check
 //!                              `-> node report -> leader: activates the rollout; warnings
+//! reports of the members -> fence_data: the fields that only other members have -> tables
 //! ```
 
 pub(crate) mod feed;
+pub(crate) mod fence_data;
 pub(crate) mod files;
 pub(crate) mod leader;
 pub(crate) mod lookup;
@@ -24,7 +26,7 @@ use crate::context::Context;
 use crate::dns::sampler::Sampler;
 use crate::telemetry::Exposition;
 use files::GeoipReport;
-use geo::{PlaceTable, SourceFile};
+use geo::{Field, PlaceTable, SourceFile};
 use gslb_api::{LoadedPlaceFile, PlaceEdition};
 use gslb_clock as clock;
 use gslb_consensus::follow::PlaceStore;
@@ -42,7 +44,7 @@ pub(crate) struct Geoip {
     sampler: Sampler,
     /// The GeoIP files that are rolled out to all nodes.
     pub(crate) store: PlaceStore,
-    tables: watch::Receiver<GeoipTables>,
+    tables: watch::Sender<GeoipTables>,
     /// The GeoIP table in use, including the prefixes that operators have declared.
     served: watch::Receiver<Arc<PlaceTable>>,
     pub(crate) report: watch::Receiver<GeoipReport>,
@@ -63,7 +65,7 @@ impl Geoip {
             context,
             sampler,
             store: rollout.store.clone(),
-            tables: rollout.tables.subscribe(),
+            tables: rollout.tables.clone(),
             served,
             report: rollout.reports.subscribe(),
             build_started: rollout.build_started.subscribe(),
@@ -94,6 +96,9 @@ impl Geoip {
             id: edition.id.to_string(),
             built_s: edition.build_epoch_s,
             files: table.files().iter().map(file).collect(),
+            lacks_countries: report.lacking.contains(&Field::Country),
+            lacks_subdivisions: report.lacking.contains(&Field::Subdivision),
+            lacks_cities: report.lacking.contains(&Field::City),
             coarse: report.files.is_empty(),
             refused: report.refused,
             next: report.next,

@@ -58,10 +58,7 @@ pub(crate) fn unknown_location_notes(config: &Config, table: &PlaceTable) -> Vec
         let unknown = country(places).and_then(|country| missing(known.get(&country)?, places));
         if let Some((name, all)) = unknown.filter(|(name, _)| !is_declared(name)) {
             let meant =
-                (notes.len() < SUGGESTIONS_MAX).then(|| closest(name, all.values().copied()));
-            let meant = meant
-                .flatten()
-                .map_or_else(String::new, |meant| format!("; did you mean {meant:?}?"));
+                if notes.len() < SUGGESTIONS_MAX { did_you_mean(name, all) } else { String::new() };
             let note = format!(
                 "policy {policy}: the GeoIP data of this node does not contain {places}, so no client matches the \
                  rule{meant}"
@@ -78,6 +75,19 @@ pub(crate) fn unknown_location_notes(config: &Config, table: &PlaceTable) -> Vec
         notes.insert(note);
     }
     notes.into_iter().collect()
+}
+
+/// Suggests a name for the subdivision or city of a rule that `table` lacks. Returns an empty string if none is
+/// similar.
+pub(super) fn suggestion(table: &PlaceTable, places: &Selector) -> String {
+    let known = names_by_country(BTreeSet::from_iter(country(places)), table.places());
+    let unknown = known.values().next().and_then(|names| missing(names, places));
+    unknown.map(|(name, all)| did_you_mean(name, all)).unwrap_or_default()
+}
+
+fn did_you_mean(name: &str, all: &Names<'_>) -> String {
+    let meant = closest(name, all.values().copied());
+    meant.map(|meant| format!("; did you mean {meant:?}?")).unwrap_or_default()
 }
 
 fn country(places: &Selector) -> Option<Country> {

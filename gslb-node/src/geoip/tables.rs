@@ -1,8 +1,9 @@
 //! The GeoIP tables that this node has loaded.
 
-use geo::PlaceTable;
+use geo::{Field, PlaceTable};
 use gslb_state::State;
 use gslb_state::feed::GeoIpFileInfo;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -15,6 +16,8 @@ pub(crate) struct GeoipTables {
     pub(crate) tried: Option<RolledOut>,
     /// Whether fetching or loading rolled-out files has failed at any time since startup.
     pub(crate) has_load_failed: bool,
+    /// The fields that the data of this node lacks, and that of another member has.
+    pub(crate) missing_fields: BTreeSet<Field>,
 }
 
 #[derive(Clone, Debug)]
@@ -26,7 +29,13 @@ pub(crate) struct RolledOut {
 
 impl GeoipTables {
     pub(crate) fn new(own: PlaceTable) -> Self {
-        Self { own: Arc::new(own), rolled_out: Vec::new(), tried: None, has_load_failed: false }
+        Self {
+            own: Arc::new(own),
+            rolled_out: Vec::new(),
+            tried: None,
+            has_load_failed: false,
+            missing_fields: BTreeSet::new(),
+        }
     }
 
     /// Returns the table for `state`. Until the files of its rollout are loaded, returns the table that was used

@@ -1,5 +1,6 @@
 //! Warnings about GeoIP data that differs between nodes, was rejected, or is missing.
 
+use super::fence_data;
 use crate::context::finding::Finding;
 use crate::context::reports::reachable_reports;
 use gslb_api::{NodeReport, NodeStatus, WarningCode};
@@ -17,6 +18,7 @@ pub(crate) fn findings(
     let lacking = reachable_reports(serving).filter(|report| report.places.lacks_rollout);
     let mut findings = Vec::from_iter(lacking.map(|report| missing_warning(state, report)));
     findings.extend(reachable_reports(nodes).filter_map(refused_warning));
+    findings.extend(fence_data::findings(&state.config, serving));
     findings.extend(differing_warning(serving));
     findings
 }
@@ -40,8 +42,8 @@ fn refused_warning(report: &NodeReport) -> Option<Finding> {
     let reason = report.places.refused.as_ref().filter(|_| !report.places.lacks_rollout)?;
     let (name, label) = (&report.name, &report.places.label);
 
-    let (topic, problem) = if has_no_data(report) {
-        ("no-data", format!("node {name} has no GeoIP data to locate clients: {reason}"))
+    let (topic, problem) = if has_no_files(report) {
+        ("no-data", format!("node {name} cannot load its GeoIP files, and uses {label}: {reason}"))
     } else {
         let problem =
             format!("node {name} rejected its new GeoIP data and still uses {label}: {reason}");
@@ -54,13 +56,13 @@ fn refused_warning(report: &NodeReport) -> Option<Finding> {
 pub(crate) fn lacks_needed_data(state: &State, nodes: &[NodeStatus]) -> bool {
     let config = &state.config;
     let policies = config.names.values().filter_map(|it| config.policies.get(it.policy.as_ref()?));
-    reachable_reports(nodes).any(has_no_data)
+    reachable_reports(nodes).any(has_no_files)
         && policies.flat_map(|policy| &policy.filters).any(Filter::depends_on_location)
 }
 
 /// Returns whether a node has rejected the GeoIP files with which it started.
-fn has_no_data(report: &NodeReport) -> bool {
-    report.places.refused.is_some() && report.places.built_s == 0
+fn has_no_files(report: &NodeReport) -> bool {
+    report.places.refused.is_some() && report.places.coarse && !report.places.lacks_rollout
 }
 
 /// Returns the warning for a node that steers by data other than the active rollout.

@@ -207,6 +207,7 @@ impl RunningNode {
     fn start_file_watchers(&mut self, geoip_watcher: GeoipFiles, rollout: GeoipRollout) {
         self.tasks.spawn(geoip_watcher.watch_files());
         self.tasks.spawn(rollout.run());
+        self.tasks.spawn(Arc::clone(&self.features.geoip).track_missing_fields());
         let Serving { compiling, fallback, tables, .. } = &*self.features.serving;
         let states = self.cluster().watch();
         self.tasks.spawn(self.features.latency.builds.clone().build_latency_tables(

@@ -50,6 +50,7 @@ impl Compiled {
         limit: SigningLimit,
     ) -> Result<Self, String> {
         compiler.set_keys(Arc::clone(&keys));
+        compiler.set_missing_fields(&inputs.missing_fields);
         let (state, table) = (with_suspects(inputs.state.clone(), &inputs.suspects), &inputs.table);
         build_maps(compiler, &state, table)?;
         let mut published = compiler.update(&state, table).map_err(|error| error.to_string())?;

@@ -1,12 +1,13 @@
 //! The inputs of a serving set.
 
 use futures::future::OptionFuture;
-use geo::PlaceTable;
+use geo::{Field, PlaceTable};
 use gslb_consensus::emergency::{HeldChanges, ServingReporter};
 use gslb_consensus::raft::Cluster;
 use gslb_data_path::compile::pending_change::with_structure_of;
 use gslb_state::emergency::EmergencyView;
 use gslb_state::{Revision, ServedState, State};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -41,6 +42,8 @@ pub(super) struct Inputs {
     pub(super) emergencies: Arc<EmergencyView>,
     pub(super) suspects: Suspects,
     pub(super) table: Arc<PlaceTable>,
+    /// The fields that `table` lacks, and that the GeoIP data of another member has.
+    pub(super) missing_fields: BTreeSet<Field>,
     /// Whether the GeoIP files of the state are loaded. If not, `table` contains other data.
     pub(super) has_geoip_files: bool,
     /// Whether a part of the committed state was replaced with its last working version.
@@ -88,6 +91,7 @@ impl Sources {
         let has_geoip_files = tables.is_loaded(&state.places.active.files);
         Inputs {
             table: Arc::clone(tables.table_for(&state)),
+            missing_fields: tables.missing_fields.clone(),
             state,
             traffic_revision,
             emergencies,
@@ -111,7 +115,9 @@ impl Sources {
 
 impl Inputs {
     pub(super) fn has_same_structure(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.table, &other.table) && self.state.has_same_structure(&other.state)
+        Arc::ptr_eq(&self.table, &other.table)
+            && self.missing_fields == other.missing_fields
+            && self.state.has_same_structure(&other.state)
     }
 
     pub(super) fn has_same_traffic(&self, other: &Self) -> bool {

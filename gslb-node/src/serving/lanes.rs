@@ -12,6 +12,7 @@ use gslb_serve::Publication;
 use gslb_state::emergency::EmergencyView;
 use gslb_state::served::LocalChanges;
 use gslb_state::{Revision, ServedState};
+use std::collections::BTreeSet;
 use std::mem::replace;
 use std::sync::Arc;
 use std::time::Duration;
@@ -96,6 +97,7 @@ impl Lanes {
             emergencies: Arc::default(),
             suspects: Arc::default(),
             table: Arc::clone(&sources.tables.borrow().own),
+            missing_fields: BTreeSet::new(),
             has_geoip_files: true,
             is_fallback: false,
         };

@@ -3,6 +3,7 @@
 
 use super::Zones;
 use super::primary::failed_copies::FailedCopies;
+use super::primary::fenced_copies::conflict_warnings;
 use crate::context::finding::Finding;
 use crate::context::text::{first_and_more, format_span};
 use gslb_api::WarningCode;
@@ -26,6 +27,7 @@ pub(crate) fn findings(
     findings.extend(zone_warnings(state, now_ms));
     findings.extend(zones.hidden(state).warnings());
     findings.extend(failed_copies.findings.iter().cloned());
+    findings.extend(conflict_warnings(state));
     findings.extend(secondary_warnings(zones, state));
     findings
 }

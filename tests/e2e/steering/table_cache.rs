@@ -56,7 +56,7 @@ fn a_restart_uses_cached_tables_only_while_they_are_right() {
     node.stop();
     fs::write(&database, "truncated").unwrap();
     assert_ne!(restart(node).0, german);
-    let status = cluster.operator.wait_for("status --wide", "has no GeoIP data to locate clients");
+    let status = cluster.operator.wait_for("status --wide", "GeoIP files, and uses built-in");
     assert!(status.starts_with("Some clients are affected"), "{status}");
 
     let node = &mut cluster.nodes[0];

@@ -57,6 +57,19 @@ impl Fence {
         let matching = self.rules.iter().filter(|rule| rule.places.matches(client.place));
         matching.max_by_key(|rule| rule.places.narrowness())
     }
+
+    /// Returns the regions that every rule permits.
+    pub fn common_regions(&self) -> Vec<RegionId> {
+        let mut regions = self.rules.first().map(|rule| rule.regions.clone()).unwrap_or_default();
+        regions.retain(|region| self.rules.iter().all(|rule| rule.regions.contains(region)));
+        regions
+    }
+
+    /// Returns whether a rule permits no region. A traffic file cannot declare such a rule. A node adds it for the
+    /// clients that it cannot locate well enough.
+    pub fn has_closed_area(&self) -> bool {
+        self.rules.iter().any(|rule| rule.regions.is_empty())
+    }
 }
 
 impl Kind for Fence {

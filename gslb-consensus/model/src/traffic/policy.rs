@@ -1,7 +1,7 @@
 //! Policies, which define how a region is chosen for a client.
 
 use super::all_down::AllDown;
-use crate::filter::{Client, Failover, Filter, Latency};
+use crate::filter::{Client, Failover, Fence, Filter, Latency};
 use crate::id::{PolicyId, RegionId};
 use crate::latency::{Clients, Measured};
 use geo::Place;
@@ -73,6 +73,26 @@ impl Policy {
     /// Returns whether the policy has a `fence` filter, which restricts some clients to certain regions.
     pub fn has_fence(&self) -> bool {
         self.filters.iter().any(|filter| matches!(filter, Filter::Fence(_)))
+    }
+
+    /// Returns the policy's `fence` filter, if any. A policy has at most one.
+    pub fn fence(&self) -> Option<&Fence> {
+        self.filters.iter().find_map(|filter| match filter {
+            Filter::Fence(fence) => Some(fence),
+            _ => None,
+        })
+    }
+
+    /// Returns a copy in which `fence` replaces the policy's `fence` filter.
+    #[must_use]
+    pub fn with_fence(&self, fence: &Fence) -> Self {
+        let mut policy = self.clone();
+        for filter in &mut policy.filters {
+            if let Filter::Fence(own) = filter {
+                own.clone_from(fence);
+            }
+        }
+        policy
     }
 
     /// Returns the regions that each fence rule permits, and `None` for the clients without a fence.

@@ -288,7 +288,7 @@ pub struct PlaceEdition {
     /// True if the node has loaded no GeoIP files and uses the coarse built-in table.
     pub coarse: bool,
     /// The reason why the current GeoIP files were rejected. While this field is present, the node uses older data or
-    /// no data.
+    /// the built-in table.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
     /// The `id` of the pending rollout, once the node has loaded it.
@@ -297,6 +297,15 @@ pub struct PlaceEdition {
     /// True if the node steers by data other than the GeoIP files of the active rollout.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_rollout: bool,
+    /// True if the data has no countries.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_countries: bool,
+    /// True if the data has no subdivisions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_subdivisions: bool,
+    /// True if the data has no cities.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_cities: bool,
 }
 
 /// The role settings that an operator has requested for a node.

@@ -6,6 +6,7 @@ use super::decision::decisions::encode_all_regions;
 use super::decision::table::TableError;
 use super::dnssec::signed_names::{SignedNames, SigningBacklog, SigningLimit};
 use super::dnssec::signing::{Signer, ZoneKey, ZoneKeys};
+use super::fences::ClosedFences;
 use super::maps::{Map, Maps, MissingMap, TableLimits};
 use super::pool::declared_names::DeclaredNames;
 use super::published::{Published, Revision, Steered};
@@ -13,10 +14,11 @@ use super::zone::build::ZoneError;
 use super::zone::built_names::BuiltNames;
 use super::zone::inputs::Inputs;
 use super::zone::steered_ids::SteeredIds;
-use geo::{OverlayError, PlacePatch, PlaceTable};
+use geo::{Field, OverlayError, PlacePatch, PlaceTable};
 use gslb_model::{DnsName, RegionId};
 use gslb_state::{ServedState, State};
-use std::collections::HashMap;
+use std::borrow::Cow;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -42,6 +44,7 @@ pub struct Compiler {
     /// Region IDs by region index. The list is append-only, because counters refer to regions by index.
     regions: Vec<RegionId>,
     geoip: Option<PatchedGeoIp>,
+    closed_fences: ClosedFences,
     maps: Maps,
     pub(super) table_limits: TableLimits,
     /// The GeoIP database and the class maps that were built for a proposed state. They are kept for reuse in case that
@@ -73,6 +76,12 @@ impl Compiler {
     /// Sets the signing keys for later compilations. `keys` must have an entry for every signed zone.
     pub fn set_keys(&mut self, keys: Arc<ZoneKeys>) {
         self.keys = keys;
+    }
+
+    /// Sets the GeoIP fields that this node lacks and another node has. In later compilations, the clients that a fence
+    /// can only recognize by these fields get SERVFAIL.
+    pub fn set_missing_fields(&mut self, fields: &BTreeSet<Field>) {
+        self.closed_fences.set_missing(fields);
     }
 
     /// Takes over the results of `tried`, a clone of this compiler that has compiled a proposed state as a trial. The
@@ -154,14 +163,15 @@ impl Compiler {
             }
         }
         let BuiltNames { names, ids, .. } = self.names(state).map_err(CompileError::Zone)?;
+        let steering = self.steering_state(state, places);
         loop {
-            let missing = self.maps.reconcile(state, &geoip, self.table_limits);
+            let missing = self.maps.reconcile(&steering, &geoip, self.table_limits);
             if missing.is_empty() {
                 break;
             }
             self.maps.add(missing.into_iter().map(MissingMap::build).collect());
         }
-        let mut steered = self.declared.update(state, geoip, &self.regions, &self.maps)?;
+        let mut steered = self.declared.update(&steering, geoip, &self.regions, &self.maps)?;
         add_copies(&ids, &mut steered);
         self.signed.update(state, &self.keys, &ids, &mut steered).map_err(CompileError::Zone)?;
         let regions: Vec<Box<str>> = self.regions.iter().map(|r| r.as_str().into()).collect();
@@ -237,7 +247,16 @@ impl Compiler {
         places: &Arc<PlaceTable>,
     ) -> Result<Vec<MissingMap>, CompileError> {
         let geoip = self.patched_geoip(state, places)?;
-        Ok(self.maps.reconcile(state, &geoip, self.table_limits))
+        let steering = self.steering_state(state, places);
+        Ok(self.maps.reconcile(&steering, &geoip, self.table_limits))
+    }
+
+    /// Returns `state` with the fences that this node can enforce with its GeoIP data.
+    fn steering_state<'s>(&mut self, state: &'s State, places: &Arc<PlaceTable>) -> Cow<'s, State> {
+        match self.closed_fences.config(&state.config, places) {
+            Some(config) => Cow::Owned(State { config, ..state.clone() }),
+            None => Cow::Borrowed(state),
+        }
     }
 
     /// Returns the GeoIP table in use, and the maps that were built from it.

@@ -21,6 +21,7 @@
 //! over the main name table. See `changes`.
 //!
 //! `zone` compiles the names, `pool` derives the state of each pool, `decision` builds the tables, and `dnssec` signs.
+//! `fences` tightens the fences for servers that cannot locate a client.
 //!
 //! This module reads no clock, file or random source.
 
@@ -32,6 +33,7 @@ mod cost;
 mod decision;
 mod dnssec;
 pub mod explain;
+pub mod fences;
 mod maps;
 pub mod names;
 pub mod pending_change;

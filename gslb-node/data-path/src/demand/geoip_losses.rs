@@ -31,7 +31,7 @@ fn describe_losses(
 
     for (field, families) in lost_fields {
         if let Some(policy) = used.get(&field) {
-            let what = plural(field);
+            let what = field.plural();
             let families = families.join(" and ");
             losses.push(format!("the {what} of {families} addresses, which policy {policy} uses"));
         }
@@ -73,16 +73,6 @@ fn fields_of(filter: &Filter) -> Vec<Field> {
         }
     }
     fields
-}
-
-fn plural(field: Field) -> &'static str {
-    match field {
-        Field::Country => "countries",
-        Field::Subdivision => "subdivisions",
-        Field::City => "cities",
-        Field::Coordinates => "coordinates",
-        Field::Asn => "AS numbers",
-    }
 }
 
 #[cfg(test)]

@@ -15,6 +15,7 @@ use geo::{Country, Prefix};
 use gslb_api::{AnswerKind, DecidedBy, ExplainParams, ExplainReply, Explanation};
 use gslb_data_path::compile::client_hash::sticky_network;
 use gslb_data_path::compile::explain::{Asker, client_in, explain as decide};
+use gslb_data_path::compile::fences::with_closed_fences;
 use gslb_data_path::compile::pool_view::Kind;
 use gslb_data_path::wire::code::{rcode, rtype};
 use gslb_model::document::input::Address;
@@ -93,7 +94,9 @@ fn served_state(features: &Features) -> ServedState {
 /// Returns the state from which this node answers, with the region `assumed_down` forced down.
 fn explained_state(features: &Features, assumed_down: Option<&RegionId>) -> ServedState {
     let mut state = served_state(features);
-    state.edit(|state| state.config = state.served_config());
+    let table = features.geoip.database(&state);
+    let missing = features.serving.tables.borrow().missing_fields.clone();
+    state.edit(|state| state.config = with_closed_fences(&state.served_config(), &table, &missing));
     let Some(region) = assumed_down else { return state };
     // This replaces any override of the region, and takes precedence over its probes.
     let assumed = Override {

@@ -14,6 +14,7 @@
 mod drilled_copies;
 pub(crate) mod failed_copies;
 mod failover;
+pub(crate) mod fenced_copies;
 mod messages;
 pub(crate) mod notify;
 mod pacing;

@@ -7,8 +7,8 @@ use gslb_data_path::compile::{Published, SteeredRecords, ZoneCopy, ZoneKeys};
 use gslb_model::digest::sha256;
 use gslb_model::zone::Records;
 use gslb_model::{Config, DnsName};
-use gslb_state::State;
 use gslb_state::secondaries::{Client, Secondary};
+use gslb_state::{Feature, State};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -54,7 +54,7 @@ impl Prepared {
     pub(crate) fn new(zones: &Zones, state: &State) -> Result<Self, String> {
         let (state, config) = (state.if_all_healthy(), state.served_config());
         let (published, keys) = zones.serving.compile_detached(&state)?;
-        let steered = answers(zones, &published, &config, state.secondaries.values());
+        let steered = answers(zones, &published, &state, &config)?;
         Ok(Self { made: Instant::now(), state, config, keys, steered })
     }
 
@@ -65,7 +65,7 @@ impl Prepared {
         state: &State,
     ) -> Result<BTreeMap<Client, SteeredRecords>, String> {
         let (published, _) = zones.serving.compile_detached(state)?;
-        Ok(answers(zones, &published, &self.config, state.secondaries.values()))
+        answers(zones, &published, state, &self.config)
     }
 
     /// Returns whether the signatures of these keys are outdated, because time has passed or the clocks were set.
@@ -138,13 +138,17 @@ impl Prepared {
 }
 
 /// Returns the answers for the client of each secondary.
-fn answers<'s>(
+fn answers(
     zones: &Zones,
     published: &Published,
+    state: &State,
     config: &Config,
-    secondaries: impl Iterator<Item = &'s Secondary>,
-) -> BTreeMap<Client, SteeredRecords> {
-    let records = |client: Client| {
+) -> Result<BTreeMap<Client, SteeredRecords>, String> {
+    let clients: BTreeSet<Client> =
+        state.secondaries.values().filter_map(|secondary| secondary.steered).collect();
+
+    let mut answers = BTreeMap::new();
+    for client in clients {
         let address = match client {
             Client::Unknown => UNKNOWN_CLIENT,
             Client::In(country) => {
@@ -152,9 +156,15 @@ fn answers<'s>(
             }
             Client::At(address) => address,
         };
-        (client, published.steered_records(config, address))
-    };
-    BTreeSet::from_iter(secondaries.filter_map(|it| it.steered)).into_iter().map(records).collect()
+        let records = if state.has(Feature::FencedSecondaries) {
+            let narrowed = published.within_fences(state, &zones.geoip.database(state), address);
+            narrowed.map_err(|error| error.to_string())?.steered_records(config, address)
+        } else {
+            published.steered_records(config, address)
+        };
+        answers.insert(client, records);
+    }
+    Ok(answers)
 }
 
 /// Returns whether two states have the same secondaries and the same inputs of answers, apart from the serials.

@@ -6,7 +6,7 @@ use crate::compile::pool::pool_view::{Kind, PoolView};
 use crate::steer::{
     Basis, Classifier, Part, RankRows, Ranks, RegionSet, Serving, Stages, Steering, tiers,
 };
-use gslb_model::{AllDown, Fallback, PerRegion, Policy, Region, SteeredName};
+use gslb_model::{AllDown, Fallback, Fence, PerRegion, Policy, Region, SteeredName};
 use gslb_state::State;
 
 use std::net::IpAddr;
@@ -152,6 +152,10 @@ impl<'s> Decider<'s> {
             return None;
         }
         Some(match &policy.all_down {
+            // Resolvers then try a node that can locate these clients.
+            _ if !has_region && policy.fence().is_some_and(Fence::has_closed_area) => {
+                (Outcome::Servfail, AllDownAnswer::Servfail)
+            }
             // The clients get the regions inside their fence, even though those regions are down.
             AllDown::All | AllDown::LastGood if has_region => return None,
             AllDown::Fallback(Fallback::Addresses(addresses)) => {

@@ -19,13 +19,14 @@ pub(super) use limits::TableLimits;
 pub(super) use ranker::{Ranker, Rankers};
 
 use crate::steer::{Classifier, MapKey, Ranks};
-use geo::{ClassTable, PlaceTable};
-use gslb_model::{PolicyId, PoolId};
+use geo::{ClassTable, Place, PlaceTable};
+use gslb_model::{Client, PolicyId, PoolId};
 use gslb_state::State;
 use limits::{Budget, Size};
-use needed::NeededMaps;
+use needed::{NeededMaps, RegionSetUse};
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 /// The result of building the class table of a region set.
@@ -146,6 +147,21 @@ struct Assigned {
 }
 
 impl Maps {
+    /// Returns maps that put all clients into the class of one client. They need no class tables.
+    pub(super) fn of_client(state: &State, place: &Place, address: IpAddr) -> Self {
+        let needed = Arc::new(NeededMaps::new(state));
+        let mut classes = Vec::new();
+        for RegionSetUse { classifier, .. } in &needed.sets {
+            let networks = classifier.named_networks().chain(classifier.measured_networks());
+            let containing = networks.filter(|network| network.contains(address));
+            let network = containing.max_by_key(|network| network.length());
+            let ranks = classifier.ranks(Client { place, network, measured: None });
+            classes.push(Classes::Listed { map: None, classes: Arc::from([ranks]), ranker: None });
+        }
+        let active = Arc::new(Assigned { needed, classes, ..Assigned::default() });
+        Self { active, ..Self::default() }
+    }
+
     /// Performs the next step of selecting the class tables for `state`. Returns the maps that the caller must build
     /// and [add](Self::add) before the next call, or an empty list when done.
     pub(super) fn reconcile(

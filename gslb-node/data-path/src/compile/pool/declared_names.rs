@@ -75,21 +75,7 @@ impl DeclaredNames {
         let last =
             last.filter(|last| Arc::ptr_eq(&last.geoip, &geoip) && maps.continues(&last.maps));
         let changed = last.and_then(|last| Some((last, changed_pools(&last.state, state)?)));
-        let mut build = Build {
-            state,
-            regions: regions.iter().zip(0..).collect(),
-            maps,
-            geoip: &geoip,
-            continents: OnceCell::new(),
-            old_tables: &self.tables,
-            tables: Tables::new(),
-            old_records: &self.records,
-            records: RecordTables::new(),
-            views: Views::default(),
-            resolved: &index.resolved,
-            answered: HashMap::new(),
-            known_tables: KnownTables::default(),
-        };
+        let mut build = Build::new(self, state, &geoip, regions, maps, &index);
         let steered = if let Some((last, pools)) = changed {
             let (outdated, fresh) = (last.index.served_by(&pools), index.served_by(&pools));
             // Both configurations list the entries that no changed pool serves in the same order.
@@ -144,6 +130,21 @@ impl DeclaredNames {
     }
 }
 
+/// Builds the decision tables of the wanted names and of their per-region records, without a cache.
+pub(in crate::compile) fn build_names(
+    state: &State,
+    geoip: &Arc<PlaceTable>,
+    regions: &[RegionId],
+    maps: &Maps,
+    is_wanted: impl Fn(&SteeredName) -> bool,
+) -> Result<Vec<Steered>, CompileError> {
+    let cache = DeclaredNames::default();
+    let index = NameIndex::new(&state.config);
+    let mut build = Build::new(&cache, state, geoip, regions, maps, &index);
+    let wanted = index.entries.iter().filter(|entry| is_wanted(&entry.name));
+    wanted.map(|entry| build.entry(entry)).collect()
+}
+
 /// Returns the keys that the tables of a name can have: for each pool, one for the normal TTL and one for the minimum.
 fn table_keys<'n>(
     name: &'n SteeredName,
@@ -190,6 +191,31 @@ enum Answered {
 }
 
 impl<'a> Build<'a> {
+    fn new(
+        cache: &'a DeclaredNames,
+        state: &'a State,
+        geoip: &'a Arc<PlaceTable>,
+        regions: &'a [RegionId],
+        maps: &'a Maps,
+        index: &'a NameIndex,
+    ) -> Self {
+        Self {
+            state,
+            regions: regions.iter().zip(0..).collect(),
+            maps,
+            geoip,
+            continents: OnceCell::new(),
+            old_tables: &cache.tables,
+            tables: Tables::new(),
+            old_records: &cache.records,
+            records: RecordTables::new(),
+            views: Views::default(),
+            resolved: &index.resolved,
+            answered: HashMap::new(),
+            known_tables: KnownTables::default(),
+        }
+    }
+
     fn entry(&mut self, Entry { name, records }: &'a Entry) -> Result<Steered, CompileError> {
         let mut key = Steered::key_of(name.name.wire());
         let answered = match records {
