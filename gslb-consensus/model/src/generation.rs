@@ -58,6 +58,8 @@ pub enum Feature {
     HiddenNames,
     /// The weight 0 of a whole region overrules the runtime weights of its pools and apps.
     RegionWeight0Wins,
+    /// The history records the export from which an apply came.
+    RecordedExports,
 }
 
 impl From<Feature> for Generation {
@@ -67,9 +69,10 @@ impl From<Feature> for Generation {
 }
 
 /// The changes of every cluster that finishes the upgrade, as `cluster finish-upgrade --plan` prints them.
-pub const UPGRADE_EFFECTS: [&str; 1] = [
+pub const UPGRADE_EFFECTS: [&str; 2] = [
     "A client of a flattened alias to a steered name counts in the region of the address that it gets. This changes \
      forecasts, and can change load shedding.",
+    "The weight 0 of a whole region also moves the clients of pools that have their own runtime weight there.",
 ];
 
 macro_rules! generations {
@@ -101,7 +104,7 @@ generations! {
     EIGHTEENTH = 18 { release: "0.7", first_kind: 289, state: 14, feed: 9, backup: 4 }
     NINETEENTH = 19 { release: "0.8", first_kind: 295, state: 14, feed: 10, backup: 4 }
     TWENTIETH = 20 { release: "0.9", first_kind: 298, state: 14, feed: 11, backup: 4 }
-    TWENTY_FIRST = 21 { release: "0.10", first_kind: 301, state: 14, feed: 12, backup: 4 }
+    TWENTY_FIRST = 21 { release: "0.10", first_kind: 301, state: 14, feed: 12, backup: 5 }
 }
 
 impl Generation {
@@ -176,7 +179,7 @@ mod tests {
                 (14, 9, 4),
                 (14, 10, 4),
                 (14, 11, 4),
-                (14, 12, 4)
+                (14, 12, 5)
             ]
         );
         assert_eq!([199, 200, 266, 267].map(|kind| Generation::of_kind(kind).0), [14, 15, 15, 16]);

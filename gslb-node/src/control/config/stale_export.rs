@@ -14,12 +14,9 @@ use gslb_api::{ChangeKind, ObjectChange, TakenBack};
 use gslb_model::Config;
 use gslb_model::text::sanitize;
 use gslb_state::history::AppliedConfig;
-use gslb_state::{Generation, Revision, State};
+use gslb_state::{Feature, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// The generation from which the history records exports.
-const RECORDED_EXPORTS: Generation = Generation::TWENTY_FIRST;
 
 /// The history does not reach back to the export.
 #[derive(Debug, PartialEq, Eq)]
@@ -27,7 +24,7 @@ struct UnknownHistory;
 
 /// Returns the export that the history records for an apply with this header, if any.
 pub(super) fn recorded_export(state: &State, header: Option<&str>) -> Option<Revision> {
-    if !state.has(RECORDED_EXPORTS) {
+    if !state.has(Feature::RecordedExports) {
         return None;
     }
     header?.parse().ok()
@@ -149,7 +146,7 @@ fn reaches_back(view: &State, actor: &str, exported: Revision) -> bool {
     if history.iter().any(|applied| applied.exported == Some(exported)) {
         return true;
     }
-    if !view.has(RECORDED_EXPORTS) && history.iter().all(|applied| applied.actor == actor) {
+    if !view.has(Feature::RecordedExports) && history.iter().all(|applied| applied.actor == actor) {
         return true;
     }
     // The first apply of an app can be newer than the export from which its file was cut.
@@ -199,6 +196,7 @@ mod tests {
     use super::*;
     use crate::control::live::test_node::{declared, traffic_file};
     use gslb_model::limits::APPLIED_MAX;
+    use gslb_state::Generation;
     use gslb_state::command::PutConfig;
     use gslb_state::{Command, Proposal};
 
