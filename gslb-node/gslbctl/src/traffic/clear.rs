@@ -10,7 +10,8 @@ use gslb_api::{ChangeRequest, ClearRequest};
 /// End a drain or forced state, so that health checks determine the state again.
 #[derive(Debug, Args)]
 #[command(aliases = ["undrain", "unforce"], after_help = "\
-The command ends the overrides of all authors. With --expect, it ends only the one that was set at that revision.
+The command ends the overrides of all authors. With --expect, it ends only the one that was set at that revision. \
+If you and another author both have one, the command needs --expect or --accept ends-drain.
 
 If the region has a runtime weight but no drain or forced state, the command clears that weight, like `set-weight \
 --clear`. Another author's weight stays if your own last change to the region was a drain, `force` or `clear`. If \

@@ -1,28 +1,101 @@
-//! Refuses an override that would end its author's earlier override too soon.
+//! Refuses a change that returns clients to a target as a side effect, while an operator still keeps them away.
 //!
-//! A `force down` replaces its author's drain of the same target, and the reverse. The replaced override does not
-//! return, so a short drill would send clients to a region that is still under maintenance.
+//! - A `force down` replaces its author's drain of the same target, and the reverse. The replaced override does not
+//!   return, so a short drill would send clients to a region that is still under maintenance.
+//! - `clear` and `force up` end the overrides of all authors.
+//! - A new declared weight ends the runtime weights of its region.
 
 use super::Case;
 use crate::context::finding::Finding;
+use crate::context::text::first_and_more;
 use gslb_state::safety::{Risk, Rule};
-use gslb_state::{Override, OverrideKind, OverrideTarget, State};
+use gslb_state::{LastChange, Override, OverrideKind, OverrideTarget, State};
 
 pub(super) fn check(case: &mut Case) {
-    // An undo is meant to end the override.
+    // An undo is meant to end the setting.
     if case.is_revert() {
         return;
     }
     let Some(after) = &case.after else { return };
-    let targets = case.command.override_targets(&case.before);
-    let found = targets.iter().find_map(|target| early_return(&case.before, after, target));
-    let Some(problem) = found else { return };
+    let before = &case.before;
+    let targets = case.command.override_targets(before);
+    let replaced = targets.iter().find_map(|target| early_return(before, after, target));
 
     if case.is_emergency || case.is_urgent {
-        case.add_note(Finding::reply(problem));
-    } else {
+        // The reply already lists the ended overrides of other authors.
+        case.add_notes(replaced.map(Finding::reply));
+        return;
+    }
+
+    let author = &case.operator.principal.name;
+    let expect = case.proposal.expect;
+    let foreign = targets
+        .iter()
+        .find_map(|target| ended_override_of_other_author(before, after, target, author, expect));
+    let weights = raised_weights(before, after);
+    for problem in [replaced, foreign, weights].into_iter().flatten() {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
+}
+
+/// Describes the problem if a change by `author` also ends the drain or `force down` of somebody else.
+///
+/// An author without an override on the target can only mean those of others with `clear`, as after a change of shifts.
+fn ended_override_of_other_author(
+    before: &State,
+    after: &State,
+    target: &OverrideTarget,
+    author: &str,
+    expect: Option<LastChange>,
+) -> Option<String> {
+    let existing = before.overrides_on(target);
+    let remaining = after.overrides_on(target);
+    let ended = existing.iter().find(|set| {
+        set.owner != author
+            && set.kind != OverrideKind::ForceUp
+            && !remaining.contains(set)
+            && expect != Some(LastChange::At(set.changed))
+    })?;
+
+    let Override { kind, owner, reason, .. } = ended;
+    let problem = format!("this also ends the {kind} of {target} by {owner} ({reason})");
+    if remaining.iter().any(|set| set.kind == OverrideKind::ForceUp) {
+        return Some(problem);
+    }
+    let own = existing.iter().find(|set| set.owner == author)?;
+    Some(format!("{problem}. To end only your own {}, add --expect {}", own.kind, own.changed))
+}
+
+/// Describes the lowered runtime weights that a configuration replaces with higher declared weights.
+fn raised_weights(before: &State, after: &State) -> Option<String> {
+    let mut raised = Vec::new();
+    for ((pool, region), runtime) in before.weights.iter() {
+        let Some(declared) = after.config.regions.get(&region).map(|new| new.weight) else {
+            continue;
+        };
+        let is_lowered = runtime.weight < runtime.declared;
+        if !is_lowered || declared == runtime.declared || declared <= runtime.weight {
+            continue;
+        }
+
+        let scope = match pool {
+            Some(pool) if after.config.pool_reaches(&pool, &region) => format!(" in pool {pool}"),
+            Some(_) => continue,
+            None => String::new(),
+        };
+        raised.push(format!(
+            "{region}{scope} goes from {} (by {}) to {declared}",
+            runtime.weight, runtime.actor
+        ));
+    }
+
+    if raised.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "this returns clients, because a new declared weight ends a runtime weight: {}",
+        first_and_more(&raised)
+    ))
 }
 
 /// Describes the problem if a new override of another kind returns clients to `target` sooner.
@@ -54,9 +127,9 @@ fn ends_ms(set: &Override) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::live::test_node::{declared, traffic_file};
+    use crate::control::live::test_node::{declared, set_weight, traffic_file};
     use OverrideKind::{Drain, ForceDown, ForceUp};
-    use gslb_state::command::SetOverride;
+    use gslb_state::command::{PutConfig, SetOverride};
     use gslb_state::{Command, Generation};
 
     fn fra() -> OverrideTarget {
@@ -89,5 +162,62 @@ mod tests {
                 assert_eq!(problem.is_some(), is_early, "{author}: {kind} for {minutes} min");
             }
         }
+    }
+
+    #[test]
+    fn only_a_declared_weight_above_a_lowered_runtime_weight_returns_clients() {
+        let state = State { generation: Generation::NEWEST, ..declared(&traffic_file()) };
+        for (runtime, new, returns_clients) in [
+            (0, 1, true),
+            (0, 120, true),
+            (20, 21, true),
+            (0, 0, false),
+            (20, 20, false),
+            (20, 10, false),
+            (20, 100, false),
+            (150, 200, false),
+        ] {
+            let before = state.dry_run(set_weight("fra", runtime)).unwrap();
+            let region = format!("id = \"fra\"\nweight = {new}");
+            let config = declared(&traffic_file().replace("id = \"fra\"", &region)).config;
+            let after = before.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap();
+            let problem = raised_weights(&before, &after);
+            assert_eq!(problem.is_some(), returns_clients, "{runtime} to {new}");
+        }
+    }
+}
+
+#[cfg(test)]
+mod live {
+    use crate::control::live::test_node::{TestNode, text};
+    use gslb_identity::Peer;
+    use serde_json::json;
+
+    fn override_of_fra(kind: &str) -> String {
+        json!({ "target": "fra", "kind": kind, "for": "1h", "reason": "CHG-1" }).to_string()
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn drain_of_another_author_ends_only_on_purpose() {
+        let node = TestNode::with_traffic().await;
+        let refused = (409, "safety_rule");
+        let drain = override_of_fra("drain");
+        let bob = Some(Peer::Admin("bob".into()));
+        assert_eq!(node.request_as(bob, &[], "POST", "/v1/overrides", &drain).await.0, 200);
+
+        let force_up = override_of_fra("force_up");
+        let message = node.request_refused("POST", "/v1/overrides", &force_up, refused).await;
+        assert!(message.contains("ends the drain of region fra by bob (CHG-1)"), "{message}");
+        assert!(message.contains("ends-drain"), "{message}");
+
+        let own = node.request_ok("POST", "/v1/overrides", &drain).await;
+        let revision = text(&own["revision"]);
+        let message = node.request_refused("DELETE", "/v1/overrides/fra", "", refused).await;
+        assert!(message.contains(&format!("add --expect {revision}")), "{message}");
+        node.request_ok("DELETE", &format!("/v1/overrides/fra?expect={revision}"), "").await;
+        assert_eq!(node.cluster.state().overrides.len(), 1);
+
+        node.request_ok("DELETE", "/v1/overrides/fra", "").await;
+        assert!(node.cluster.state().overrides.is_empty());
     }
 }
