@@ -220,7 +220,9 @@ fn rollout_activates_everywhere_and_rolls_back() {
     assert_ne!(editions(&cluster)[0], with_both);
     let again = cluster.operator.attempt("geo rollback --reason test", &[]);
     assert!(again.err.contains("there is no rollout to roll back"), "{again:?}");
-    cluster.operator.run("geo rollout --node-files --wait", &[]);
+    let refused = cluster.operator.attempt("geo rollout --node-files", &[]);
+    assert!(refused.code == 1 && refused.err.contains("lacks the coordinates"), "{refused:?}");
+    cluster.operator.run("geo rollout --node-files --accept lost-answers --wait", &[]);
     let status = cluster.operator.run("geo status", &[]).out;
     assert!(status.contains("the files of their own configuration"), "{status}");
 }

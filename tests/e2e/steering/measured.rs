@@ -171,11 +171,9 @@ fn rollout_that_loses_a_used_field_is_refused_but_its_rollback_is_not() {
     let operator = &cluster.operator;
     let [city, asn, country] = [Database::City, Database::Asn, Database::Country]
         .map(|database| database.write_to(cluster.directory()).display().to_string());
-    let first = operator.run("geo rollout --wait", &[&country]).out;
-    assert!(
-        first.contains("warning: unlike") && first.contains("lacks the coordinates"),
-        "{first}"
-    );
+    let first = operator.attempt("geo rollout", &[&country]);
+    assert!(first.code == 1 && first.err.contains("lacks the coordinates"), "{first:?}");
+    operator.run("geo rollout --accept lost-answers --wait", &[&country]);
     operator.run("geo rollout --wait", &[&city, &asn]);
     assert!(operator.run("geo status", &[]).out.contains("2026-05-28"));
 

@@ -12,6 +12,11 @@ pub fn lost_geoip_data(config: &Config, now: &PlaceTable, new: &PlaceTable) -> V
     describe_losses(&used_fields(config), &now.contents(), &new.contents())
 }
 
+/// Returns whether any name is steered by GeoIP data.
+pub fn uses_geoip_data(config: &Config) -> bool {
+    !used_fields(config).is_empty()
+}
+
 fn describe_losses(
     used: &BTreeMap<Field, &PolicyId>,
     now: &Contents,

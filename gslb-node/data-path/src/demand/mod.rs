@@ -61,7 +61,7 @@ pub use endpoint_shares::{EndpointShares, endpoint_shares};
 pub use flows::{Flows, flows};
 pub use forecast::forecast;
 pub use geoip_diff::geoip_diff;
-pub use geoip_losses::lost_geoip_data;
+pub use geoip_losses::{lost_geoip_data, uses_geoip_data};
 pub use kept_traffic::KeptTraffic;
 pub use name_shares::{RegionShares, final_name_shares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};

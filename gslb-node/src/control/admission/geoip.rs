@@ -5,7 +5,7 @@ use crate::context::Result;
 use crate::context::finding::Finding;
 use crate::control::changes::Changes;
 use geo::PlaceTable;
-use gslb_data_path::demand::lost_geoip_data;
+use gslb_data_path::demand::{lost_geoip_data, uses_geoip_data};
 use gslb_state::Command;
 use gslb_state::geoip::names;
 use gslb_state::safety::{Risk, Rule};
@@ -35,17 +35,23 @@ pub(super) async fn check(changes: &Changes, case: &mut Case, new: Arc<PlaceTabl
 
     let lost = lost.join("; and ");
     let active = &case.before.places.active.files;
-    // The leader cannot see the own files of other nodes.
     let uses_node_files = active.is_empty() || geoip.lacks_rollout(&case.before);
-    if uses_node_files || returns_to_node_files || case.is_revert() {
-        case.add_note(Finding::reply(format!("unlike {label}, the new GeoIP data lacks {lost}")));
+    let replaces_rollout = !(uses_node_files || returns_to_node_files);
+    let problem = if replaces_rollout {
+        format!(
+            "the new GeoIP data lacks {lost}. A rollout replaces all files, and the last one had {}",
+            names(active)
+        )
+    } else {
+        format!("unlike {label}, the new GeoIP data lacks {lost}")
+    };
+
+    // The first files of a new cluster may cover less than the built-in table.
+    let is_harmless = !replaces_rollout && !uses_geoip_data(&case.before.config);
+    if is_harmless || case.is_revert() {
+        case.add_note(Finding::reply(problem));
         return Ok(());
     }
-
-    let problem = format!(
-        "the new GeoIP data lacks {lost}. A rollout replaces all files, and the last one had {}",
-        names(active)
-    );
     case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, problem, "");
     if case.refused().is_some() {
         changes.features.trial_runner.trials.forget_geoip();
