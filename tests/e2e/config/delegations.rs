@@ -137,7 +137,7 @@ fn assert_starts_with_warning(reply: &Value, expected: &str) {
 }
 
 #[test]
-fn apply_and_undo_warn_if_no_working_server_remains() {
+fn apply_is_refused_and_undo_warns_if_no_working_server_remains() {
     let Some(()) = Hosts::enter(&[]) else { return };
     start_good_and_lame_servers();
     let cluster = traffic::cluster(1);
@@ -152,11 +152,12 @@ fn apply_and_undo_warn_if_no_working_server_remains() {
 
     let preview = || {
         use_delegation(&cluster, "lab");
-        run("apply --dry-run --probe -f", &lame)
+        cluster.operator.attempt("apply --dry-run --probe -f", &[&lame])
     };
-    wait::until_matches("a warning", preview, |reply| reply["harm"].is_string());
-    assert_starts_with_warning(&preview(), BREAKS_LAB);
-    assert_starts_with_warning(&run("apply -f", &lame), BREAKS_LAB);
+    wait::until_matches("a refusal", preview, |output| output.code == 1);
+    let refused = cluster.operator.attempt("apply -f", &[&lame]);
+    assert!(refused.code == 1 && refused.err.contains(BREAKS_LAB), "{refused:?}");
+    run("apply --accept lost-answers -f", &lame);
 
     let repaired = run("apply -f", &both);
     assert!(repaired["harm"].is_null(), "{repaired}");
@@ -205,14 +206,23 @@ fn dynamic_records_are_judged_by_the_servers_that_remain() {
     let operator = &cluster.operator;
     let key = cluster.write("lab.key", operator.run("key add lab --zone shop.example", &[]).out);
     let set_both = "record set lab.shop.example NS good.shop.example. lame.shop.example.";
+    let set_lame = "record set lab.shop.example NS lame.shop.example.";
 
     let remove_good = || {
         operator.run(set_both, &["--wait"]);
         use_delegation(&cluster, "lab");
-        operator.json("record set lab.shop.example NS lame.shop.example.")
+        operator.attempt(set_lame, &[])
     };
-    wait::until_matches("a warning", remove_good, |reply| reply["harm"].is_string());
-    assert_starts_with_warning(&remove_good(), BREAKS_LAB);
+    wait::until_matches("a refusal", remove_good, |output| output.code == 1);
+    let refused = remove_good();
+    assert!(refused.err.contains(BREAKS_LAB), "{refused:?}");
+    operator.run(set_lame, &["--accept", "lost-answers"]);
+
+    // The delegation is already broken.
+    operator.run("record set lame2.shop.example A 127.0.5.2", &[]);
+    let still_lame = operator.json("record set lab.shop.example NS lame2.shop.example.");
+    assert_starts_with_warning(&still_lame, BREAKS_LAB);
+
     let refused = operator.attempt("record remove lab.shop.example NS", &[]);
     assert!(refused.code == 1 && refused.err.contains("--accept lost-answers"), "{refused:?}");
     operator.run("record remove lab.shop.example NS --accept lost-answers", &[]);

@@ -4,8 +4,8 @@
 //! states before and after -> records: changed delegations -> those in use -> servers: queries -> verdict
 //! ```
 //!
-//! An apply is checked before its commit, because resolvers keep a broken delegation for its TTL, even after an undo.
-//! An undo and a record command never wait for queries, so they are checked after the commit, for the reply. The
+//! An apply and a record command are checked before their commit, because resolvers keep a broken delegation for its
+//! TTL, even after an undo. An undo never waits for queries, so it is checked after the commit, for the reply. The
 //! response to a DNS update cannot wait either, so the leader checks those in `dynamic`.
 
 pub(crate) mod dynamic;
@@ -23,7 +23,7 @@ use gslb_model::record::rtype;
 use gslb_state::records::Edit;
 use gslb_state::safety::{Risk, Rule};
 use gslb_state::{Command, State};
-use records::{ChangedDelegation, changed_delegations};
+use records::{ChangedDelegation, Delegation, changed_delegations};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -35,9 +35,9 @@ const DELEGATIONS_MAX: usize = 16;
 /// How long the reply to a committed undo waits for the check. An undo may end an incident.
 const UNDO_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Checks a preview, or an apply before its commit.
+/// Checks a change before its commit. Of an undo, it checks only the preview.
 pub(super) async fn check(changes: &Changes, case: &mut Case) {
-    if !(case.is_preview() || is_apply(case)) {
+    if case.is_revert() && !case.is_preview() {
         return;
     }
     let mut changed = find_changed(case).await;
@@ -63,9 +63,9 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) {
     }
 }
 
-/// Checks a committed change that [`check`] has skipped.
+/// Checks a committed undo.
 pub(super) async fn check_committed(changes: &Changes, case: &mut Case) {
-    if is_apply(case) {
+    if !case.is_revert() {
         return;
     }
     let changed = find_changed(case).await;
@@ -77,19 +77,11 @@ pub(super) async fn check_committed(changes: &Changes, case: &mut Case) {
         let demand = case.demand(changes).await;
         examine(changes, &changed, &demand).await
     };
-    let results = if case.is_revert() {
-        timeout(UNDO_TIMEOUT, examination).await.ok()
-    } else {
-        Some(examination.await)
-    };
+    let results = timeout(UNDO_TIMEOUT, examination).await.ok();
     match results {
         Some(results) => report(case, results),
         None => case.add_notes(unchecked_note(&changed, "an undo does not wait for slow servers")),
     }
-}
-
-fn is_apply(case: &Case) -> bool {
-    case.put().is_some() && !case.is_revert()
 }
 
 /// Returns `false` for an edit of other records, such as the frequent TXT records of ACME challenges.
@@ -146,21 +138,36 @@ async fn examine(changes: &Changes, changed: &[ChangedDelegation], demand: &Dema
     results.unchecked.extend(unchecked_note(excess.iter().copied(), &limit));
     results.unchecked.extend(unchecked_note(existing(unused), "no recent queries were seen"));
 
-    let mut queries = Vec::new();
-    for delegation in queried {
-        queries.push(servers::query_all(&changes.features.host_names, delegation));
-    }
-    for (delegation, responses) in queried.iter().zip(join_all(queries).await) {
-        results.problems.extend(verdict::judge(delegation, &responses));
-    }
+    let checks = queried.iter().map(|delegation| find_problem(changes, delegation));
+    results.problems.extend(join_all(checks).await.into_iter().flatten());
     results
+}
+
+async fn find_problem(changes: &Changes, delegation: &ChangedDelegation) -> Option<Problem> {
+    let host_names = &changes.features.host_names;
+    let responses = servers::query_all(host_names, delegation).await;
+    let mut problem = verdict::judge(delegation, &responses)?;
+
+    // The repair of a broken delegation can take several changes.
+    if problem.severity == Severity::Refusable {
+        let unchanged = ChangedDelegation {
+            child: delegation.child.clone(),
+            records: delegation.previous.clone(),
+            previous: Delegation::default(),
+        };
+        let responses = servers::query_all(host_names, &unchanged).await;
+        if verdict::is_proven_broken(&unchanged, &responses) {
+            problem.severity = Severity::Warning;
+        }
+    }
+    Some(problem)
 }
 
 fn report(case: &mut Case, results: Results) {
     let mut warnings = Vec::new();
     for Problem { severity, text } in results.problems {
         match severity {
-            Severity::Refusable if is_apply(case) => {
+            Severity::Refusable if !case.is_revert() => {
                 case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, text, "");
             }
             Severity::Refusable | Severity::Warning => warnings.push(text),
@@ -179,7 +186,7 @@ fn report(case: &mut Case, results: Results) {
 fn existing<'d>(
     delegations: impl IntoIterator<Item = &'d ChangedDelegation>,
 ) -> impl Iterator<Item = &'d ChangedDelegation> {
-    delegations.into_iter().filter(|delegation| !delegation.is_new)
+    delegations.into_iter().filter(|delegation| !delegation.is_new())
 }
 
 fn unchecked_note<'d>(

@@ -2,14 +2,14 @@
 
 use gslb_dns_client::keys::Ds;
 use gslb_model::record::rtype;
-use gslb_model::{DnsName, RecordRef, Zone};
+use gslb_model::{DnsName, RecordRef};
 use gslb_state::State;
 use gslb_state::records::ServedZone;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The records of a delegation, from the traffic file and from dynamic records.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Delegation {
     /// The name servers, each with the addresses that the cluster's zones have for it.
     pub(super) servers: BTreeMap<DnsName, BTreeSet<IpAddr>>,
@@ -22,10 +22,14 @@ pub(super) struct ChangedDelegation {
     pub(super) child: DnsName,
     /// The records that remain. A removed delegation has none.
     pub(super) records: Delegation,
-    pub(super) is_new: bool,
-    /// Whether the traffic file gives the delegation a new record, and no dynamic record is involved. A safety rule
-    /// refuses only such a change, because the file alone is then the cause.
-    pub(super) is_extended_by_file: bool,
+    /// The records before the change. A new delegation has none.
+    pub(super) previous: Delegation,
+}
+
+impl ChangedDelegation {
+    pub(super) fn is_new(&self) -> bool {
+        self.previous.servers.is_empty()
+    }
 }
 
 pub(super) fn changed_delegations(before: &State, after: &State) -> Vec<ChangedDelegation> {
@@ -45,8 +49,7 @@ pub(super) fn changed_delegations(before: &State, after: &State) -> Vec<ChangedD
         if records == previous || is_in_new_zone {
             continue;
         }
-        let is_extended_by_file = is_extended_by_file(before, after, &child, &records);
-        changed.push(ChangedDelegation { child, records, is_new, is_extended_by_file });
+        changed.push(ChangedDelegation { child, records, previous });
     }
     changed
 }
@@ -83,33 +86,4 @@ fn delegation(state: &State, child: &DnsName) -> Delegation {
 fn served_records<'s>(state: &'s State, name: &'s DnsName) -> Vec<RecordRef<'s>> {
     let Some(zone) = state.config.zone_of(name) else { return Vec::new() };
     ServedZone::new(&state.config, zone, &state.dynamic_records).records_of(name)
-}
-
-fn is_extended_by_file(
-    before: &State,
-    after: &State,
-    child: &DnsName,
-    records: &Delegation,
-) -> bool {
-    let Some(new) = after.config.zone_of(child) else { return false };
-    let Some(old) = before.config.zones.get(&new.name) else { return false };
-    let has_dynamic_records = |name: &DnsName| {
-        let declared = after.config.zone_of(name).map_or(0, |zone| zone.records_of(name).count());
-        served_records(after, name).len() > declared
-    };
-    if has_dynamic_records(child) || records.servers.keys().any(has_dynamic_records) {
-        return false;
-    }
-
-    has_new_record(old, new, child, [rtype::NS, rtype::DS])
-        || records
-            .servers
-            .keys()
-            .any(|host| has_new_record(old, new, host, [rtype::A, rtype::AAAA]))
-}
-
-fn has_new_record(old: &Zone, new: &Zone, name: &DnsName, types: [u16; 2]) -> bool {
-    new.records_of(name)
-        .filter(|record| types.contains(&record.rtype))
-        .any(|record| old.rrset(name, record.rtype).all(|known| known.rdata != record.rdata))
 }

@@ -20,7 +20,7 @@ pub(super) enum Severity {
     Note,
     /// No server was found to work.
     Warning,
-    /// New records in the traffic file are proven wrong. `protect-answers` refuses such an apply.
+    /// The records are proven wrong. `protect-answers` refuses such a change.
     Refusable,
 }
 
@@ -53,10 +53,8 @@ pub(super) fn judge(
         let text = format!("this may break the delegation of {child}, which is in use: {details}");
         return Some(Problem { severity: Severity::Warning, text });
     }
-    let severity =
-        if delegation.is_extended_by_file { Severity::Refusable } else { Severity::Warning };
     let text = format!("this breaks the delegation of {child}, which is in use: {details}");
-    Some(Problem { severity, text })
+    Some(Problem { severity: Severity::Refusable, text })
 }
 
 /// Returns `None` if validating resolvers can use the server.
@@ -80,7 +78,10 @@ fn describe_problem(
 
 /// Returns whether every server answers without the zone, or whether no DS record belongs to any key that the servers
 /// have returned.
-fn is_proven_broken(delegation: &ChangedDelegation, responses: &[(DnsName, Response)]) -> bool {
+pub(super) fn is_proven_broken(
+    delegation: &ChangedDelegation,
+    responses: &[(DnsName, Response)],
+) -> bool {
     let lacks_zone = responses.iter().map(|(_, response)| matches!(response, Response::Lacks(_)));
     let lacks_key = responses.iter().filter_map(|(_, response)| match response {
         Response::Serves(Some(keys)) => Some(stays_bogus(delegation, keys)),
@@ -140,16 +141,16 @@ mod tests {
         }
     }
 
-    fn severity(servers: [Server; 2], ds: &[Ds], is_extended_by_file: bool) -> Option<Severity> {
+    fn severity(servers: [Server; 2], ds: &[Ds]) -> Option<Severity> {
         let records = Delegation { servers: [(child(), BTreeSet::new())].into(), ds: ds.to_vec() };
         let delegation =
-            ChangedDelegation { child: child(), records, is_new: false, is_extended_by_file };
+            ChangedDelegation { child: child(), previous: Delegation::default(), records };
         let responses = servers.map(|server| (child(), response(server)));
         judge(&delegation, &responses).map(|problem| problem.severity)
     }
 
     #[test]
-    fn only_proven_errors_in_new_records_are_refusable() {
+    fn only_proven_errors_are_refusable() {
         let right = ds(2, &sha256(&[child().wire(), &key().rdata].concat()));
         let wrong = ds(2, &[0; 32]);
         let wrong_sha384 = ds(4, &[0; 48]);
@@ -170,17 +171,7 @@ mod tests {
             ([Signed, Unsigned], vec![right.clone()], Some(Severity::Note)),
             ([Signed, WithoutKeys], vec![right], Some(Severity::Note)),
         ] {
-            assert_eq!(severity(servers, &records, true), expected, "{servers:?} {records:?}");
-
-            let after_removal = match expected {
-                Some(Severity::Refusable) => Some(Severity::Warning),
-                other => other,
-            };
-            assert_eq!(
-                severity(servers, &records, false),
-                after_removal,
-                "{servers:?} {records:?}"
-            );
+            assert_eq!(severity(servers, &records), expected, "{servers:?} {records:?}");
         }
     }
 }
