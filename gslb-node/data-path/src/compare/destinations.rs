@@ -167,6 +167,27 @@ pub fn new_dead_ends(
     found
 }
 
+/// Returns whether the target of an alias endpoint is missing, has no address, or is part of a loop. This is much faster
+/// than [`new_dead_ends`].
+pub fn has_dangling_alias(state: &ServedState) -> bool {
+    let mut hosts = BTreeSet::new();
+    for (_, endpoint) in state.config.endpoints() {
+        if let Target::Alias(host) = &endpoint.target {
+            hosts.insert(host);
+        }
+    }
+    if hosts.is_empty() {
+        return false;
+    }
+
+    let failing = BTreeSet::new();
+    let resolver = Resolver::new(state, &failing);
+    hosts.into_iter().any(|host| match resolver.start(host) {
+        Start::Fixed(ends) => ends.iter().any(Destination::is_dead_end),
+        Start::Steered(_) => false,
+    })
+}
+
 /// Compares the dead ends of one name before and after a change, for sample clients of all its regions.
 fn grown_dead_ends<'s>(
     [before, after]: [&mut Resolver<'s>; 2],

@@ -35,7 +35,7 @@ mod tests;
 
 pub use broken::broken_targets;
 pub use data::is_private;
-pub use destinations::{Destination, FinalShares, final_shares, new_dead_ends};
+pub use destinations::{Destination, FinalShares, final_shares, has_dangling_alias, new_dead_ends};
 pub use losses::{has_records, still_lost};
 pub use name_servers::Host;
 pub use report::ZoneUsage;

@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct OpenedFence {
     pub clients: Selector,
     pub regions: BTreeSet<RegionId>,
+    /// Whether the rule for these clients is gone. Otherwise, it has new regions or a new exception.
+    pub is_removed: bool,
 }
 
 /// Returns the opened fences, each with its names. The cause can be a changed rule, or another policy for the name.
@@ -53,25 +55,32 @@ fn opened_for_group(
     let Some(outlook) = Outlook::eligible(after, group) else { return Vec::new() };
 
     // A new rule for a smaller area can make an exception from an old rule, so both provide clients.
-    let mut areas = BTreeSet::new();
-    for filter in old_fences.iter().chain(new_fences) {
-        if let Filter::Fence(fence) = filter {
-            areas.extend(fence.rules.iter().map(|rule| &rule.places));
-        }
-    }
+    let old_areas = areas_of(old_fences);
+    let new_areas = areas_of(new_fences);
 
     let mut opened = Vec::new();
-    for area in areas {
+    for &area in old_areas.union(&new_areas) {
         let client = SampleClient::in_area(area);
         let allowed = outlook.allowed(&outlook.ranks(&client));
         let mut regions: BTreeSet<RegionId> =
             allowed.into_iter().map(|(region, _)| region.clone()).collect();
         regions.retain(|region| excludes(old_fences, &Client::from(&client), region));
         if !regions.is_empty() {
-            opened.push(OpenedFence { clients: area.clone(), regions });
+            let is_removed = !new_areas.contains(area);
+            opened.push(OpenedFence { clients: area.clone(), regions, is_removed });
         }
     }
     opened
+}
+
+fn areas_of<'c>(fences: &[&'c Filter]) -> BTreeSet<&'c Selector> {
+    let mut areas = BTreeSet::new();
+    for filter in fences {
+        if let Filter::Fence(fence) = filter {
+            areas.extend(fence.rules.iter().map(|rule| &rule.places));
+        }
+    }
+    areas
 }
 
 fn excludes(fences: &[&Filter], client: &Client<'_>, region: &RegionId) -> bool {

@@ -1,11 +1,14 @@
-//! Refuses a change after which a fence cannot hold: on a secondary server, or for lack of GeoIP data.
+//! Refuses a change that removes a fence, or after which a fence cannot hold: on a secondary server, or for lack of
+//! GeoIP data.
 
 use super::Case;
 use crate::context::finding::Finding;
 use crate::context::{ApiError, Result};
 use crate::control::changes::Changes;
+use crate::control::changes::cautions::describe_opened_fences;
 use crate::geoip::fence_data::new_unmatchable_rules;
 use crate::zones::primary::fenced_copies::{describe_conflict, fence_conflicts};
+use gslb_data_path::outlook::opened_fences;
 use gslb_state::safety::{Risk, Rule};
 use gslb_state::{Command, State};
 use std::sync::Arc;
@@ -20,6 +23,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
         },
         _ => return Ok(()),
     };
+    check_removed_rules(case, Arc::clone(&after)).await?;
     if !after.config.policies.values().any(|policy| policy.has_fence()) {
         return Ok(());
     }
@@ -29,6 +33,22 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     }
     check_secondaries(case, Arc::clone(&after)).await?;
     check_data(changes, case, after).await
+}
+
+/// Refuses a file in which fenced clients lose their rule, whether or not the name is in use.
+async fn check_removed_rules(case: &mut Case, after: Arc<State>) -> Result<()> {
+    let has_fences = case.before.config.policies.values().any(|policy| policy.has_fence());
+    if case.put().is_none() || case.is_revert() || !has_fences {
+        return Ok(());
+    }
+
+    let before = case.before.clone();
+    let mut opened = case.compute(move || opened_fences(&before, &after)).await?;
+    opened.retain(|fence, _| fence.is_removed);
+    if let Some(problem) = describe_opened_fences(opened) {
+        case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, problem, "");
+    }
+    Ok(())
 }
 
 async fn note_changed_copies(changes: &Changes, case: &mut Case, after: Arc<State>) -> Result<()> {

@@ -10,6 +10,7 @@
 
 pub(crate) mod alarm;
 mod answers;
+mod dead_ends;
 pub(crate) mod delegations;
 mod early_return;
 mod fences;
@@ -61,6 +62,7 @@ enum Check {
     /// Collects the demand by the prefixes and places of a new file.
     Regrouping,
     Answers,
+    DeadEnds,
     Fences,
     Delegations,
     RuntimeSettings,
@@ -71,7 +73,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 17] = [
+const CHECKS: [Check; 18] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -83,6 +85,7 @@ const CHECKS: [Check; 17] = [
     Check::Split,
     Check::Regrouping,
     Check::Answers,
+    Check::DeadEnds,
     Check::Fences,
     Check::Delegations,
     Check::RuntimeSettings,
@@ -193,6 +196,7 @@ impl Case {
                 Check::Split => self.check_split().await?,
                 Check::Regrouping => regrouping::collect(changes, self).await?,
                 Check::Answers => answers::check(changes, self).await?,
+                Check::DeadEnds => dead_ends::check(changes, self).await?,
                 Check::Fences => fences::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
                 Check::RuntimeSettings => answers::check_runtime_settings(self).await?,

@@ -6,7 +6,7 @@ use crate::context::finding::Finding;
 use crate::control::status::affected_names::format_names;
 use gslb_data_path::outlook::{OpenedFence, opened_fences};
 use gslb_model::text::abbreviated_list;
-use gslb_model::{Config, Endpoint, Pool, RegionId, Target, differing};
+use gslb_model::{Config, DnsName, Endpoint, Pool, RegionId, Target, differing};
 use gslb_state::command::PutConfig;
 use gslb_state::health::PauseProbes;
 use gslb_state::history::RevertTarget;
@@ -28,7 +28,7 @@ pub(super) fn cautions(before: &State, after: Option<&State>, command: &Command)
             let found = [
                 repeated_undo(before, put),
                 addresses,
-                fences(before, after),
+                widened_fences(before, after, put),
                 replaced_splits(before, after),
             ];
             found.into_iter().flatten().collect()
@@ -135,16 +135,30 @@ fn with_new_target<'c>(old: &'c Config, new: &'c Config) -> Vec<(&'c Pool, &'c E
     found
 }
 
-fn fences(before: &State, after: &State) -> Option<Finding> {
+/// Warns about the opened fences that need no acceptance. Only a revert removes a rule without it.
+fn widened_fences(before: &State, after: &State, put: &PutConfig) -> Option<Finding> {
+    let mut opened = opened_fences(before, after);
+    if put.past.is_none() {
+        opened.retain(|fence, _| !fence.is_removed);
+    }
+    describe_opened_fences(opened).map(Finding::reply)
+}
+
+/// Describes the fenced clients that can get other regions. Returns `None` if there are none.
+pub(crate) fn describe_opened_fences(
+    fences: BTreeMap<OpenedFence, BTreeSet<DnsName>>,
+) -> Option<String> {
+    if fences.is_empty() {
+        return None;
+    }
+
     let mut opened = Vec::new();
-    for (OpenedFence { clients, regions }, names) in opened_fences(before, after) {
+    for (OpenedFence { clients, regions, .. }, names) in fences {
         let names = format_names(&Vec::from_iter(&names));
         let regions = abbreviated_list(regions, LISTED_MAX);
         opened.push(format!("clients of {names} in {clients} can get {regions}"));
     }
-    (!opened.is_empty()).then(|| {
-        Finding::reply(format!("this opens a fence: {}", abbreviated_list(opened, LISTED_MAX)))
-    })
+    Some(format!("this opens a fence: {}", abbreviated_list(opened, LISTED_MAX)))
 }
 
 #[cfg(test)]
@@ -203,28 +217,33 @@ mod live {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn every_way_of_opening_a_fence_names_the_clients() {
+    async fn wider_fence_is_a_warning_and_a_removed_rule_is_refused() {
         let wider = r#"[{ continent = "EU", regions = ["fra", "iad"] }]"#;
         let narrower = r#"[{ country = "DE", regions = ["fra"] }]"#;
         let exception =
             r#"[{ continent = "EU", regions = ["fra"] }, { country = "GB", regions = ["iad"] }]"#;
         let node = TestNode::start().await;
         apply(&node, &file([1, 2], Some(FENCE))).await;
-        for (fence, clients) in
-            [(None, "EU"), (Some(wider), "EU"), (Some(narrower), "EU"), (Some(exception), "GB")]
-        {
+        for (fence, clients, key) in [
+            (Some(wider), "EU", "harm"),
+            (Some(exception), "GB", "harm"),
+            (None, "EU", "refused"),
+            (Some(narrower), "EU", "refused"),
+        ] {
             let preview = file([1, 2], fence);
             let reply = node.request_ok("PUT", "/v1/config?dry_run=true", &preview).await;
-            let opened = text(&reply["harm"]);
-            assert!(
-                opened.starts_with("this opens a fence: clients of www.shop.example"),
-                "{opened}"
-            );
-            assert!(opened.ends_with(&format!("{clients} can get iad")), "{opened}");
+            let opened = text(&reply[key]);
+            assert!(opened.contains("this opens a fence: clients of www.shop.example"), "{reply}");
+            assert!(opened.contains(&format!("{clients} can get iad")), "{reply}");
+            assert_ne!(reply["harm"].is_null(), reply["refused"].is_null(), "{reply}");
         }
 
-        assert!(apply(&node, &file([1, 2], None)).await.starts_with("this opens a fence"));
+        let unfenced = file([1, 2], None);
+        node.request_refused("PUT", "/v1/config", &unfenced, (409, "safety_rule")).await;
+        node.request_ok("PUT", "/v1/config?confirm_losses=true", &unfenced).await;
         assert_eq!(apply(&node, &file([1, 2], Some(FENCE))).await, "");
+        let undone = warning(&node, "POST", "/v1/history/newest/undo?reason=test", "").await;
+        assert!(undone.starts_with("this opens a fence"), "{undone}");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

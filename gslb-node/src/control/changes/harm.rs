@@ -11,8 +11,10 @@ use crate::control::admission::Case;
 use crate::control::status::affected_names::format_names;
 use crate::control::warnings::denied_ipv6::denied_ipv6_notes;
 use gslb_data_path::compare::{Destination, new_dead_ends};
+use gslb_model::DnsName;
 use gslb_model::record::rtype;
 use gslb_state::{Command, ServedState};
+use std::collections::BTreeSet;
 
 /// Maximum number of destinations that the warning lists.
 const LISTED_MAX: usize = 3;
@@ -74,9 +76,7 @@ fn dead_ends(
     failing: &FailingBalancers,
 ) -> Option<Finding> {
     let found = new_dead_ends(before, after);
-    let mut parts = Vec::from_iter(found.iter().map(|(end, names)| {
-        format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
-    }));
+    let mut parts = Vec::from_iter(found.iter().map(|(end, names)| describe_dead_end(end, names)));
     parts.extend(failing.describe_gains(before, after));
 
     let more = parts.len().saturating_sub(LISTED_MAX);
@@ -90,6 +90,10 @@ fn may_change_addresses(command: &Command) -> bool {
     let Command::UpdateRecords(update) = command else { return true };
     let mut types = update.edits.iter().map(|edit| edit.rtype());
     types.any(|it| matches!(it, None | Some(rtype::A | rtype::AAAA | rtype::CNAME)))
+}
+
+pub(crate) fn describe_dead_end(end: &Destination, names: &BTreeSet<DnsName>) -> String {
+    format!("clients of {} get {}", format_names(&Vec::from_iter(names)), describe(end))
 }
 
 fn describe(end: &Destination) -> String {

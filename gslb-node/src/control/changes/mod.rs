@@ -10,7 +10,7 @@
 mod accepted_errors;
 mod address_overrides;
 mod already_removed;
-mod cautions;
+pub(crate) mod cautions;
 pub(crate) mod drill;
 pub(crate) mod effect;
 pub(crate) mod ended_splits;

@@ -1,0 +1,87 @@
+//! Refuses a drain, weight or similar change that moves the clients of a name in use to a CNAME without an address.
+//!
+//! A standby can keep such a target unnoticed, because it has no clients. `answers` covers applies and records.
+
+use super::Case;
+use crate::capacity::loads::moves_clients;
+use crate::context::Result;
+use crate::control::changes::Changes;
+use crate::control::changes::harm::describe_dead_end;
+use gslb_data_path::compare::{Destination, has_dangling_alias, new_dead_ends};
+use gslb_state::safety::{Risk, Rule};
+use std::collections::BTreeMap;
+
+pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
+    // Without a refusal, the reply has a warning.
+    let is_waived = case.is_revert()
+        || case.is_emergency
+        || case.is_urgent
+        || case.accepts(Risk::LostAnswers)
+        || case.before.rule(&Rule::ProtectAnswers).is_none();
+    if is_waived || !moves_clients(&case.command) {
+        return Ok(());
+    }
+    let Some([before, after]) = case.settled() else { return Ok(()) };
+
+    let find = move || {
+        if has_dangling_alias(&after) { new_dead_ends(&before, &after) } else { BTreeMap::new() }
+    };
+    let mut found = case.compute(find).await?;
+    // A failing endpoint gets clients only as a last resort or by `force up`, and its check may be wrong.
+    found.retain(|end, _| !matches!(end, Destination::Failing(_)));
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    let tally = case.demand(changes).await.tally;
+    let rates = case.compute(move || tally.query_rates()).await?;
+    for (end, mut names) in found {
+        names.retain(|name| rates.name_rate(name) > 0.0);
+        if !names.is_empty() {
+            let problem = format!("with this change, {}", describe_dead_end(&end, &names));
+            case.flag_by_rule(&Rule::ProtectAnswers, Risk::LostAnswers, problem, "");
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod live {
+    use crate::control::live::test_node::{TestNode, text};
+    use gslb_test_traffic::TrafficFile;
+    use serde_json::json;
+
+    /// Returns a file whose standby leads to a name that does not exist.
+    fn file() -> String {
+        let mut file = TrafficFile::default();
+        file.zone("g.example").records(
+            "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns\nns 60 A 192.0.2.53\nhost 60 A 192.0.2.1\nspare 60 CNAME typo\n",
+        );
+        file.region("fra");
+        file.region("iad");
+        file.pool("web");
+        file.endpoint("f1", "fra").alias("host.g.example");
+        file.endpoint("i1", "iad").alias("spare.g.example");
+        file.policy("order");
+        file.filter("failover").strings("order", ["fra", "iad"]);
+        file.name("www.g.example", "web").policy("order");
+        file.finish()
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn move_to_a_missing_target_needs_acceptance_but_the_way_back_does_not() {
+        let node = TestNode::start().await;
+        node.request_ok("PUT", "/v1/config?confirm_losses=true", &file()).await;
+        let weight = |weight: u16| json!({ "region": "fra", "weight": weight }).to_string();
+        let expected = "clients of www.g.example get a CNAME to typo.g.example";
+
+        let refused = (409, "safety_rule");
+        let message = node.request_refused("POST", "/v1/weights", &weight(50), refused).await;
+        assert!(message.contains(expected), "{message}");
+
+        let (status, reply) =
+            node.accepting("lost-answers", "POST", "/v1/weights", &weight(50)).await;
+        assert!(status == 200 && text(&reply["harm"]).contains(expected), "{reply}");
+        node.request_ok("POST", "/v1/weights", &weight(80)).await;
+    }
+}
