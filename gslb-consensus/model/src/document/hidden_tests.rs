@@ -1,6 +1,8 @@
 //! Tests of hiding and restoring what monitors send.
 
-use super::{Secrecy, differ_in_hidden_value, has_secrets, hide, read, reveal, write};
+use super::{
+    Secrecy, differ_in_hidden_value, has_secrets, hide, read, reveal, shows_request, write,
+};
 use crate::Config;
 
 const MONITORS: &str = r#"
@@ -93,5 +95,21 @@ fn change_of_a_hidden_value_is_detected() {
     for (from, to, expected) in [("secret-query", "other", true), ("yes", "no", false)] {
         let new = parse(&MONITORS.replace(from, to));
         assert_eq!(differ_in_hidden_value(&old.monitors["web"], &new.monitors["web"]), expected);
+    }
+}
+
+#[test]
+fn export_shows_a_request_only_if_a_value_is_not_hidden() {
+    assert!(shows_request(&export(Secrecy::Headers)));
+    assert!(!shows_request(&export(Secrecy::Requests)));
+
+    for (settings, is_shown) in [
+        (r#"path = "/up""#, false),
+        (r#"headers = ["x-probe: yes"]"#, false),
+        (r#"path = "/up?token=x""#, true),
+        (r#"send = "x""#, true),
+    ] {
+        let config = parse(&format!("[[monitors]]\nid = \"web\"\nkind = \"http\"\n{settings}\n"));
+        assert_eq!(shows_request(&format!("# a note\n{}", write(&config))), is_shown, "{settings}");
     }
 }

@@ -1,13 +1,24 @@
-//! Finds what monitors send in audit texts from before format generation 21, which the hash chain keeps unchanged.
+//! Finds what monitors send in exports, and in audit texts from before format generation 21.
 //!
-//! Such a text joins the lines of the canonical form, and may be cut anywhere, so it cannot be parsed as TOML.
+//! The hash chain keeps those audit texts unchanged. Such a text joins the lines of the canonical form, and may be cut
+//! anywhere, so it cannot be parsed as TOML.
 
 use super::hidden::{HIDDEN, is_secret};
 
 /// Returns the start of an audit text up to the first value that can be a password. Returns `None` if there is none.
 pub fn text_before_request(text: &str) -> Option<&str> {
     let (_, monitors) = text.split_once("monitors[")?;
+    text.strip_suffix(text_from_request(monitors)?)
+}
 
+/// Returns whether a traffic file in the canonical form shows a value that can be a password.
+pub fn shows_request(file: &str) -> bool {
+    let mut monitors = file.split("\n\n").filter_map(|table| table.split_once("[[monitors]]\n"));
+    monitors.any(|(_, settings)| text_from_request(settings).is_some())
+}
+
+/// Returns the settings of monitors from the first value that can be a password.
+fn text_from_request(monitors: &str) -> Option<&str> {
     // Each candidate is the rest of the text, from the start of a value.
     let mut candidates = Vec::new();
     for (_, rest) in split_at_each(monitors, "send = ") {
@@ -31,7 +42,7 @@ pub fn text_before_request(text: &str) -> Option<&str> {
     }
 
     let exposed = candidates.into_iter().filter(|rest| !starts_with_placeholder(rest));
-    text.strip_suffix(exposed.max_by_key(|rest| rest.len())?)
+    exposed.max_by_key(|rest| rest.len())
 }
 
 /// Returns the text before and after each occurrence of `separator`.

@@ -32,7 +32,7 @@ pub use hidden::{
     HIDDEN, Secrecy, differ_in_hidden_value, has_lost_request, has_secrets, hide, remove_hidden,
     reveal, without_secrets,
 };
-pub use hidden_text::text_before_request;
+pub use hidden_text::{shows_request, text_before_request};
 pub use read::{Base, Document, Extent, Sources, locate, read, read_into, read_new};
 pub use tolerated_errors::ToleratedErrors;
 pub use write::{write, write_portable};

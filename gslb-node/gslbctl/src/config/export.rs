@@ -6,6 +6,7 @@ use clap::Args;
 use gslb_api::ExportParams;
 use gslb_api::operations::ExportConfig;
 use gslb_model::AppId;
+use gslb_model::document::shows_request;
 
 /// Print the current configuration as a traffic file.
 #[derive(Debug, Args)]
@@ -36,6 +37,9 @@ impl Export {
             all: self.all,
         };
         let text = session.client()?.get_traffic_file(ExportConfig, &params).await?;
+        if shows_request(&text) {
+            session.output.protect_secret();
+        }
         session.output.show(&serde_json::json!({ "toml": text }), |o| o.file(&text))
     }
 }
