@@ -60,6 +60,10 @@ pub enum Feature {
     RegionWeight0Wins,
     /// The history records the export from which an apply came.
     RecordedExports,
+    /// Observers refuse the certificate of an admin who was removed or has a lower role.
+    FormerAdmins,
+    /// The choice of a side keeps the roles that the other side has lowered.
+    LoweredRoles,
 }
 
 impl From<Feature> for Generation {

@@ -5,7 +5,7 @@
 //!            -> log -> apply:          grant_for, authorize  (authoritative check against the replicated state)
 //! ```
 
-use super::{Grant, Role};
+use super::{Grant, Role, UserHash};
 use crate::command::change::Scope;
 use crate::config::ChangedObject;
 use crate::{Command, Envelope, OldFeature, Proof, Proposal, Reply, State};
@@ -29,6 +29,11 @@ impl State {
                 )),
             },
             Proof::Provider(sign_in) => self.grant_of_sign_in(actor, sign_in),
+            Proof::AdminCertificate
+                if self.access.received_non_admins.contains(&UserHash::of(actor)) =>
+            {
+                Err(format!("{actor} is no longer an admin, and observers accept only admins"))
+            }
             Proof::AdminCertificate if user.is_none() => Ok(Grant::new(Role::Admin)),
             Proof::AdminCertificate | Proof::UserCertificate => {
                 user.and_then(|user| user.grant.clone()).ok_or_else(|| {

@@ -2,6 +2,7 @@
 
 mod action;
 mod authorize;
+mod non_admins;
 mod note_credentials;
 mod put_token;
 mod put_user;
@@ -14,6 +15,7 @@ mod users;
 mod authorize_tests;
 
 pub use action::Action;
+pub use non_admins::UserHash;
 pub use note_credentials::{Credential, Credentials, NoteCredentials};
 pub use put_token::PutToken;
 pub use put_user::PutUser;

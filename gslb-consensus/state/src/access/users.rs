@@ -1,6 +1,6 @@
 //! Roles, their limits to zones, regions and apps, users and tokens.
 
-use super::{PutUser, RemoveUser};
+use super::{PutUser, RemoveUser, UserHash};
 use crate::command::change::{Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
@@ -72,6 +72,9 @@ pub struct Access {
     pub users: BTreeMap<String, User>,
     /// Unexpired tokens by name.
     pub tokens: BTreeMap<String, Token>,
+    /// The users who are not admins, as an observer has received them. Always empty on a member.
+    #[serde(skip)]
+    pub(crate) received_non_admins: BTreeSet<UserHash>,
 }
 
 impl Role {
@@ -144,6 +147,18 @@ impl Grant {
     /// Returns whether the grant allows changing the whole configuration, including monitors.
     pub fn covers_whole_config(&self) -> bool {
         self.role >= Role::Operator && !self.is_limited()
+    }
+
+    /// Returns whether this grant has a lower role than `other`, or the same role with narrower limits.
+    pub(crate) fn is_lower_than(&self, other: &Self) -> bool {
+        if self.role != other.role {
+            return self.role < other.role;
+        }
+        let is_subset = self.zones.is_subset(&other.zones)
+            && self.regions.is_subset(&other.regions)
+            && self.apps.is_subset(&other.apps)
+            && self.names.is_subset(&other.names);
+        self != other && self.is_limited() && (is_subset || !other.is_limited())
     }
 
     pub(crate) fn check(&self) -> Result<(), Reply> {

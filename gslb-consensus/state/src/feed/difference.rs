@@ -137,6 +137,9 @@ fn diff_control(old: &State, new: &State, emit: &mut Emit<'_>) {
         emit(Object::takeovers(old), Object::takeovers(new));
     }
     diff_arc_maps(&old.observers, &new.observers, |id, _| Object::Observer(*id), emit);
+    if !Arc::ptr_eq(&old.access, &new.access) || old.generation != new.generation {
+        diff_sets(&old.non_admins(), &new.non_admins(), |user| Object::NonAdmin(*user), emit);
+    }
 }
 
 fn diff_emergencies(old: &State, new: &State, emit: &mut Emit<'_>) {

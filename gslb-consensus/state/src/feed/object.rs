@@ -2,6 +2,7 @@
 
 use super::effects::{DrillEffect, OverrideEffect, Weight};
 use crate::Replica;
+use crate::access::UserHash;
 use crate::addresses::{DegradedAddresses, Exclusions};
 use crate::anycast::Anycast;
 use crate::dnssec::SignedZone;
@@ -29,7 +30,7 @@ use gslb_model::{
     RegionId, SteeredName, Zone,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -126,6 +127,8 @@ pub enum Object {
     Split(PoolId, PoolWeights),
     /// Requires feed version 12.
     CnameTarget(DnsName, Existence),
+    /// A user who was removed, or has a lower role than admin. Requires feed version 12.
+    NonAdmin(UserHash),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -175,6 +178,7 @@ pub enum Key {
     ErrorShare((PoolId, RegionId)),
     Split(PoolId),
     CnameTarget(DnsName),
+    NonAdmin(UserHash),
 }
 
 impl Object {
@@ -192,6 +196,7 @@ impl Object {
             Self::Health(endpoint, _) => Key::Health(endpoint.clone()),
             Self::Member(id, _) => Key::Member(*id),
             Self::Observer(id) => Key::Observer(*id),
+            Self::NonAdmin(user) => Key::NonAdmin(*user),
             Self::Drill(id, _) => Key::Drill(*id),
             Self::LoadShedding(region, _) => Key::LoadShedding(region.clone()),
             Self::ManualShare(region, _) => Key::ManualShare(region.clone()),
@@ -280,6 +285,7 @@ impl Object {
             Key::Health(id) => Some(Self::Health(id.clone(), state.health.agreed.get(id)?.clone())),
             Key::Member(id) => state.nodes.get(id).map(|r| Self::Member(*id, r.clone())),
             Key::Observer(id) => state.observers.get(id).map(|_| Self::Observer(*id)),
+            Key::NonAdmin(user) => Self::find_non_admin(state, *user),
             Key::Drill(id) => state.drills.running.get(id).map(|d| Self::Drill(*id, d.into())),
             Key::LoadShedding(id) => {
                 state.load_shedding.get(id).map(|kept| Self::LoadShedding(id.clone(), *kept))
@@ -330,6 +336,10 @@ impl Object {
             }
             Key::SignedZone(zone) => Some(Self::signed_zone(zone, state.dnssec.get(zone)?)),
         }
+    }
+
+    fn find_non_admin(state: &State, user: UserHash) -> Option<Self> {
+        state.access.received_non_admins.contains(&user).then_some(Self::NonAdmin(user))
     }
 
     /// Like `find`, for the objects that follow from health.
@@ -386,6 +396,7 @@ impl Object {
             Self::Health(id, it) => _ = Arc::make_mut(&mut state.health).agreed.insert(id, it),
             Self::Member(id, record) => put(&mut state.nodes, id, record),
             Self::Observer(id) => put(&mut state.observers, id, ObserverRecord::default()),
+            Self::NonAdmin(user) => _ = non_admins(state).insert(user),
             Self::Drill(id, DrillEffect { region, pool, per_mille, app }) => {
                 let drill = Drill { app, ..Drill::minimal(id, region, pool, per_mille) };
                 Arc::make_mut(&mut state.drills).running.insert(id, drill);
@@ -463,6 +474,7 @@ impl Object {
             Key::SecondaryZone(apex) => Arc::make_mut(&mut state.secondary_zones).remove(apex),
             Key::Member(id) => remove(&mut state.nodes, id),
             Key::Observer(id) => remove(&mut state.observers, id),
+            Key::NonAdmin(user) => _ = non_admins(state).remove(user),
             Key::Drill(id) => drop(Arc::make_mut(&mut state.drills).running.remove(id)),
             Key::LoadShedding(region) => remove(&mut state.load_shedding, region),
             Key::Shifts(name) => remove(&mut state.shifts, name),
@@ -516,6 +528,10 @@ fn put_weight(state: &mut State, key: WeightKey, weight: RuntimeWeight) {
 
 fn config(state: &mut State) -> &mut Config {
     Arc::make_mut(&mut state.config)
+}
+
+fn non_admins(state: &mut State) -> &mut BTreeSet<UserHash> {
+    &mut Arc::make_mut(&mut state.access).received_non_admins
 }
 
 fn emergencies(state: &mut State) -> &mut Emergencies {

@@ -2,10 +2,10 @@
 
 use super::frame::FRAME_MAX;
 use super::*;
-use crate::bench::{Bench, drain, endpoint, region, set_override};
+use crate::bench::{Bench, drain, endpoint, region, set_override, user};
 use crate::{
-    Drill, EndpointState, Generation, Grant, Health, NodeRecord, Override, OverrideKind, Revision,
-    Role, RuntimeWeight, State, User,
+    Drill, EndpointState, Generation, Grant, Health, NodeRecord, Override, OverrideKind, Proof,
+    Revision, Role, RuntimeWeight, State, User,
 };
 use gslb_test_traffic::TrafficFile;
 use std::assert_matches;
@@ -123,12 +123,37 @@ fn feed_omits_data_that_answers_do_not_need() {
     Arc::make_mut(&mut state.overrides).insert(region("eu"), over);
     Arc::make_mut(&mut state.weights).regions.insert("eu".parse().unwrap(), weight(7, 9));
     let (grant, by) = (Some(Grant::new(Role::Admin)), "secret by".to_owned());
-    let user = User { grant, changed: 1, by, at_ms: 0 };
-    Arc::make_mut(&mut state.access).users.insert("secret user".to_owned(), user);
+    let admin = User { grant, changed: 1, by, at_ms: 0 };
+    Arc::make_mut(&mut state.access).users.insert("secret user".to_owned(), admin);
     let bytes = Frame::encode_all(&full(&state));
     let text = String::from_utf8_lossy(&bytes);
     assert!(text.contains("web-1") && !text.contains("secret"), "{text:?}");
     assert!(Serving::from_state(&state).state().health.probing_nodes.is_empty());
+}
+
+#[test]
+fn observer_refuses_a_former_admin_once_the_upgrade_is_finished() {
+    let is_admin = |state: &State, name| state.is_admin(name, Proof::AdminCertificate);
+    let mut bench = Bench::empty(Generation::FLOOR);
+    bench.done(user("secret-lowered", Grant::new(Role::Viewer)));
+    bench.done(user("secret-admin", Grant::new(Role::Admin)));
+    let removed = User { grant: None, changed: 1, by: String::new(), at_ms: 0 };
+    Arc::make_mut(&mut bench.state.access).users.insert("secret-removed".to_owned(), removed);
+    let unfinished = bench.state.clone();
+    assert!(unfinished.non_admins().is_empty(), "the previous release cannot read the object");
+
+    bench.state.generation = Generation::NEWEST;
+    bench.state.index += 1;
+    let observer = followed(&unfinished, &bench.state);
+    let relayed = Serving::from_state(&observer);
+    for state in [&bench.state, &*observer, relayed.state()] {
+        assert!(is_admin(state, "secret-admin") && is_admin(state, "unlisted"));
+        assert!(!is_admin(state, "secret-lowered") && !is_admin(state, "secret-removed"));
+    }
+
+    let finished = bench.state.clone();
+    bench.done(user("secret-removed", Grant::new(Role::Admin)));
+    assert!(is_admin(&followed(&finished, &bench.state), "secret-removed"));
 }
 
 #[test]
