@@ -6,7 +6,7 @@
 use crate::audit::push_newest;
 use crate::formats::released::codec::append;
 use crate::tsig::TsigKey;
-use crate::{OldFeature, State, User};
+use crate::{Credential, Feature, OldFeature, State, User};
 use gslb_model::DnsName;
 use gslb_model::digest::sha256;
 use gslb_model::limits::REVOCATIONS_MAX;
@@ -50,6 +50,7 @@ fn tsig_fingerprints(name: &DnsName, key: &TsigKey) -> [Fingerprint; 2] {
 /// The revocations of one side.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct RevokedCredentials {
+    /// The removed users, and from format generation 21 also all users with a lower role than admin.
     users: BTreeMap<String, User>,
     others: Revocations,
 }
@@ -134,22 +135,52 @@ impl State {
 
     pub(super) fn revoked_credentials(&self) -> RevokedCredentials {
         let mut users = self.access.users.clone();
-        users.retain(|_, user| user.grant.is_none());
+        users.retain(|_, user| match &user.grant {
+            Some(grant) => self.has(Feature::LoweredRoles) && !grant.is_admin(),
+            None => true,
+        });
         RevokedCredentials { users, others: (*self.revocations).clone() }
     }
 
     /// Revokes the credentials that a newer state of the same cluster has revoked.
     pub(crate) fn keep_revocations_of(&mut self, newer: &Self) {
         self.merge_revocations(&newer.revoked_credentials());
+        // A restored state has no record of used certificates, so any unlisted user may have an admin certificate.
+        for (name, user) in &newer.access.users {
+            self.keep_lowered_role(name, user, true);
+        }
     }
 
-    /// Revokes the users, tokens, invites and TSIG keys that another side has revoked.
+    /// Adopts the role of a user from another state, if it is newer and lower than the role in this state.
+    fn keep_lowered_role(&mut self, name: &str, theirs: &User, has_certificate: bool) {
+        let Some(grant) = &theirs.grant else { return };
+        let is_lowered = match self.access.users.get(name) {
+            Some(own) => {
+                theirs.at_ms >= own.at_ms
+                    && own.grant.as_ref().is_some_and(|own_grant| grant.is_lower_than(own_grant))
+            }
+            // Only the certificate of an admin works without an entry.
+            None => has_certificate && !grant.is_admin(),
+        };
+        if is_lowered {
+            let user = User { changed: self.index, ..theirs.clone() };
+            Arc::make_mut(&mut self.access).users.insert(name.to_owned(), user);
+        }
+    }
+
+    /// Revokes the users, tokens, invites and TSIG keys that another side has revoked, and keeps its lowered roles.
     pub(super) fn merge_revocations(&mut self, other: &RevokedCredentials) {
+        for (name, user) in &other.users {
+            let has_certificate =
+                self.credentials.contains_key(&Credential::Certificate(name.clone()));
+            self.keep_lowered_role(name, user, has_certificate);
+        }
+
         let revoked: BTreeSet<&Fingerprint> = other.others.0.iter().collect();
         let is_valid = |ended: Ended<'_>| !revoked.contains(&ended.fingerprint());
         let access = Arc::make_mut(&mut self.access);
         access.tokens.retain(|_, token| is_valid(Ended::Token(&token.sha256)));
-        for (name, removed) in &other.users {
+        for (name, removed) in other.users.iter().filter(|(_, user)| user.grant.is_none()) {
             let is_removed = access.users.get(name).is_some_and(|user| user.grant.is_none());
             let was_added_again =
                 self.revocations.contains(&Ended::UserRemoval(name, removed.at_ms));

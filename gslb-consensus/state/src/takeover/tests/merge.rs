@@ -8,7 +8,7 @@ use crate::bench::{Bench, record, user, weigh};
 use crate::command::{PutInvite, RemoveInvite, RemoveToken, SpendInvite};
 use crate::nodes::AddWitness;
 use crate::tsig::{KeyScope, NewTsigKey, SealTsigKeys, SetTsigKey, TsigAlgorithm};
-use crate::{Command, Grant, ObserverRecord, Proof, RefusalCode, Role, State};
+use crate::{Command, Credential, Grant, ObserverRecord, Proof, RefusalCode, Role, State};
 use gslb_model::limits::{DISCARDED_LISTS_MAX, REVOCATIONS_MAX};
 use std::sync::Arc;
 
@@ -115,6 +115,40 @@ fn revocations_of_both_sides_remain_whichever_is_chosen() {
         assert_eq!(names(state.joining.invites.keys()), invites);
         assert_eq!(names(state.tsig_keys.keys()), tsig_keys);
         assert!(State::decode(&state.encode()).unwrap() == state);
+    }
+}
+
+#[test]
+fn choice_keeps_only_the_roles_that_the_other_side_has_lowered() {
+    let (viewer, operator) = (Grant::new(Role::Viewer), Grant::new(Role::Operator));
+    let in_fra = Grant { regions: ["fra".parse().unwrap()].into(), ..operator.clone() };
+    let mut old = cluster();
+    for name in ["lowered", "limited"] {
+        old.done(user(name, operator.clone()));
+    }
+    for name in ["raised-there", "raised-here"] {
+        old.done(user(name, viewer.clone()));
+    }
+    Arc::make_mut(&mut old.state.credentials).insert(Credential::Certificate("root".into()), 1);
+
+    let mut new = taken_over(&old, 7, &[3]);
+    new.done(user("raised-here", operator.clone()));
+    for name in ["lowered", "root", "added"] {
+        old.done(user(name, viewer.clone()));
+    }
+    old.done(user("limited", in_fra.clone()));
+    old.done(user("raised-there", operator.clone()));
+
+    let state = chosen(&new, &[3], &old).state;
+    for (name, expected) in [
+        ("lowered", Some(&viewer)),
+        ("limited", Some(&in_fra)),
+        ("root", Some(&viewer)),
+        ("raised-there", Some(&viewer)),
+        ("raised-here", Some(&operator)),
+        ("added", None),
+    ] {
+        assert_eq!(state.grant_for(name, Proof::UserCertificate).ok().as_ref(), expected, "{name}");
     }
 }
 

@@ -1,10 +1,10 @@
 //! Tests that a restore returns no writer to an earlier site.
 
 use super::{LocalFailover, Switchover};
-use crate::bench::{Bench, clear, record, region, set_override};
+use crate::bench::{Bench, clear, record, region, set_override, user};
 use crate::command::{PutToken, RemoveToken};
 use crate::sites::tests::{TRAFFIC, two_and_one};
-use crate::{Command, Generation, Grant, OverrideKind, RestoreDetails, Role, State};
+use crate::{Command, Generation, Grant, OverrideKind, Proof, RestoreDetails, Role, State};
 
 fn file() -> String {
     TRAFFIC.replace("policy = ", "single_site = true, policy = ")
@@ -137,4 +137,21 @@ fn removed_token_stays_removed() {
 
     let state = restore(backup, &bench).state;
     assert_eq!(Vec::from_iter(state.access.tokens.keys()), ["kept"]);
+}
+
+#[test]
+fn restore_keeps_the_lowered_roles_of_a_newer_state() {
+    let mut bench = cluster();
+    bench.done(user("lowered", Grant::new(Role::Operator)));
+    bench.done(user("raised", Grant::new(Role::Viewer)));
+    let backup = bench.state.clone();
+    bench.done(user("lowered", Grant::new(Role::Viewer)));
+    bench.done(user("unlisted-admin", Grant::new(Role::Viewer)));
+    bench.done(user("raised", Grant::new(Role::Operator)));
+
+    let state = restore(backup, &bench).state;
+    for name in ["lowered", "unlisted-admin", "raised"] {
+        let grant = state.grant_for(name, Proof::AdminCertificate);
+        assert_eq!(grant, Ok(Grant::new(Role::Viewer)), "{name}");
+    }
 }
