@@ -236,7 +236,7 @@ const CONSENSUS: &[Row] = &[
     ("emergency", &["background", "disk_watch"]),
     ("pieces", &[]),
     ("follow", &["background", "crash_file", "dial", "pieces"]),
-    ("raft", &["background", "dial", "disk_watch", "emergency", "follow", "pieces"]),
+    ("raft", &["background", "crash_file", "dial", "disk_watch", "emergency", "follow", "pieces"]),
 ];
 
 /// The crates whose modules are layered, each with its table of allowed module dependencies. Dependencies between

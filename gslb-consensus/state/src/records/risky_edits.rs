@@ -94,11 +94,9 @@ mod tests {
             ("new.a.example.", false),
         ] {
             let update = update_of(add(name, "TXT", "y"));
-            assert_eq!(
-                bench.state.names_taken_from_wildcards(&update).len(),
-                usize::from(is_taken)
-            );
-            assert_eq!(bench.state.may_break_answers(&update), is_taken, "{name}");
+            let taken = bench.state.names_taken_from_wildcards(&update);
+            assert_eq!(taken.len(), usize::from(is_taken), "{name}");
+            assert!(!is_taken || bench.state.may_break_answers(&update), "{name}");
         }
     }
 

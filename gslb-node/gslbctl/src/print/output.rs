@@ -1,6 +1,6 @@
 //! The output of a command, as text for users or as JSON for programs.
 
-use super::private_file::{is_same_file, make_private};
+use super::private_file::protect_stdout;
 use super::table::{Screen, Table, View};
 use super::text::wrap;
 use crate::{CtlError, Result};
@@ -8,7 +8,6 @@ use gslb_model::text::{escape_json, sanitize};
 use parking_lot::Mutex;
 use serde::Serialize;
 use std::io::{ErrorKind, IsTerminal, Write};
-use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 static IS_READER_GONE: AtomicBool = AtomicBool::new(false);
@@ -105,17 +104,9 @@ impl Output {
 
     /// Prepares standard output for a secret: an empty regular file becomes private. Must precede all other output.
     pub(crate) fn protect_secret(self) {
-        if self.page.is_some() {
-            return;
-        }
-        let stdout = std::io::stdout();
-        let note = match make_private(stdout.as_fd()) {
-            Ok(false) => return,
-            Ok(true) => "note: the output file is now private (mode 0600)".to_owned(),
-            Err(error) => format!("warning: cannot make the output file private: {error}"),
-        };
-        // After `2>&1`, the note would damage the key file or the JSON.
-        if !is_same_file(stdout.as_fd(), std::io::stderr().as_fd()).unwrap_or(false) {
+        if self.page.is_none()
+            && let Some(note) = protect_stdout()
+        {
             self.diagnostic(&note);
         }
     }

@@ -1,14 +1,39 @@
 //! Protects a secret that the shell redirects into a new file.
 
+#[cfg(unix)]
 use std::fs::{File, Permissions};
+#[cfg(unix)]
 use std::io;
-use std::os::fd::BorrowedFd;
+#[cfg(unix)]
+use std::os::fd::{AsFd, BorrowedFd};
+#[cfg(unix)]
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
+
+/// Makes standard output private if it is an empty regular file. Returns a message for standard error, if any.
+#[cfg(unix)]
+pub(super) fn protect_stdout() -> Option<String> {
+    let stdout = io::stdout();
+    let message = match make_private(stdout.as_fd()) {
+        Ok(false) => return None,
+        Ok(true) => "note: the output file is now private (mode 0600)".to_owned(),
+        Err(error) => format!("warning: cannot make the output file private: {error}"),
+    };
+    // After `2>&1`, the message would damage the key file or the JSON.
+    let is_shared = is_same_file(stdout.as_fd(), io::stderr().as_fd()).unwrap_or(false);
+    (!is_shared).then_some(message)
+}
+
+/// Does nothing, because files have no mode on other systems.
+#[cfg(not(unix))]
+pub(super) fn protect_stdout() -> Option<String> {
+    None
+}
 
 /// Gives `output` the mode 0600 if it is an empty regular file. Returns whether it is such a file.
 ///
 /// A file that has other content, such as a log, keeps its readers.
-pub(super) fn make_private(output: BorrowedFd<'_>) -> io::Result<bool> {
+#[cfg(unix)]
+fn make_private(output: BorrowedFd<'_>) -> io::Result<bool> {
     let file = File::from(output.try_clone_to_owned()?);
     let metadata = file.metadata()?;
     if !metadata.is_file() || metadata.len() > 0 {
@@ -18,17 +43,18 @@ pub(super) fn make_private(output: BorrowedFd<'_>) -> io::Result<bool> {
     Ok(true)
 }
 
-pub(super) fn is_same_file(one: BorrowedFd<'_>, other: BorrowedFd<'_>) -> io::Result<bool> {
+#[cfg(unix)]
+fn is_same_file(one: BorrowedFd<'_>, other: BorrowedFd<'_>) -> io::Result<bool> {
     let one = File::from(one.try_clone_to_owned()?).metadata()?;
     let other = File::from(other.try_clone_to_owned()?).metadata()?;
     Ok(one.dev() == other.dev() && one.ino() == other.ino())
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
     use std::io::Write;
-    use std::os::fd::AsFd;
 
     #[test]
     fn only_an_empty_regular_file_becomes_private() {
