@@ -5,14 +5,10 @@
 use super::Outlooks;
 use super::{Outlook, SampleClient};
 use crate::compile::{Group, names_with_groups};
-use gslb_model::{
-    Config, DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, SteeredName, Target,
-};
+use gslb_model::{DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId, Target};
 use gslb_state::traffic::{Inheritance, SiteRole};
 use gslb_state::{Dial, EndpointState, ServedState, State};
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
 
 type Inheritances = BTreeMap<DnsName, Inheritance>;
 
@@ -31,13 +27,12 @@ pub struct LostSettings {
 
 /// Returns the settings of `old` that no longer apply in `new`, which is the same state with a new configuration.
 pub fn lost_settings(old: &ServedState, new: &ServedState) -> LostSettings {
-    // If several steps find a switch of the same name, the last step before `add_foreign_servers` names its region.
+    // If several steps find a switch of the same name, the last step names its region.
     let mut lost = LostSettings::default();
     lost.add_changed_answers(old, new);
     lost.add_changed_active_sites(old, new);
     let inheritances = old.inheritances(&new.config);
     lost.add_inherited_sites(old, new, &inheritances);
-    lost.add_foreign_servers(old, new, &inheritances);
     lost.add_unpinned_names(old, new);
     lost
 }
@@ -107,30 +102,6 @@ impl LostSettings {
         }
     }
 
-    /// Adds the names with `single_site` whose active site gets a server of another site. Their region stays the same,
-    /// but their writers move. A name counts as switching to the site that had the server.
-    fn add_foreign_servers(&mut self, old: &State, new: &State, inheritances: &Inheritances) {
-        let in_any_pool = LazyCell::new(|| regions_by_target(old.config.pools.values()));
-        for name in new.config.names.values().filter(|name| name.single_site) {
-            let origin = inheritances.get(&name.name).map_or(&name.name, |from| &from.origin);
-            let Some(earlier) = old.config.names.get(origin) else { continue };
-            let Some(old_sites) = old.active_regions_of(earlier) else { continue };
-            let Some(new_sites) = new.active_regions_of(name) else { continue };
-
-            let in_own_pools = regions_by_target(old.config.pools_of(earlier));
-            for target in targets_at(&new.config, name, &new_sites) {
-                // A replica can also be known only from the pool of the readers.
-                let known = in_own_pools.get(target).or_else(|| in_any_pool.get(target));
-                if let Some(regions) = known
-                    && !old_sites.iter().any(|site| regions.contains(site))
-                    && let Some(&region) = regions.first()
-                {
-                    self.switching.entry(name.name.clone()).or_insert_with(|| region.clone());
-                }
-            }
-        }
-    }
-
     /// Adds the names that still exist, but no longer have `single_site`.
     fn add_unpinned_names(&mut self, old: &State, new: &State) {
         for before in old.config.names.values() {
@@ -142,28 +113,6 @@ impl LostSettings {
             }
         }
     }
-}
-
-/// Returns the regions in which some pools declare each target, including those of disabled endpoints.
-fn regions_by_target<'c>(
-    pools: impl Iterator<Item = &'c Arc<Pool>>,
-) -> BTreeMap<&'c Target, BTreeSet<&'c RegionId>> {
-    let mut regions: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for endpoint in pools.flat_map(|pool| pool.declared()) {
-        regions.entry(&endpoint.target).or_default().insert(&endpoint.region);
-    }
-    regions
-}
-
-/// Returns the targets that the pools of a name have at these sites.
-fn targets_at<'c>(
-    config: &'c Config,
-    name: &'c SteeredName,
-    sites: &[&RegionId],
-) -> Vec<&'c Target> {
-    let endpoints = config.pools_of(name).flat_map(|pool| &pool.endpoints);
-    let at_sites = endpoints.filter(|endpoint| sites.contains(&&endpoint.region));
-    at_sites.map(|endpoint| &endpoint.target).collect()
 }
 
 /// Pairs each old group that may have a runtime setting with the new group at the same position of the same name.

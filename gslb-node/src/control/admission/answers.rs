@@ -178,10 +178,10 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
         || before.rule(&Rule::MaxRemoval).is_none()
 }
 
-/// Finds the drains, splits and failovers that a configuration would end.
-pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
+/// Finds the drains, splits and failovers that a configuration would end. Returns the names that it would switch.
+pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<BTreeSet<DnsName>> {
     let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
-        return Ok(());
+        return Ok(BTreeSet::new());
     };
     let find = move || (lost_settings(&before, &after), lost_splits(&before, &after));
     let (LostSettings { returning, mut switching, stale, mut unpinned }, splits) =
@@ -235,11 +235,11 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<()> {
         let details = probes.fold(problem.clone(), |text, line| text + "\n  " + &line);
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, &details);
     }
-    Ok(())
+    Ok(switching.into_keys().collect())
 }
 
 /// Returns the time of the apply that a change undoes, or `None` unless that apply is the newest of its owner.
-fn undone_newest_apply(case: &Case) -> Option<u64> {
+pub(super) fn undone_newest_apply(case: &Case) -> Option<u64> {
     let put = case.put()?;
     let history = case.before.applied.of(put.app());
     let mut newest = history.newest_in_effect().into_iter().chain(history.iter().next_back());

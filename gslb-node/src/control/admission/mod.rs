@@ -21,6 +21,7 @@ mod probes;
 mod regrouping;
 mod removal;
 mod switches;
+mod writers;
 
 use crate::capacity::loads::Demand;
 use crate::capacity::projection::settled;
@@ -65,6 +66,7 @@ enum Check {
     DeadEnds,
     Fences,
     Delegations,
+    /// The drains and failovers that a change would end, and the servers that writers would get.
     RuntimeSettings,
     Capacity,
     AbortCondition,
@@ -199,7 +201,10 @@ impl Case {
                 Check::DeadEnds => dead_ends::check(changes, self).await?,
                 Check::Fences => fences::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
-                Check::RuntimeSettings => answers::check_runtime_settings(self).await?,
+                Check::RuntimeSettings => {
+                    let switching = answers::check_runtime_settings(self).await?;
+                    writers::check(self, switching).await?
+                }
                 Check::Capacity => load::check_capacity(changes, self).await?,
                 Check::AbortCondition => load::check_abort_condition(changes, self).await?,
                 Check::Budget => self.check_budget(changes).await?,

@@ -124,3 +124,93 @@ async fn active_site_gets_the_server_of_another_site_only_if_accepted() {
         assert_eq!(findings.contains("switches-site"), is_refused, "{text}: {preview}");
     }
 }
+
+/// Adds a static record to a file.
+fn with_record(text: &str, record: &str) -> String {
+    text.replace("ns1 300 IN A", &format!("{record}\nns1 300 IN A"))
+}
+
+async fn needs_acceptance(node: &TestNode, text: &str) -> bool {
+    let (status, preview) = node.accepting("", "PUT", "/v1/config?dry_run=true", text).await;
+    assert_eq!(status, 200, "{text}: {preview}");
+    preview["findings"].to_string().contains("switches-site")
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn writers_get_another_site_through_records_only_if_accepted() {
+    let node = start().await;
+    let readers = "[[policies]]\nid = \"back\"\nfilters = [{ kind = \"failover\", order = [\"iad\", \"fra\"] }]\n\
+        [[names]]\nname = \"ro.g.example\"\npool = \"sql\"\npolicy = \"back\"\n";
+    let (kept, gone) = (file() + readers, without_names() + readers);
+    node.request_ok("PUT", "/v1/config", &with_record(&kept, "writer 60 CNAME db")).await;
+
+    for (text, record, is_refused) in [
+        (&gone, "db 60 A 192.0.2.32", true),
+        (&gone, "db 60 CNAME ro", true),
+        (&gone, "db 60 A 192.0.2.31", false),
+        (&kept, "writer 60 A 192.0.2.32", true),
+        (&kept, "writer 60 CNAME ro", true),
+        (&kept, "writer 60 A 192.0.2.31", false),
+        (&kept, "writer 60 CNAME copy", false),
+        (&kept, "replica 60 A 192.0.2.32", false),
+    ] {
+        let text = with_record(text, record);
+        assert_eq!(needs_acceptance(&node, &text).await, is_refused, "{record}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn writers_get_the_pool_of_other_names_only_if_accepted() {
+    let node = start().await;
+    let spare = database("unused", "monitor = \"m\"", [Some(41), Some(42)]);
+    let base = file() + spare.split("[[names]]").next().unwrap();
+    let plain = "[[pools]]\nid = \"shop\"\nmonitor = \"m\"\nendpoints = [\
+        { id = \"s1\", region = \"fra\", address = \"192.0.2.61\" }, \
+        { id = \"s2\", region = \"iad\", address = \"192.0.2.62\" }]\n\
+        [[names]]\nname = \"shop.g.example\"\npool = \"shop\"\n";
+    let base = base + plain;
+    node.request_ok("PUT", "/v1/config", &base).await;
+    node.report_down(&[]).await;
+
+    let with_pool = |id| base.replace("pool = \"sql\"", &format!("pool = \"{id}\""));
+    assert!(needs_acceptance(&node, &with_pool("shop")).await);
+    assert!(!needs_acceptance(&node, &with_pool("new")).await);
+    assert!(!needs_acceptance(&node, &base.replace("sql", "pg")).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn former_address_of_the_standby_still_belongs_to_its_site() {
+    let node = start().await;
+    let moved = file().replace("2.32", "2.52");
+    node.request_ok("PUT", "/v1/config", &moved).await;
+    node.report_down(&[]).await;
+    assert!(needs_acceptance(&node, &moved.replace("2.31", "2.32")).await);
+    assert!(!needs_acceptance(&node, &moved.replace("2.31", "2.51")).await);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn host_name_of_the_primary_is_judged_by_its_address() {
+    let node = start().await;
+    let by_host = file().replace("address = \"192.0.2.31\"", "alias = \"pg.g.example\"");
+    for (record, is_refused) in [("pg 60 A 192.0.2.32", true), ("pg 60 A 192.0.2.31", false)] {
+        let text = with_record(&by_host, record);
+        assert_eq!(needs_acceptance(&node, &text).await, is_refused, "{record}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn record_command_sends_writers_to_another_site_only_if_accepted() {
+    const PATH: &str = "/v1/records/writer.g.example";
+    let node = start().await;
+    node.request_ok("POST", "/v1/default-rules", "{}").await;
+    let standby = r#"{ "type": "A", "data": ["192.0.2.32"] }"#;
+    node.request_ok("PUT", "/v1/records/replica.g.example", standby).await;
+    node.request_ok("PUT", PATH, r#"{ "type": "CNAME", "data": ["db.g.example."] }"#).await;
+
+    let to_replica = r#"{ "type": "CNAME", "data": ["replica.g.example."] }"#;
+    let (status, reply) = node.accepting("", "PUT", PATH, to_replica).await;
+    let expected = "writers of writer.g.example to a server of iad";
+    assert!(status == 409 && reply.to_string().contains(expected), "{reply}");
+    let (status, reply) = node.accepting("switches-site", "PUT", PATH, to_replica).await;
+    assert_eq!(status, 200, "{reply}");
+}
