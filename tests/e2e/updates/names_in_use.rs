@@ -35,3 +35,45 @@ fn update_may_not_take_the_address_of_a_name_in_use() {
     }
     assert_eq!(busy.ask(node).data().len(), 1);
 }
+
+#[test]
+fn update_may_not_leave_only_a_text_record_at_a_name_in_use() {
+    const NAME: &str = "owned.tenants.shop.example.";
+    programs::need(&["nsupdate"]);
+    let cluster = shared();
+    let (operator, node) = (&cluster.operator, cluster.nodes[0].dns());
+    let key = operator.run("key add owner --zone shop.example --type A --type TXT", &[]).out;
+    let key = cluster.write("owner.key", key);
+    let send = |lines: &[&str]| update(&cluster, 0, key.as_ref(), &lines.join("\n"));
+    let add_address = format!("update add {NAME} 60 A 192.0.2.77");
+    let delete_address = format!("update delete {NAME} A");
+    let (is_accepted, output) = send(&[&add_address, &format!("update add {NAME} 60 TXT owner")]);
+    assert!(is_accepted, "{output}");
+
+    let owned = Query::new(NAME, "A");
+    let query_and_preview = || {
+        drop(owned.ask(node));
+        let plan = operator.attempt("record remove owned.tenants.shop.example A --plan", &[]);
+        plan.out + &plan.err
+    };
+    wait::until_matches("the name to be in use", query_and_preview, |text| {
+        text.contains("--accept lost-answers")
+    });
+
+    // Updates share query rates for a moment, so the first ones may not see the queries yet.
+    let delete_and_restore = || {
+        let (_, output) = send(&[&delete_address]);
+        assert!(send(&[&add_address]).0);
+        query_and_preview();
+        output
+    };
+    wait::until_matches("the refusal", delete_and_restore, |text| text.contains("REFUSED"));
+
+    // external-dns replaces an address in one update, and deletes it together with its TXT record.
+    let delete_text = format!("update delete {NAME} TXT owner");
+    for second in [&add_address, &delete_text] {
+        let (is_accepted, output) = send(&[&delete_address, second]);
+        assert!(is_accepted, "{second}: {output}");
+        assert_eq!(owned.ask(node).data().len(), 1);
+    }
+}
