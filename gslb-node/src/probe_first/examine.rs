@@ -13,7 +13,7 @@ use crate::context::budget::run_low_priority;
 use crate::context::reads::PreviewTurn;
 use crate::context::{Principal, Result};
 use crate::hosts::Lookups;
-use gslb_model::{EndpointId, PoolId, Target};
+use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId, Target};
 use gslb_state::command::PutConfig;
 use gslb_state::{Grant, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,7 +172,7 @@ impl Plan {
             for region in pool
                 .regions()
                 .into_iter()
-                .filter(|it| olds().any(|old| before.site(old, it).is_up()))
+                .filter(|it| olds().any(|old| is_known_to_work(before, old, it)))
             {
                 let mut endpoints = pool.endpoints.iter().filter(|it| it.region == *region);
                 let is_changed =
@@ -204,6 +204,16 @@ impl Plan {
         subjects.iter_mut().for_each(|subject| subject.job.is_brief = true);
         sample::split(subjects).0
     }
+}
+
+/// Returns whether a region of a pool is up, and not only because its endpoints have no verdicts yet.
+fn is_known_to_work(state: &State, pool: &Pool, region: &RegionId) -> bool {
+    let passes = |endpoint: &Endpoint| match state.health.agreed.get(&endpoint.id) {
+        Some(health) => health.up,
+        None => !state.is_probed(pool, endpoint) || state.is_probe_paused(&endpoint.id),
+    };
+    let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+    state.site(pool, region).is_up() && endpoints.any(passes)
 }
 
 fn unresolved_endpoints(

@@ -430,3 +430,13 @@ fn new_and_leaderless_pools_are_not_refused() {
         assert_eq!(found.report.unwrap().failed, 2);
     }
 }
+
+#[test]
+fn region_without_verdicts_is_not_protected() {
+    let text = traffic_file().replace("198.51.100.2", "203.0.113.2");
+    let mut before = serving(&traffic_file(), &[]);
+    assert!(findings(&before, &text).lost_regions.unwrap().ends_with("iad in pool web"));
+
+    before.health = Arc::default();
+    assert_eq!(findings(&before, &text).lost_regions, None);
+}
