@@ -7,8 +7,8 @@ use crate::telemetry::Exposition;
 use gslb_api::WarningCode;
 use gslb_consensus::raft::Origin;
 use gslb_model::moment::utc;
-use gslb_state::State;
 use gslb_state::history::{AppliedConfig, RevertTarget};
+use gslb_state::{Revision, State};
 use std::fmt;
 use std::time::Duration;
 use tokio::task::spawn_blocking;
@@ -62,8 +62,8 @@ pub(crate) fn is_automatic_rollback(state: &State, applied: &AppliedConfig) -> b
 }
 
 /// Returns the refusal of an `undo` without a revision if the newest configuration is an automatic rollback. The failure
-/// handler of a pipeline would otherwise revert an older, working apply.
-pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
+/// handler of a pipeline would otherwise revert an older, working apply, whose revision is returned too.
+pub(crate) fn bare_undo_refusal(state: &State) -> Option<(String, Option<Revision>)> {
     let newest = state.applied.iter().next_back()?;
     if !is_automatic_rollback(state, newest) {
         return None;
@@ -73,13 +73,10 @@ pub(crate) fn bare_undo_refusal(state: &State) -> Option<String> {
         RevertTarget::Undo(_) => state.applied.newest_in_effect(),
         RevertTarget::At(_) => None,
     };
-    let advice = older.map_or_else(
-        || "See gslbctl history".to_owned(),
-        |older| format!("To undo the older apply too: gslbctl undo {}", older.revision),
+    let problem = format!(
+        "the newest apply was already rolled back automatically at {at}; nothing was changed. See gslbctl history"
     );
-    Some(format!(
-        "the newest apply was already rolled back automatically at {at}; nothing was changed. {advice}"
-    ))
+    Some((problem, older.map(|older| older.revision)))
 }
 
 /// Returns a warning if a rollback is overdue. A rollback that is not due yet is no warning, so that a pipeline can run
@@ -145,8 +142,9 @@ mod tests {
         let rollback = due.due_rollbacks().pop().unwrap();
         assert_eq!(bare_undo_refusal(&due.dry_run_as("ann", &rollback).unwrap()), None);
         let rolled_back = due.dry_run_as(ACTOR, &rollback).unwrap();
-        let refusal = bare_undo_refusal(&rolled_back).unwrap();
-        assert!(refusal.ends_with(&format!(": gslbctl undo {}", good.revision())), "{refusal}");
+        let (refusal, older) = bare_undo_refusal(&rolled_back).unwrap();
+        assert!(refusal.contains("already rolled back"), "{refusal}");
+        assert_eq!(older, Some(good.revision()));
         assert_eq!(bare_undo_refusal(&rolled_back.dry_run(put("2.23")).unwrap()), None);
     }
 }

@@ -22,6 +22,9 @@ pub struct SafetyFinding {
     /// The value of `expect` that waives this finding. Present only for a stale export.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expect: Option<String>,
+    /// A revision that the caller may mean. Present only for an undo without a revision.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undo: Option<String>,
     /// Whether only an admin may accept the finding, who must also give a reason.
     pub needs_admin: bool,
 }

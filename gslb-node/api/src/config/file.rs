@@ -31,7 +31,7 @@ pub struct ConfigParams {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub override_safety: bool,
     /// The revision of the configuration from which the file was exported. If the file reverts later changes by other
-    /// users, it is refused unless `expect` is set.
+    /// users or from other exports, it is refused unless `expect` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exported: Option<String>,
     /// Confirms that the caller has reviewed the names that the file removes, and accepts their removal.
@@ -134,7 +134,7 @@ pub struct ConfigApplied {
     /// The automatic rollback of this change. Absent unless `rollback_after` was set and the configuration changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollback: Option<RollbackLine>,
-    /// The changes that other users made after the file was exported, and that the file reverts.
+    /// The changes that were made after the file was exported, and that the file reverts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub takes_back: Vec<TakenBack>,
     /// The revision of the configuration that the file was compared with. Pass this value as `expect`.

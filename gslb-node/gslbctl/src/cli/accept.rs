@@ -45,11 +45,27 @@ pub(super) fn read(matches: &ArgMatches) -> Option<Accepted> {
     }
 }
 
-/// Completes a refusal with the command that accepts its findings.
+/// Completes a refusal with the command that accepts its findings, or with an undo for each revision that it offers.
 pub(super) fn advise(session: &Session, refusal: &mut ErrorBody) {
     if let Some(command) = command_line(&session.args, &refusal.findings) {
         refusal.message += &format!(":\n  {command}");
     }
+    for finding in &refusal.findings {
+        if let Some(revision) = &finding.undo {
+            let line = format!("{}:\n  {}", finding.message, undo_line(&session.args, revision));
+            refusal.message = refusal.message.replacen(&finding.message, &line, 1);
+        }
+    }
+}
+
+/// Adds a revision to the command line of an undo that has none.
+pub(crate) fn undo_line(args: &[OsString], revision: &str) -> String {
+    format!("gslbctl {} {}", quoted_words(args).join(" "), quoted(revision))
+}
+
+/// Returns the arguments without the program's name, quoted for a shell.
+fn quoted_words(args: &[OsString]) -> Vec<String> {
+    args.iter().skip(1).map(|arg| quoted(&arg.to_string_lossy())).collect()
 }
 
 /// Returns the command line that also accepts `findings`, or `None` if one of them cannot be accepted.
@@ -58,7 +74,7 @@ fn command_line(args: &[OsString], findings: &[SafetyFinding]) -> Option<String>
     let codes: Vec<&str> =
         others.map(|finding| finding.accept.as_deref()).collect::<Option<_>>()?;
     let accepted: Accepted = codes.join(",").parse().ok()?;
-    let mut words = Vec::from_iter(args.iter().skip(1).map(|arg| quoted(&arg.to_string_lossy())));
+    let mut words = quoted_words(args);
 
     let mut flags = Vec::new();
     if !accepted.risks.is_empty() {
@@ -100,5 +116,25 @@ mod tests {
         assert_eq!(line(1).unwrap(), "gslbctl apply -f a.toml --expect 0.7");
         assert_eq!(line(2).unwrap(), "gslbctl apply -f a.toml --accept removal=2 --expect 0.7");
         assert_eq!(line(3), None);
+    }
+
+    #[test]
+    fn offered_undo_keeps_the_options() {
+        let args = ["gslbctl", "--context", "lab/ctl.toml", "undo", "--wait"].map(OsString::from);
+        let output = crate::print::Output::new(false, false);
+        let session =
+            Session { context: None, output, args: args.to_vec(), restore: None, accepted: None };
+        let finding =
+            |text, undo| json!({ "code": "", "message": text, "undo": undo, "needs_admin": false });
+        let refusal = json!({ "code": "conflict", "message": "refused\nYours\nTheirs",
+            "findings": [finding("Yours", "0.7"), finding("Theirs", "0.8")] });
+        let mut refusal: ErrorBody = serde_json::from_value(refusal).unwrap();
+
+        advise(&session, &mut refusal);
+        let command = "gslbctl --context lab/ctl.toml undo --wait";
+        assert_eq!(
+            refusal.message,
+            format!("refused\nYours:\n  {command} 0.7\nTheirs:\n  {command} 0.8")
+        );
     }
 }

@@ -6,7 +6,7 @@
 //!                                                            +--> usage error, with tips
 //! ```
 
-mod accept;
+pub(crate) mod accept;
 mod missing_app;
 mod overview;
 mod synonyms;

@@ -27,8 +27,8 @@ instead:
                          or more than 10 names and over 30 % of all names.
   --accept lost-answers  The file breaks other answers that receive queries,
                          such as the AAAA or MX records of a name.
-  --expect REV           The file is an export, and reverts later changes by
-                         other users. REV is the revision that it replaces.
+  --expect REV           The file is an export, and reverts later changes.
+                         REV is the revision that it replaces.
 A refusal lists all findings, and prints the command that accepts them.
 
 Examples:
@@ -46,7 +46,7 @@ pub struct Apply {
     file: Option<PathBuf>,
     /// Apply only this zone and its names, which are all that the file contains. The rest of the configuration stays
     /// unchanged.
-    #[arg(long, requires = "file", conflicts_with = "expect")]
+    #[arg(long, requires = "file")]
     zone: Option<String>,
     /// Apply the file as this app, which has only monitors, pools, policies and names. The main file and other apps
     /// stay unchanged.

@@ -56,7 +56,7 @@ impl TrafficFile {
             ))),
             Ok(Document { config, strict_errors: tolerated, mut warnings, notes, .. }) => {
                 warnings.extend(notes);
-                let exported = exported_revision(&text).filter(|_| zone.is_none());
+                let exported = exported_revision(&text);
                 Ok(Self { exported, config: Arc::new(config), tolerated, warnings, zone: None })
             }
             Err(Faults(mut errors)) => {
@@ -237,6 +237,19 @@ mod tests {
             let error = format!("{:?}", TrafficFile::read(&file, None).unwrap_err());
             assert!(error.contains(expected), "{error}");
         }
+    }
+
+    #[test]
+    fn file_of_one_zone_keeps_its_export() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("zone.toml");
+        let zone = "[[zones]]\nname = \"a.example\"\nfile = \"a.zone\"\n";
+        std::fs::write(&file, format!("{EXPORT_HEADER_PREFIX}0.7\n{zone}")).unwrap();
+        std::fs::write(dir.path().join("a.zone"), "@ 60 SOA ns h 1 2 3 4 5\n@ 60 NS ns.invalid.\n")
+            .unwrap();
+        let (current, apex) = (Config::default(), parse_apex("a.example").unwrap());
+        let read = TrafficFile::read(&file, Some((&current, Extent::OneZone(&apex)))).unwrap();
+        assert_eq!(read.exported.as_deref(), Some("0.7"));
     }
 
     #[test]

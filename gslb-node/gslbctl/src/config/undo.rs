@@ -2,16 +2,19 @@
 
 use super::history::describe;
 use super::send::{SendArgs, Source};
-use crate::client::Client;
+use crate::cli::accept::undo_line;
 use crate::print::{ago, format_timestamps};
 use crate::{Result, Session, confirm};
 use clap::Args;
-use gslb_api::operations::{ListAudit, ListHistory};
-use gslb_api::{AppliedLine, AuditLine, AuditParams, Consistency, HistoryParams, HistoryReply};
+use gslb_api::operations::{GetIdentity, ListAudit, ListHistory};
+use gslb_api::{
+    AppliedLine, AuditLine, AuditParams, Consistency, HistoryParams, HistoryReply, WhoReply,
+};
 use gslb_model::AppId;
 use gslb_model::text::sanitize;
 use gslb_state::Revision;
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 
 /// Maximum number of newer changes that the prompt lists.
 const NEWER_LISTED_MAX: usize = 5;
@@ -28,8 +31,9 @@ settings that the apply ended.
 Later changes are kept. The undo is refused if a later change affects the same objects. To redo a change, undo the \
 undo.
 
-Without a revision, the command prompts on a terminal if other changes followed the newest apply. After a later \
-change of traffic, such as a drain or another undo, a script must give the revision.
+Without a revision, the command prompts on a terminal if other changes followed the newest apply, or if it is \
+another user's. A script must give the revision of another user's apply, and after a later change of traffic, such \
+as a drain or another undo.
 
 Examples:
   gslbctl undo --plan  # preview the rollback
@@ -53,9 +57,7 @@ pub struct Undo {
 impl Undo {
     pub(crate) async fn run(mut self, session: &Session) -> Result<()> {
         let revision = match self.revision {
-            None if self.sending.is_attended() => {
-                confirm_older(&session.client()?, self.app.clone()).await?
-            }
+            None if self.sending.is_attended() => confirm_older(session, self.app.clone()).await?,
             given => given,
         };
         self.sending.app = self.app;
@@ -63,9 +65,10 @@ impl Undo {
     }
 }
 
-/// Prompts for confirmation if other changes followed the newest apply. Returns the revision that the user agreed to
-/// undo, or `None` if there was no prompt.
-async fn confirm_older(client: &Client, app: Option<AppId>) -> Result<Option<String>> {
+/// Prompts for confirmation if other changes followed the newest apply, or if it is another user's. Returns the
+/// revision that the user agreed to undo, or `None` if there was no prompt.
+async fn confirm_older(session: &Session, app: Option<AppId>) -> Result<Option<String>> {
+    let client = session.client()?;
     // A node that lags behind could miss the change that the user has just made.
     let consistency = Consistency::Linearizable;
     let history: HistoryReply =
@@ -76,13 +79,28 @@ async fn confirm_older(client: &Client, app: Option<AppId>) -> Result<Option<Str
     let audit = client.get_with(ListAudit, &newest).await;
     let records = audit.map(|audit| audit.entries).unwrap_or_default();
     let Some(target) = history.newest_in_effect() else { return Ok(None) };
-    let Some(text) = prompt(target, &history, &records) else { return Ok(None) };
+    let text = match prompt(target, &history, &records, &session.args) {
+        Some(text) => text,
+        None => {
+            let caller: WhoReply = client.get(GetIdentity).await?;
+            if caller.name == target.actor {
+                return Ok(None);
+            }
+            let AppliedLine { actor, revision, .. } = target;
+            format!("this reverts what {actor} applied at {revision}: {}", describe(target))
+        }
+    };
     confirm::confirm(&text)?;
     Ok(Some(target.revision.to_string()))
 }
 
 /// Describes `target` and the changes that followed it. Returns `None` if `target` is the newest change.
-fn prompt(target: &AppliedLine, history: &HistoryReply, records: &[AuditLine]) -> Option<String> {
+fn prompt(
+    target: &AppliedLine,
+    history: &HistoryReply,
+    records: &[AuditLine],
+    args: &[OsString],
+) -> Option<String> {
     let line = |revision: Revision, at_ms, actor: &str, change: &str, reason: &str| {
         let (when, change) = (ago(at_ms, history.now_ms), format_timestamps(change));
         let reason =
@@ -108,7 +126,8 @@ fn prompt(target: &AppliedLine, history: &HistoryReply, records: &[AuditLine]) -
         lines.push("  and more: see gslbctl history".to_owned());
     }
     if history.changes.iter().any(|change| change.revision == newest) {
-        lines.push(format!("to undo the newest change instead: gslbctl undo {newest}"));
+        let command = undo_line(args, &newest.to_string());
+        lines.push(format!("to undo the newest change instead: {command}"));
     }
     Some(lines.join("\n"))
 }
@@ -137,7 +156,8 @@ mod tests {
             "since": "0.0", "applied": applied, "changes": changes });
         let history: HistoryReply = serde_json::from_value(history).unwrap();
         let records: Vec<AuditLine> = serde_json::from_value(json!(records)).unwrap();
-        prompt(history.newest_in_effect().unwrap(), &history, &records)
+        let args = ["gslbctl", "undo", "--wait"].map(OsString::from);
+        prompt(history.newest_in_effect().unwrap(), &history, &records, &args)
     }
 
     #[test]
@@ -147,7 +167,7 @@ this reverts the newest apply that is in effect:
   0.5, 1m ago by ann: apply: changed pool web (CHG-7)
 that is not the newest change; these later changes stay:
   0.6, 5s ago by bob: drain region ord
-to undo the newest change instead: gslbctl undo 0.6";
+to undo the newest change instead: gslbctl undo --wait 0.6";
         let apply = [applied("0.5", "apply", None)];
         assert_eq!(prompt_for(&apply, &[drain("0.6"), drain("0.4")], &[]).unwrap(), expected);
         for count in [NEWER_LISTED_MAX, NEWER_LISTED_MAX + 1] {

@@ -98,6 +98,7 @@ mod tests {
             message: String::new(),
             accept,
             expect: None,
+            undo: None,
             needs_admin,
         }
     }

@@ -160,6 +160,7 @@ mod tests {
             message: message.to_owned(),
             accept: None,
             expect: None,
+            undo: None,
             needs_admin: false,
         };
         let findings = [

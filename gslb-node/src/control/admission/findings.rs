@@ -116,6 +116,7 @@ impl Case {
             message: error.message().to_owned(),
             accept: risk.map(|risk| self.acceptance([risk].into())),
             expect: expect.clone(),
+            undo: None,
             needs_admin: risk.is_some_and(|risk| risk.role() == Role::Admin),
         };
         let mut listed: Vec<SafetyFinding> = Vec::new();
@@ -143,6 +144,7 @@ impl Case {
                 message: message.clone(),
                 accept: None,
                 expect: None,
+                undo: None,
                 needs_admin: false,
             });
         }

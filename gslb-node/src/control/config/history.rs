@@ -128,8 +128,9 @@ pub(crate) async fn undo(
 /// Returns the apply that an undo without a revision reverts. Fails if the caller may mean another change.
 fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Result<Revision> {
     let own = State { applied: Arc::new(history_of(state, params.app.as_ref())?), ..state.clone() };
-    if let Some(refusal) = bare_undo_refusal(&own) {
-        return Err(ApiError::conflict(refusal));
+    if let Some((problem, older)) = bare_undo_refusal(&own) {
+        let choice = older.map(|revision| ("the older apply too".to_owned(), revision));
+        return Err(plain_undo::with_choices(problem, choice));
     }
     let none_left = "there is nothing left to undo: gslbctl history lists what was applied";
     let newest = own.applied.newest_in_effect().ok_or_else(|| ApiError::not_found(none_left))?;
@@ -141,7 +142,7 @@ fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Re
         return Ok(newest.revision);
     }
     match plain_undo::refusal(state, newest, &operator.principal.name) {
-        Some(refusal) => Err(ApiError::conflict(refusal)),
+        Some(refusal) => Err(refusal),
         None => Ok(newest.revision),
     }
 }

@@ -1,9 +1,11 @@
-//! Refuses an undo without a revision if a change of traffic followed the newest apply. The caller may mean that change,
-//! and the apply may be long past.
+//! Refuses an undo without a revision if the caller may mean another change than the newest apply: a later change of
+//! traffic, or the caller's own apply.
 
+use crate::context::ApiError;
+use gslb_api::{ErrorCode, SafetyFinding};
 use gslb_model::AppId;
 use gslb_state::history::{AppliedConfig, RevertTarget};
-use gslb_state::{Revision, State};
+use gslb_state::{AddressRange, Revision, State};
 
 /// A change that moves traffic.
 struct TrafficChange<'s> {
@@ -15,26 +17,95 @@ struct TrafficChange<'s> {
 }
 
 /// Returns the refusal, or `None` if `actor` can only mean the apply `target`.
-pub(super) fn refusal(state: &State, target: &AppliedConfig, actor: &str) -> Option<String> {
-    // The changes of apps do not concern the main file, unless their author may have forgotten `--app`.
-    let is_related = |change: &TrafficChange<'_>| {
-        change.app == target.app || (target.app.is_none() && change.actor == actor)
+pub(super) fn refusal(state: &State, target: &AppliedConfig, actor: &str) -> Option<ApiError> {
+    let is_related = |change: &TrafficChange<'_>| match (&target.app, &change.app) {
+        (Some(app), Some(other)) => app == other,
+        (Some(app), None) => {
+            state.applied.at(change.revision).is_none() && reaches_app(state, &change.summary, app)
+        }
+        // The changes of apps do not concern the main file, unless their author may have forgotten `--app`.
+        (None, Some(_)) => change.actor == actor,
+        (None, None) => true,
     };
     let later = traffic_changes_after(state, target).into_iter().filter(is_related);
-    let newest = later.max_by_key(|change| change.revision)?;
+    let apply = format!("{} ({})", target.revision, target.summary());
 
-    let TrafficChange { revision, actor, summary, can_be_undone, .. } = newest;
-    let mut lines = vec![format!(
-        "the newest change of traffic is not the apply {} ({}), but {revision} by {actor}: {summary}; nothing was \
-         changed",
-        target.revision,
-        target.summary()
-    )];
-    if can_be_undone {
-        lines.push(format!("To undo that change, pass its revision {revision}."));
+    let mut choices = Vec::new();
+    let problem = match later.max_by_key(|change| change.revision) {
+        Some(TrafficChange { revision, actor, summary, app, can_be_undone }) => {
+            // An undo with `--app` refuses the revision of a change that is not confined to the app.
+            if can_be_undone && (target.app.is_none() || app == target.app) {
+                choices.push(("that change".to_owned(), revision));
+            }
+            format!(
+                "the newest change of traffic is not the apply {apply}, but {revision} by {actor}: {summary}"
+            )
+        }
+        None if target.actor != actor => {
+            format!("the newest apply {apply} is by {}, not by you", target.actor)
+        }
+        None => return None,
+    };
+    if target.actor == actor {
+        choices.push(("the apply".to_owned(), target.revision));
+    } else {
+        if let Some(own) = own_apply(state, target, actor) {
+            choices.push((format!("your apply ({})", own.summary()), own.revision));
+        }
+        choices.push((format!("the apply by {}", target.actor), target.revision));
     }
-    lines.push(format!("To undo the apply:\n  gslbctl undo {}", target.revision));
-    Some(lines.join("\n"))
+    Some(with_choices(format!("{problem}; nothing was changed"), choices))
+}
+
+/// Returns a refusal with one finding for each change that the caller may mean.
+pub(super) fn with_choices(
+    problem: String,
+    choices: impl IntoIterator<Item = (String, Revision)>,
+) -> ApiError {
+    let mut error = ApiError::conflict(problem);
+    for (change, revision) in choices {
+        let message = format!("To undo {change}, pass its revision {revision}");
+        error.body.message += &format!("\n{message}");
+        error.body.findings.push(SafetyFinding {
+            code: ErrorCode::Conflict.as_str().to_owned(),
+            message,
+            accept: None,
+            expect: None,
+            undo: Some(revision.to_string()),
+            needs_admin: false,
+        });
+    }
+    error
+}
+
+/// Returns the newest apply by `actor` that is in effect, and has the same owner as `target`.
+fn own_apply<'s>(
+    state: &'s State,
+    target: &AppliedConfig,
+    actor: &str,
+) -> Option<&'s AppliedConfig> {
+    state.applied.iter().rfind(|applied| {
+        let is_undo = matches!(applied.past, Some(RevertTarget::Undo(_)));
+        let is_undone = state.applied.undone_by(applied.revision).is_some();
+        applied.actor == actor && applied.app == target.app && !(is_undo || is_undone)
+    })
+}
+
+/// Returns whether a change that is confined to no app can move the clients of `app`. The history has only the summary
+/// of a drill or a failback, so the summary decides.
+fn reaches_app(state: &State, summary: &str, app: &AppId) -> bool {
+    let has = |word: &str| summary.split(' ').any(|other| other == word);
+    // Such a change names an object of the main file.
+    if ["pool", "--pool", "endpoint", "switchover"].into_iter().any(has) {
+        return false;
+    }
+    // Several owners can share an address.
+    if let Some(range) = summary.split(' ').find_map(|word| word.parse::<AddressRange>().ok()) {
+        let matches = state.endpoints_at(range, None);
+        return matches.iter().any(|found| state.apps.owner_of_pool(&found.pool.id) == Some(app));
+    }
+    let pools = state.apps.pools_of(app).filter_map(|id| state.config.pools.get(id));
+    pools.flat_map(|pool| pool.regions()).any(|region| has(region.as_str()))
 }
 
 /// Returns the changes of traffic that users have made after `target`.

@@ -1,4 +1,4 @@
-//! Refuses an exported traffic file that would revert changes which other users have made since the export.
+//! Refuses an exported traffic file that would revert later changes by other users, or from other exports.
 //!
 //! The history records the export from which each apply came. A file that is kept in Git and applied again and again is
 //! therefore compared only with the changes since its last apply, however old its export is.
@@ -11,8 +11,8 @@ use crate::context::text::first_and_more;
 use crate::control::admission::Case;
 use crate::rollback::is_automatic_rollback;
 use gslb_api::{ChangeKind, ObjectChange, TakenBack};
-use gslb_model::Config;
 use gslb_model::text::sanitize;
+use gslb_model::{AppId, Config};
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Feature, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +21,15 @@ use std::sync::Arc;
 /// The history does not reach back to the export.
 #[derive(Debug, PartialEq, Eq)]
 struct UnknownHistory;
+
+/// The origin of a file that is being applied.
+struct Upload<'u> {
+    actor: &'u str,
+    app: Option<&'u AppId>,
+    exported: Revision,
+    /// Whether the file has only one zone. The files of several zones can be cut from one export.
+    is_one_zone: bool,
+}
 
 /// Returns the export that the history records for an apply with this header, if any.
 pub(super) fn recorded_export(state: &State, header: Option<&str>) -> Option<Revision> {
@@ -38,7 +47,7 @@ pub(super) async fn check(case: &mut Case) -> Result<()> {
     }
     let (state, next) = (case.before.clone(), Arc::clone(&put.config));
     let (actor, app) = (case.operator.principal.name.clone(), case.params.app.clone());
-    let exported = header.parse();
+    let (exported, is_one_zone) = (header.parse(), case.params.zone.is_some());
     let header = sanitize(header, &[]);
 
     let work = move || {
@@ -47,7 +56,8 @@ pub(super) async fn check(case: &mut Case) -> Result<()> {
             return Ok(Vec::new());
         }
         let exported = exported.map_err(|_| UnknownHistory)?;
-        reverted_changes(&state.view_of(app.as_ref()), &actor, exported, &changes)
+        let upload = Upload { actor: &actor, app: app.as_ref(), exported, is_one_zone };
+        reverted_changes(&state.view_of(app.as_ref()), &upload, &changes)
     };
     let problem = match run_low_priority("cannot compare the configurations", work).await? {
         Ok(reverted) if reverted.is_empty() => return Ok(()),
@@ -84,20 +94,22 @@ fn describe(header: &str, reverted: &[TakenBack]) -> String {
     format!("the file was exported from {header}, and reverts later changes: {changes}")
 }
 
-/// Returns the newest change of each object that the `changes` of a file revert, and that `actor` did not make. `view`
-/// has the history of the file's owner.
+/// Returns the newest change of each object that the `changes` of a file revert, and that came from another user or
+/// from another export. `view` has the history of the file's owner.
 fn reverted_changes(
     view: &State,
-    actor: &str,
-    exported: Revision,
+    upload: &Upload<'_>,
     changes: &[ObjectChange],
 ) -> Result<Vec<TakenBack>, UnknownHistory> {
+    let &Upload { actor, exported, is_one_zone, .. } = upload;
     if !reaches_back(view, actor, exported) {
         return Err(UnknownHistory);
     }
-    let mut applies = view.applied.iter().rev();
-    let last_apply = applies.find(|own| own.actor == actor && own.exported == Some(exported));
-    let base = last_apply.map_or(exported, |own| own.revision);
+    let is_same_export = |own: &AppliedConfig| own.actor == actor && own.exported == Some(exported);
+    let last_apply = view.applied.iter().rfind(|own| is_same_export(own)).map(|own| own.revision);
+    // The last apply of one zone may have been that of another zone.
+    let base = last_apply.filter(|_| !is_one_zone).unwrap_or(exported);
+    let last_run = last_apply.max(last_empty_apply(view, upload));
 
     let by_path: BTreeMap<&str, &ObjectChange> =
         changes.iter().map(|change| (change.path.as_str(), change)).collect();
@@ -110,20 +122,39 @@ fn reverted_changes(
             Some(unconfirmed) if is_automatic_rollback(view, applied) => &unconfirmed.actor,
             _ => &applied.actor,
         };
-        if applied.revision <= base || author == actor {
+        // Parallel jobs can share a token, and then differ only in their exports.
+        let is_own_without_export = author == actor && applied.exported.is_none();
+        if applied.revision <= base || is_own_without_export {
             continue;
         }
+        let may_be_copied = author != actor && last_run > Some(applied.revision);
 
         let from = replaced.map_or(view.applied.since(), |replaced| replaced.revision);
         let before = view.config_at(from).map_err(|_| UnknownHistory)?;
         let after = view.config_at(applied.revision).map_err(|_| UnknownHistory)?;
         for later in diff(&before, &after) {
-            if by_path.get(later.path.as_str()).is_some_and(|change| reverts(change, &later)) {
+            let Some(change) = by_path.get(later.path.as_str()) else { continue };
+            let is_lost =
+                if may_be_copied { restores(change, &later) } else { reverts(change, &later) };
+            if is_same_export(applied) {
+                reverted.remove(&later.path);
+            } else if is_lost {
                 reverted.insert(later.path.clone(), taken_back(later.path, applied));
             }
         }
     }
     Ok(reverted.into_values().collect())
+}
+
+/// Returns the caller's last apply that changed nothing, so that its file had all earlier changes. Only the audit trail
+/// records such an apply, and without its export, so the file may have been another one.
+fn last_empty_apply(view: &State, upload: &Upload<'_>) -> Option<Revision> {
+    let entry = view.audit.entries.iter().rfind(|entry| {
+        let is_empty_apply =
+            entry.change.starts_with("apply") && entry.change.contains(": no changes");
+        is_empty_apply && entry.actor == upload.actor && entry.app.as_ref() == upload.app
+    })?;
+    Some(entry.revision())
 }
 
 fn taken_back(path: String, applied: &AppliedConfig) -> TakenBack {
@@ -164,6 +195,26 @@ fn reverts(change: &ObjectChange, later: &ObjectChange) -> bool {
         return true;
     };
     !(own.removed.is_disjoint(&other.added) && own.added.is_disjoint(&other.removed))
+}
+
+/// Returns whether the `change` of a file restores a part of what the `later` change of the same object replaced.
+/// Unlike in [`reverts`], a third value does not count.
+fn restores(change: &ObjectChange, later: &ObjectChange) -> bool {
+    match (&later.change, &change.change) {
+        (ChangeKind::Changed, ChangeKind::Changed) => {}
+        (ChangeKind::Added, ChangeKind::Changed) => return false,
+        _ => return reverts(change, later),
+    }
+    let (Some(own), Some(other)) = (ChangedLines::of(change), ChangedLines::of(later)) else {
+        return true;
+    };
+    // The first word of a line is the key of a field, or the name of a record.
+    let is_replaced = |line: &&str| {
+        let key = line.split_whitespace().next();
+        own.added.iter().any(|added| added.split_whitespace().next() == key)
+    };
+    !(own.added.is_disjoint(&other.removed)
+        && own.removed.intersection(&other.added).all(is_replaced))
 }
 
 /// The lines that a change adds to an object, and removes from it.
@@ -225,7 +276,8 @@ mod tests {
         exported: Revision,
         next: &Config,
     ) -> Result<Vec<String>, UnknownHistory> {
-        let reverted = reverted_changes(state, "ci", exported, &diff(&state.config, next))?;
+        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: false };
+        let reverted = reverted_changes(state, &upload, &diff(&state.config, next))?;
         Ok(reverted.into_iter().map(|change| change.actor).collect())
     }
 
@@ -262,5 +314,37 @@ mod tests {
         // Once the file has the other change, it may also replace it.
         let state = apply(&state, "ci", config(4, 1), Some(exported));
         assert_eq!(authors(&state, exported, &config(5, 1)), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn jobs_that_share_a_token_differ_in_their_exports() {
+        let (state, older) = first_apply();
+        let state = apply(&state, "ci", config(1, 2), Some(older));
+        let newer = state.config_revision();
+        assert_eq!(authors(&state, older, &config(1, 1)), Ok(Vec::new()));
+
+        let state = apply(&state, "ci", config(2, 2), Some(newer));
+        assert_eq!(authors(&state, older, &config(1, 3)).unwrap(), ["ci"]);
+        assert_eq!(authors(&state, older, &config(2, 3)), Ok(Vec::new()));
+        assert_eq!(authors(&state, newer, &config(1, 3)), Ok(Vec::new()));
+    }
+
+    #[test]
+    fn file_of_one_zone_is_stale_until_it_changes_that_zone() {
+        let (state, exported) = first_apply();
+        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: true };
+        let count = |state: &State, next: &Config| {
+            reverted_changes(state, &upload, &diff(&state.config, next)).unwrap().len()
+        };
+        let state = apply(&state, "bo", config(2, 1), None);
+        assert_eq!(count(&state, &config(1, 1)), 1);
+
+        let mut elsewhere = Config::clone(&state.config);
+        elsewhere.names.clear();
+        let state = apply(&state, "ci", Arc::new(elsewhere), Some(exported));
+        assert_eq!(count(&state, &config(1, 1)), 1);
+
+        let state = apply(&state, "ci", config(2, 2), Some(exported));
+        assert_eq!(count(&state, &config(1, 1)), 0);
     }
 }

@@ -1,5 +1,6 @@
 //! Tests of the configuration history and rollbacks on a real single-node cluster.
 
+use super::apps::app;
 use super::test_node::{TestNode, text, traffic_file};
 use gslb_identity::Peer;
 use serde_json::json;
@@ -135,7 +136,7 @@ async fn undo_needs_a_revision_only_after_a_change_of_traffic() {
     let moved = traffic_file().replace("2.21", "2.22");
     let assert_refused = async |apply: &str| {
         let (status, reply) = node.request("POST", NEWEST, "").await;
-        let command = format!("gslbctl undo {apply}");
+        let command = format!("To undo the apply, pass its revision {apply}");
         assert!(status == 409 && reply.to_string().contains(&command), "{reply}");
     };
 
@@ -168,4 +169,56 @@ async fn undo_names_the_owner_of_a_restored_override() {
     let path = format!("/v1/history/{}/undo", text(&cleared["revision"]));
     let undone = node.request_ok("POST", &path, "").await;
     assert!(text(&undone["changes"][0]["lines"][1]).contains("by ann: "), "{undone}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_of_an_app_needs_a_revision_after_a_drain_of_its_region() {
+    const NEWEST: &str = "/v1/history/newest/undo?app=shop";
+    let node = TestNode::with_traffic().await;
+    let drain = |target| {
+        json!({ "target": target, "kind": "drain", "reason": "x", "for": "1h" }).to_string()
+    };
+    for host in [1, 2] {
+        node.request_ok("PUT", "/v1/apps/shop", &app("shop", host).to_string()).await;
+    }
+    node.request_ok("POST", "/v1/overrides", &drain("web-fra-1")).await;
+    node.request_ok("POST", NEWEST, "").await;
+
+    node.request_ok("PUT", "/v1/apps/shop", &app("shop", 3).to_string()).await;
+    node.request_ok("POST", "/v1/overrides", &drain("fra")).await;
+    let message = node.request_refused("POST", NEWEST, "", (409, "conflict")).await;
+    assert!(message.contains("by ann: drain region fra"), "{message}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_of_another_users_apply_needs_a_revision() {
+    const NEWEST: &str = "/v1/history/newest/undo";
+    let node = TestNode::start().await;
+    let own = revision(&node, "/v1/config", &traffic_file()).await;
+    let bo = || Some(Peer::Admin("bo".to_owned()));
+    let moved = traffic_file().replace("2.21", "2.22");
+    let (_, other) = node.request_as(bo(), &[], "PUT", "/v1/config", &moved).await;
+
+    let message = node.request_refused("POST", NEWEST, "", (409, "conflict")).await;
+    let other = format!("To undo the apply by bo, pass its revision {}", text(&other["revision"]));
+    assert!(message.ends_with(&format!("), pass its revision {own}\n{other}")), "{message}");
+    assert_eq!(node.request_as(bo(), &[], "POST", NEWEST, "").await.0, 200);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn export_may_change_a_hotfix_once_it_was_applied_with_it() {
+    let node = TestNode::start().await;
+    let file = |host: u8| {
+        traffic_file().replacen("ns1 300", &format!("mail 300 A 198.51.100.{host}\nns1 300"), 1)
+    };
+    let path = format!("/v1/config?exported={}", revision(&node, "/v1/config", &file(20)).await);
+    let bo = Some(Peer::Admin("bo".to_owned()));
+    assert_eq!(node.request_as(bo, &[], "PUT", "/v1/config", &file(27)).await.0, 200);
+    node.request_refused("PUT", &path, &file(28), (409, "conflict")).await;
+
+    assert_eq!(node.request_ok("PUT", &path, &file(27)).await["changes"], json!([]));
+    for stale in [file(20), traffic_file()] {
+        node.request_refused("PUT", &path, &stale, (409, "conflict")).await;
+    }
+    node.request_ok("PUT", &path, &file(28)).await;
 }
