@@ -135,6 +135,13 @@ impl State {
         self.app_of(&inverse.command().ok()?)
     }
 
+    /// Returns whether a change that can be undone concerns some pool of `app`.
+    pub fn change_reaches_app(&self, inverse: &Inverse, app: &AppId) -> bool {
+        let Ok(command) = inverse.command() else { return false };
+        let pools = self.scope_in_apps(&command).pools(&self.config);
+        pools.iter().any(|pool| self.apps.owner_of_pool(&pool.id) == Some(app))
+    }
+
     /// Returns whether a command undoes a change other than a configuration.
     pub fn undoes_one_change(&self, command: &Command) -> bool {
         let Command::Revert(Revert { to: RevertTarget::Undo(revision), .. }) = command else {

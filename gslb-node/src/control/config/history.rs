@@ -141,6 +141,10 @@ fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Re
     if params.dry_run || params.plan || params.expect.is_some() || is_repeated {
         return Ok(newest.revision);
     }
+    // The refusal for missing rights shows a team the command with `--app`.
+    if params.app.is_none() && operator.principal.grant.is_limited_to_apps() {
+        return Ok(newest.revision);
+    }
     match plain_undo::refusal(state, newest, &operator.principal.name) {
         Some(refusal) => Err(refusal),
         None => Ok(newest.revision),

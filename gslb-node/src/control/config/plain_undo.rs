@@ -5,7 +5,7 @@ use crate::context::ApiError;
 use gslb_api::{ErrorCode, SafetyFinding};
 use gslb_model::AppId;
 use gslb_state::history::{AppliedConfig, RevertTarget};
-use gslb_state::{AddressRange, Revision, State};
+use gslb_state::{Revision, State};
 
 /// A change that moves traffic.
 struct TrafficChange<'s> {
@@ -20,9 +20,7 @@ struct TrafficChange<'s> {
 pub(super) fn refusal(state: &State, target: &AppliedConfig, actor: &str) -> Option<ApiError> {
     let is_related = |change: &TrafficChange<'_>| match (&target.app, &change.app) {
         (Some(app), Some(other)) => app == other,
-        (Some(app), None) => {
-            state.applied.at(change.revision).is_none() && reaches_app(state, &change.summary, app)
-        }
+        (Some(app), None) => reaches_app(state, change.revision, app),
         // The changes of apps do not concern the main file, unless their author may have forgotten `--app`.
         (None, Some(_)) => change.actor == actor,
         (None, None) => true,
@@ -91,21 +89,13 @@ fn own_apply<'s>(
     })
 }
 
-/// Returns whether a change that is confined to no app can move the clients of `app`. The history has only the summary
-/// of a drill or a failback, so the summary decides.
-fn reaches_app(state: &State, summary: &str, app: &AppId) -> bool {
-    let has = |word: &str| summary.split(' ').any(|other| other == word);
-    // Such a change names an object of the main file.
-    if ["pool", "--pool", "endpoint", "switchover"].into_iter().any(has) {
-        return false;
+/// Returns whether a change that is confined to no app can move the clients of `app`. The history does not record the
+/// regions of a drill or a switch, so these always count.
+fn reaches_app(state: &State, revision: Revision, app: &AppId) -> bool {
+    match state.inverses.at(revision) {
+        Some(inverse) => state.change_reaches_app(inverse, app),
+        None => state.applied.at(revision).is_none(),
     }
-    // Several owners can share an address.
-    if let Some(range) = summary.split(' ').find_map(|word| word.parse::<AddressRange>().ok()) {
-        let matches = state.endpoints_at(range, None);
-        return matches.iter().any(|found| state.apps.owner_of_pool(&found.pool.id) == Some(app));
-    }
-    let pools = state.apps.pools_of(app).filter_map(|id| state.config.pools.get(id));
-    pools.flat_map(|pool| pool.regions()).any(|region| has(region.as_str()))
 }
 
 /// Returns the changes of traffic that users have made after `target`.
