@@ -69,9 +69,10 @@ fn answers_validate_before_and_after_full_recompile() {
     );
 
     // Force a full recompilation by adding more than 1,024 names in small batches. Up to that number, updated names are
-    // compiled into a small separate table on top of the main name table.
-    for round in 0..6 {
-        send(&(0..200).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
+    // compiled into a small separate table on top of the main name table. A batch also changes the NSEC3 record before
+    // each of its names, and a large one would be compiled fully at once.
+    for round in 0..12 {
+        send(&(0..100).map(|number| add(&format!("r{round}-{number}"))).collect::<String>());
         wait_until_served(&cluster.nodes[0], &format!("r{round}-0"));
     }
     wait::until_true("all names to be compiled", || {

@@ -80,6 +80,14 @@ impl Lab {
         self.followed.insert(path.to_owned());
     }
 
+    /// Turns the fence of the current traffic file into a preference, so that the next page can replace the file.
+    pub(super) fn open_fence(&self) {
+        let path = self.cluster.directory().join("traffic.toml");
+        let text = std::fs::read_to_string(path).unwrap().replace("\"fence\"", "\"geo\"");
+        self.cluster.write("traffic.toml", text);
+        self.gslbctl("apply -f traffic.toml --accept lost-answers");
+    }
+
     /// Validates a traffic file as given, and writes it with redirected probes.
     fn write_traffic(&mut self, mut traffic: Table) {
         self.cluster.write("traffic.toml", traffic.to_string());

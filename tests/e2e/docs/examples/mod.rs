@@ -124,6 +124,8 @@ fn data_residency(lab: &mut Lab) {
     lab.set_down(&["fra", "ams"]);
     lab.expect(&client(GERMANY), FRA);
     lab.expect(&client(USA), IAD);
+    lab.set_down(&[]);
+    lab.open_fence();
 }
 
 fn latency(lab: &mut Lab) {
