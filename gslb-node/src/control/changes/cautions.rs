@@ -252,7 +252,12 @@ mod live {
         for fra in [1, 3, 4] {
             apply(&node, &file([fra, 2], None)).await;
         }
-        let undo = || warning(&node, "POST", "/v1/history/newest/undo?reason=test", "");
+        // A repeated undo must name the configuration that it replaces.
+        let undo = async || {
+            let current = node.cluster.state().config_index;
+            let path = format!("/v1/history/newest/undo?reason=test&expect={current}");
+            warning(&node, "POST", &path, "").await
+        };
         let unprobed = "this brings back addresses that have not been probed";
         assert_eq!(undo().await, format!("{unprobed}: 192.0.2.3 of f1"));
         let second = undo().await;

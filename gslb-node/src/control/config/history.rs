@@ -20,7 +20,7 @@ use gslb_api::{
 use gslb_consensus::background::Priority;
 use gslb_model::AppId;
 use gslb_state::history::{AppliedConfig, AppliedConfigs, Inverse, RevertTarget};
-use gslb_state::{Revision, State};
+use gslb_state::{Revision, Role, State};
 use std::sync::Arc;
 
 /// Handles the operation `ListHistory`.
@@ -141,8 +141,9 @@ fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Re
     if params.dry_run || params.plan || params.expect.is_some() || is_repeated {
         return Ok(newest.revision);
     }
-    // The refusal for missing rights shows a team the command with `--app`.
-    if params.app.is_none() && operator.principal.grant.is_limited_to_apps() {
+    // Missing rights have their own refusal, which shows a team the command with `--app`.
+    let grant = &operator.principal.grant;
+    if grant.role < Role::Operator || (params.app.is_none() && grant.is_limited_to_apps()) {
         return Ok(newest.revision);
     }
     match plain_undo::refusal(state, newest, &operator.principal.name) {

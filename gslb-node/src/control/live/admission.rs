@@ -23,7 +23,8 @@ fn verdict((_, reply): (u16, Value)) -> String {
     let Some(findings) = reply["findings"].as_array() else {
         return text(&reply["code"]).to_owned();
     };
-    Vec::from_iter(findings.iter().map(|finding| text(&finding["accept"]))).join(",")
+    let flag = |finding: &Value| finding["accept"].as_str().unwrap_or("no flag").to_owned();
+    Vec::from_iter(findings.iter().map(flag)).join(",")
 }
 
 #[tokio::test]
@@ -57,7 +58,9 @@ async fn short_force_down_ends_its_authors_drain_only_if_accepted() {
     node.request_ok("POST", "/v1/overrides", &drain("fra")).await;
     let toggle = json!({ "target": "fra", "kind": "force_down", "for": "10m", "reason": "x" });
     for (codes, expected) in [("", "ends-drain"), ("ends-drain", "")] {
-        let reply = node.accepting(codes, "POST", "/v1/overrides", &toggle.to_string()).await;
+        let (ann, headers) = (Some(Peer::Admin("ann".into())), [(ACCEPT_HEADER, codes)]);
+        let reply =
+            node.request_as(ann, &headers, "POST", "/v1/overrides", &toggle.to_string()).await;
         assert_eq!(verdict(reply), expected);
     }
 }
@@ -106,10 +109,10 @@ async fn apply_does_not_switch_the_active_site_silently() {
     for (from, to) in [("\"web\"", "\"db\""), ("\"fra\"", "\"eu\""), ("2.11", "2.12")] {
         assert_eq!(check(from, to).await, "", "{to}");
     }
-    let undo = async || verdict(node.accepting("", "POST", "/v1/history/newest/undo", "").await);
     let reordered = file.replace("\"fra\", \"iad\"", "\"iad\", \"fra\"");
-    assert_eq!(verdict(node.accepting("switches-site", "PUT", "/v1/config", &reordered).await), "");
-    assert_eq!(undo().await, "");
+    let (_, switched) = node.accepting("switches-site", "PUT", "/v1/config", &reordered).await;
+    let undo = format!("/v1/history/{}/undo", text(&switched["revision"]));
+    assert_eq!(verdict(node.accepting("", "POST", &undo, "").await), "");
     node.report_down(&["web-fra-1"]).await;
     node.report_down(&[]).await;
     assert_eq!(check("\"web\"", "\"db\"").await, "switches-site");

@@ -144,7 +144,8 @@ async fn switchover_survives_renames_and_undos() {
         let accepted = if expected.is_some() { "" } else { "removal=2" };
         let (status, reply) = node.accepting(accepted, "PUT", "/v1/config?reason=x", &text).await;
         assert!(status == 200 && expected.is_none_or(|it| it == site(&node)), "{reply}");
-        node.request_ok("POST", "/v1/history/newest/undo", "").await;
+        let undo = format!("/v1/history/{}/undo", reply["revision"].as_str().unwrap());
+        node.request_ok("POST", &undo, "").await;
         assert_eq!(site(&node), "iad");
     }
 }
