@@ -91,14 +91,15 @@ impl<'s> Change<'s> {
         let mut aliases = self.changed_cnames();
 
         if !(Arc::ptr_eq(&old.config, &new.config) && old.has_same_hosts(new)) {
-            for database in old.config.names.values().filter(|it| it.single_site) {
+            for database in old.config.names.values().filter(|name| name.single_site) {
                 names.insert(database.name.clone(), &**database);
                 // A record in the traffic file hides a dynamic CNAME.
                 aliases.extend(old.dynamic_records.pointers().leading_to(&database.name));
             }
             let inheritances = old.inheritances(&new.config);
-            for steered in new.config.names.values().filter(|it| it.single_site) {
-                let origin = inheritances.get(&steered.name).map_or(&steered.name, |it| &it.origin);
+            for steered in new.config.names.values().filter(|name| name.single_site) {
+                let origin =
+                    inheritances.get(&steered.name).map_or(&steered.name, |heir| &heir.origin);
                 if let Some(database) = old.config.names.get(origin) {
                     names.insert(steered.name.clone(), &**database);
                 }
@@ -108,7 +109,8 @@ impl<'s> Change<'s> {
         for alias in aliases {
             // If the alias still leads to the same name, the verdict on that name covers it.
             if let HostName::Steered(target) = old.host_name(&alias)
-                && let Some(database) = old.config.names.get(&target).filter(|it| it.single_site)
+                && let Some(database) =
+                    old.config.names.get(&target).filter(|name| name.single_site)
                 && new.host_name(&alias) != HostName::Steered(target)
             {
                 names.insert(alias, &**database);
@@ -131,14 +133,20 @@ impl<'s> Change<'s> {
         for entry in old.dynamic_records.differing(&new.dynamic_records) {
             records.extend(entry.old.into_iter().flat_map(|before| before.iter()));
         }
-        records.iter().filter(|it| it.rtype == rtype::CNAME).map(|it| it.owner_name()).collect()
+        records
+            .iter()
+            .filter(|record| record.rtype == rtype::CNAME)
+            .map(|record| record.owner_name())
+            .collect()
     }
 
     /// Returns where the writers that use `name` would go, unless they stay at the active site of their `database`.
     fn wrong_destination(&self, name: &DnsName, database: &SteeredName) -> Option<Destination> {
         let (old, new) = (self.old, self.new);
         // The removal of `single_site` has its own finding.
-        if database.name == *name && new.config.names.get(name).is_some_and(|it| !it.single_site) {
+        if database.name == *name
+            && new.config.names.get(name).is_some_and(|name| !name.single_site)
+        {
             return None;
         }
         let active = old.active_regions_of(database)?;
@@ -174,7 +182,7 @@ impl<'s> Change<'s> {
     fn pool_of_other_names(&self, name: &DnsName) -> Option<PoolId> {
         let HostName::Steered(target) = self.new.host_name(name) else { return None };
         let pool = &self.new.config.names.get(&target)?.pool;
-        let is_used = || self.old.config.names.values().any(|it| it.pool == *pool);
+        let is_used = || self.old.config.names.values().any(|other| other.pool == *pool);
         (!self.old.is_single_site(pool) && is_used()).then(|| pool.clone())
     }
 
@@ -187,7 +195,7 @@ impl<'s> Change<'s> {
         applied_ms: u64,
     ) -> bool {
         // As for a switch, the site to which a name with `single_site` returns may have missed writes.
-        let is_single_site = self.new.config.names.get(name).is_some_and(|it| it.single_site);
+        let is_single_site = self.new.config.names.get(name).is_some_and(|name| name.single_site);
         matches!(destination, Destination::Site(_))
             && (is_single_site || self.old.has_switched_since(database, applied_ms))
     }
@@ -203,7 +211,7 @@ fn served_by(state: &State, name: &DnsName) -> BTreeSet<Target> {
                 && let HostName::Steered(steered) = state.host_name(host)
             {
                 let endpoints = possible_endpoints(state, &steered);
-                targets.extend(endpoints.into_iter().map(|it| it.target.clone()));
+                targets.extend(endpoints.into_iter().map(|endpoint| endpoint.target.clone()));
             } else {
                 servers.extend(servers_of(state, &target));
             }
@@ -215,14 +223,25 @@ fn served_by(state: &State, name: &DnsName) -> BTreeSet<Target> {
 /// Returns the endpoints of a steered name. With `single_site`, returns only those at the active site.
 fn possible_endpoints<'s>(state: &'s State, name: &DnsName) -> Vec<&'s Endpoint> {
     let Some(steered) = state.config.names.get(name) else { return Vec::new() };
-    let active = state.active_regions_of(steered).filter(|_| steered.single_site);
-    // With `expect = "one"`, the probes find the server that accepts writes.
-    let pools = state.config.pools_of(steered).filter(|it| active.is_some() || !it.expects_one());
-    let endpoints = pools.flat_map(|pool| &pool.endpoints);
-    endpoints.filter(|it| active.as_ref().is_none_or(|sites| sites.contains(&&it.region))).collect()
+    let active = if steered.single_site { state.active_regions_of(steered) } else { None };
+
+    let mut endpoints = Vec::new();
+    for pool in state.config.pools_of(steered) {
+        match &active {
+            Some(sites) => {
+                let is_active = |endpoint: &&Endpoint| sites.contains(&&endpoint.region);
+                endpoints.extend(pool.endpoints.iter().filter(is_active));
+            }
+            // The probes find the server that accepts writes.
+            None if pool.expects_one() => {}
+            None => endpoints.extend(&pool.endpoints),
+        }
+    }
+    endpoints
 }
 
-/// Returns the addresses and the external host name that a target stands for. A steered name is no server.
+/// Returns the servers behind a target: its addresses and, for an external alias, its host name. Returns nothing for an
+/// alias to a steered name.
 fn servers_of(state: &State, target: &Target) -> Vec<Target> {
     let Target::Alias(host) = target else { return vec![target.clone()] };
     match state.host_name(host) {
@@ -251,7 +270,7 @@ fn regions_in_config(state: &State, config: &Config) -> Regions {
 
 /// Returns the servers of the most recent earlier configurations, each with the regions that had it last.
 fn earlier_servers(state: &State) -> Regions {
-    let applied = state.applied.iter().rev().map(|it| it.revision);
+    let applied = state.applied.iter().rev().map(|applied| applied.revision);
     let revisions = applied.chain([state.applied.since()]).skip(1).take(EARLIER_CONFIGS_MAX);
 
     let mut servers = Regions::new();

@@ -197,8 +197,9 @@ fn reverts(change: &ObjectChange, later: &ObjectChange) -> bool {
     !(own.removed.is_disjoint(&other.added) && own.added.is_disjoint(&other.removed))
 }
 
-/// Returns whether the `change` of a file restores a part of what the `later` change of the same object replaced.
-/// Unlike in [`reverts`], a third value does not count.
+/// Returns whether the `change` of a file restores a value that the `later` change of the same object replaced.
+///
+/// Unlike [`reverts`], this allows a new value that differs from both the exported one and the later one.
 fn restores(change: &ObjectChange, later: &ObjectChange) -> bool {
     match (&later.change, &change.change) {
         (ChangeKind::Changed, ChangeKind::Changed) => {}
