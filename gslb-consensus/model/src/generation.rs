@@ -64,6 +64,8 @@ pub enum Feature {
     FormerAdmins,
     /// The choice of a side keeps the roles that the other side has lowered.
     LoweredRoles,
+    /// A node without a quorum stores and sends its true health, together with the safeguards that hold names.
+    HeldNames,
 }
 
 impl From<Feature> for Generation {

@@ -98,6 +98,8 @@ state! {
         /// The endpoints that a node without a quorum has returned to its answers, each with the time until which its
         /// drains count as expired. Always empty in the committed state.
         62 rescued: Arc<BTreeMap<EndpointId, u64>>, reset;
+        /// The names that a node without a quorum keeps at their site. Always empty in the committed state.
+        110 holds: Arc<crate::served::Holds>, reset;
         /// The endpoints with a recent failure, each with the time until which answers have the short TTL.
         65 settling: Arc<BTreeMap<EndpointId, u64>>, reset;
         /// The failures that a mass-failure brake keeps from the committed health. They follow from the votes, and are

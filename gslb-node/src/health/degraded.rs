@@ -314,13 +314,11 @@ fn avoided_behind_aliases(state: &State) -> BTreeSet<&EndpointId> {
     avoided
 }
 
-/// Returns the degraded endpoints of a pool with their causes. Omits guarded endpoints, which have their own warning.
+/// Returns the degraded endpoints of a pool with their causes.
 fn degraded_endpoints<'s>(state: &State, pool: &'s Pool) -> Vec<(&'s Endpoint, Degradation)> {
     let mut found = Vec::new();
     for endpoint in pool.endpoints.iter() {
-        if let Some(degraded) = state.degraded(pool, endpoint)
-            && !state.is_guarded(&endpoint.id)
-        {
+        if let Some(degraded) = state.degraded(pool, endpoint) {
             found.push((endpoint, degraded.cause));
         }
     }

@@ -12,8 +12,8 @@ pub(crate) mod addresses;
 pub(crate) mod brake;
 pub(crate) mod degraded;
 pub(crate) mod detours;
-pub(crate) mod guarded;
 pub(crate) mod hints;
+pub(crate) mod holds;
 pub(crate) mod leaders;
 mod lost_paths;
 pub(crate) mod metrics;
@@ -51,7 +51,7 @@ pub(crate) fn findings(
     may_drain: MayDrain<'_>,
     suspect: impl Fn(&PoolId) -> Option<Finding>,
 ) -> Vec<Finding> {
-    let mut findings = guarded::warnings(state, failing);
+    let mut findings = holds::warnings(state, failing);
     findings.extend(leaders::warnings(state, now_ms));
     findings.extend(brake::findings(state, suspect));
     findings.extend(detours::findings(state));

@@ -168,23 +168,33 @@ impl Incident {
         if self.is_of_site() { self.sites() } else { format!("{} in {}", self.cause, self.sites()) }
     }
 
-    /// Returns the step for a node without a quorum.
+    /// Returns the step for a node without a quorum. A suggested `force down` must pass the safety rules.
     fn without_quorum(&self, state: &State, main: &Failure) -> NextStep {
         let region = &main.region;
-        let is_held = |failure: &Failure| {
-            let Some(pool) = state.config.pools.get(&failure.pool) else { return false };
-            let mut here = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-            here.any(|endpoint| state.is_guarded(&endpoint.id))
-                && failure.harmed_names().next().is_some()
+        let sites = state.holds.sites().filter(|site| site.region == *region);
+        let held: BTreeSet<&PoolId> = sites.map(|site| &site.pool).collect();
+        let harmful =
+            self.failures.iter().filter(|failure| failure.harmed_names().next().is_some());
+        let pools: BTreeSet<&PoolId> =
+            harmful.map(|failure| &failure.pool).filter(|pool| held.contains(pool)).collect();
+
+        let (target, scope) = if pools.len() > 1 {
+            (OverrideTarget::Region(region.clone()), String::new())
+        } else {
+            let pool = &main.pool;
+            (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"))
         };
-        if !is_held(main) {
+        let force_down = SetOverride {
+            target,
+            kind: OverrideKind::ForceDown,
+            reason: "next step".to_owned(),
+            for_ms: Some(4 * 3_600_000),
+        };
+        if !pools.contains(&main.pool) || state.dry_run(Command::SetOverride(force_down)).is_err() {
             let command = "doctor --no-delegation".to_owned();
             return step("Restore the quorum first", Some(command), "runbooks/lost-quorum.md");
         }
 
-        let held = self.failures.iter().filter(|failure| is_held(failure));
-        let pools: BTreeSet<&PoolId> = held.map(|failure| &failure.pool).collect();
-        let scope = if pools.len() > 1 { String::new() } else { format!(" --pool {}", main.pool) };
         let command =
             format!("force {region} down{scope} --for 4h --emergency --reason \"...\" --plan");
         let advice = format!("If {region} has really failed, move its clients");

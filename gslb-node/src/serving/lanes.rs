@@ -195,7 +195,7 @@ impl Lanes {
 
     /// Passes the served local changes on to observers, and logs the endpoints that they affect.
     fn report_local_changes(&mut self, view: &EmergencyView) {
-        let local = Arc::clone(&view.local);
+        let local = view.local.for_storage(&view.state);
         if !self.outputs.own_for_observers.send_if_modified(|sent| replace(sent, local) != *sent) {
             return;
         }

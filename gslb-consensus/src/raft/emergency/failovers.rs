@@ -139,14 +139,14 @@ impl Memory {
         Arc::new(changes)
     }
 
-    fn stored(&self) -> Stored {
+    fn stored(&self, base: &State) -> Stored {
         if self.is_loaded {
             return self.saved.clone();
         }
         if self.own.is_empty() && self.local.is_empty() {
             return Stored::Empty;
         }
-        Stored::V2 { own: self.own.clone(), changes: encode_message(&self.local) }
+        Stored::V2 { own: self.own.clone(), changes: encode_message(&self.local.for_storage(base)) }
     }
 
     /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
@@ -271,7 +271,7 @@ pub(in crate::raft) async fn report(core: axum::extract::State<Arc<Core>>) -> Js
 }
 
 pub(in crate::raft) async fn changes(core: axum::extract::State<Arc<Core>>) -> Vec<u8> {
-    encode_message(&core.emergency.store.held().local)
+    encode_message(&core.emergency.store.held().local.for_storage(&core.emergency_view().state))
 }
 
 /// Stores, exchanges and commits failovers until the node shuts down. It sends nothing while the quorum is stable.
@@ -389,7 +389,8 @@ impl Exchange<'_> {
         let (core, path) = (self.core, self.core.data_dir.join(FILE));
         let reserved_bytes = state.active_sites.len().div_ceil(POOLS_PER_RESERVE) * RESERVE_BYTES;
         let write = move |(stored, reserved): &(Stored, usize)| stored.write(&path, *reserved);
-        self.file.update(|| (core.failovers().stored(), reserved_bytes), write).await
+        let base = Arc::clone(&core.emergency_view().state);
+        self.file.update(|| (core.failovers().stored(&base), reserved_bytes), write).await
     }
 
     /// Returns whether other nodes have served a single site that this node had left, because they returned and formed

@@ -49,11 +49,7 @@ pub(super) fn working_sites(served: &State) -> Vec<(PoolId, RegionId)> {
     for id in &served.config.names.index().single_site {
         let Some(pool) = served.config.pools.get(id) else { continue };
         let Some(region) = served.single_site(pool) else { continue };
-        let is_guarded = pool
-            .endpoints
-            .iter()
-            .any(|endpoint| endpoint.region == *region && served.is_guarded(&endpoint.id));
-        if !is_guarded && !served.site(pool, region).has_failed() {
+        if !served.site(pool, region).has_failed() {
             sites.push((id.clone(), region.clone()));
         }
     }

@@ -109,7 +109,7 @@ impl EmergencyView {
             Arc::make_mut(&mut self.state).follow_failovers(failovers);
         }
         if !self.local.is_empty() {
-            self.served = ServedState(Arc::new(local.applied_to(&self.state)));
+            self.served = ServedState(Arc::new(local.served_over(&self.state)));
         }
         if !self.undecided.is_empty() {
             self.decide_sites();

@@ -76,6 +76,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         settling,
         // These two fields travel in `Frame::Local`.
         rescued: _,
+        holds: _,
         // The committed health already includes the effect of the brakes.
         brakes: _,
         // `stored_held` returns this field once observers can read it.

@@ -29,8 +29,14 @@ impl State {
             extensible::append(&(TAGGED, self.generation), &mut bytes);
             // A node also stores its served state, whose local fields older versions cannot read.
             let (rescued, lone_voter) = Default::default();
-            Self { held: self.stored_held(), rescued, lone_voter, ..self.clone() }
-                .write_sections(&mut bytes);
+            Self {
+                held: self.stored_held(),
+                rescued,
+                lone_voter,
+                holds: Default::default(),
+                ..self.clone()
+            }
+            .write_sections(&mut bytes);
             extensible::append(&END, &mut bytes);
         }
         bytes

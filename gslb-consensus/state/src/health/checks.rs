@@ -28,17 +28,11 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Returns the committed results, including the failures that the mass-failure brake or a safeguard suppresses.
+    /// Returns the committed results, including the failures that the mass-failure brake suppresses.
     pub fn from_state(state: &State) -> Self {
         let mut replaced: BTreeMap<EndpointId, Option<bool>> =
             state.awaiting_verdict.iter().map(|id| (id.clone(), None)).collect();
 
-        // Only a lone voter has guarded failures, so other nodes skip the search.
-        if state.lone_voter.is_some() {
-            for id in state.health.agreed.keys().filter(|id| state.is_guarded(id)) {
-                replaced.insert(id.clone(), Some(false));
-            }
-        }
         for pool in state.brakes.pools.keys() {
             for id in state.held_by_brake(pool) {
                 replaced.insert(id.clone(), Some(false));

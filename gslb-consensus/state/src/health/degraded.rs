@@ -34,15 +34,14 @@ pub enum Degradation {
         monitor: [u8; 2],
     },
     RareErrors,
-    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause, and the
-    /// silent endpoints for which [`State::is_guarded`] holds.
+    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause.
     Unreachable,
     /// The node has had no reply since it started. Only down votes in pools with `single_site` have this cause.
     NeverReached,
     /// The endpoint replies, but does not pass its check. Only votes in pools with `expect = "one"` have this cause.
     Standby,
-    /// A failure other than silence, for which [`State::is_guarded`] holds. No vote has this cause.
-    GuardedFailure,
+    /// Only the local changes of 0.9 have this cause, and `served/previous_release.rs` converts it.
+    MarkedFailure,
 }
 
 /// The harm that a degradation does to clients, from least to most.
@@ -62,7 +61,7 @@ impl Degradation {
             Self::RareErrors => Severity::RareErrors,
             Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
             Self::NoVerdict | Self::Standby => Severity::Unknown,
-            Self::Unreachable | Self::NeverReached | Self::GuardedFailure => Severity::Unreachable,
+            Self::Unreachable | Self::NeverReached | Self::MarkedFailure => Severity::Unreachable,
         }
     }
 
@@ -100,7 +99,7 @@ impl fmt::Display for Degradation {
             Self::Cooldown => "cooldown",
             Self::RequestErrors => "failed requests",
             Self::SlowProbes => "slow probes",
-            Self::FailedProbes | Self::GuardedFailure => "failed probes",
+            Self::FailedProbes | Self::MarkedFailure => "failed probes",
             Self::NoVerdict => "no verdict",
             Self::Unreachable | Self::NeverReached => "unreachable",
             Self::Standby => "standby",

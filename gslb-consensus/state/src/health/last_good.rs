@@ -1,6 +1,6 @@
 //! Reconstructs which endpoints a pool served before its last region went down, using only the committed health.
 
-use crate::{EndpointState, State, StateSource};
+use crate::{EndpointState, State};
 use gslb_model::{Endpoint, Pool, RegionId};
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ const LONG_FAILURE_MS: u64 = 60_000;
 
 impl State {
     /// Returns the time of the last failure in some pools. Returns `None` if none of their endpoints has failed, or if
-    /// one is up. An endpoint for which [`Self::is_guarded`] holds counts as failed.
+    /// one is up.
     pub fn total_failure_ms<'p>(&self, pools: impl Iterator<Item = &'p Pool>) -> Option<u64> {
         let mut last_ms = None;
         for pool in pools {
             for endpoint in &pool.endpoints {
-                match self.state_without_guard(pool, endpoint) {
+                match self.endpoint_state(pool, endpoint).0 {
                     EndpointState::Up => return None,
                     EndpointState::Sick => last_ms = last_ms.max(self.down_since_ms(endpoint)),
                     EndpointState::Drained | EndpointState::ForcedDown => {}
@@ -22,16 +22,6 @@ impl State {
             }
         }
         last_ms
-    }
-
-    /// Returns the state of an endpoint, in which a guarded failure counts like any other. `force up` overrules both.
-    fn state_without_guard(&self, pool: &Pool, endpoint: &Endpoint) -> EndpointState {
-        match self.endpoint_state(pool, endpoint) {
-            (EndpointState::Up, StateSource::Probes) if self.is_guarded(&endpoint.id) => {
-                EndpointState::Sick
-            }
-            (state, _) => state,
-        }
     }
 
     /// Returns the regions of a pool whose endpoints had all failed long before `last_ms`.
@@ -55,12 +45,10 @@ impl State {
                 .is_some_and(|down_ms| down_ms + LONG_FAILURE_MS < last_ms)
     }
 
-    /// Returns the start of an endpoint's committed or guarded failure, or `None` if it has neither.
+    /// Returns the start of an endpoint's failure, or `None` if it has none.
     fn down_since_ms(&self, endpoint: &Endpoint) -> Option<u64> {
-        match self.health.agreed.get(&endpoint.id) {
-            Some(health) if !health.up => Some(health.since_ms),
-            _ => self.guarded_since_ms(&endpoint.id),
-        }
+        let health = self.health.agreed.get(&endpoint.id)?;
+        (!health.up).then_some(health.since_ms)
     }
 
     /// Returns the states of a pool's endpoints, in pool order, as they were when a region was last up. Returns `None`
@@ -68,9 +56,9 @@ impl State {
     ///
     /// The result depends only on committed health, so it is the same on every node and after a restart. The most
     /// recently failed endpoints count as up until one region has enough of them. Endpoints that an operator took out
-    /// stay out. An endpoint for which [`Self::is_guarded`] holds counts as failed.
+    /// stay out.
     pub fn last_good(&self, pool: &Pool) -> Option<Vec<EndpointState>> {
-        let state_of = |endpoint: &Endpoint| self.state_without_guard(pool, endpoint);
+        let state_of = |endpoint: &Endpoint| self.endpoint_state(pool, endpoint).0;
         let mut regions = self.regions_if(pool, |endpoint| state_of(endpoint) == EndpointState::Up);
         if regions.values().any(|region| region.is_up()) {
             return None;
@@ -84,8 +72,7 @@ impl State {
             if *state == EndpointState::Sick
                 && let Some(health) = self.health.agreed.get(&endpoint.id)
             {
-                let since_ms = self.guarded_since_ms(&endpoint.id).unwrap_or(health.since_ms);
-                failures_by_time.entry(since_ms).or_default().push((endpoint, state));
+                failures_by_time.entry(health.since_ms).or_default().push((endpoint, state));
             }
         }
 

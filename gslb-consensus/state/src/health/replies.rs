@@ -16,11 +16,11 @@ pub enum FailureKind {
 }
 
 impl State {
-    /// Returns the kind of an endpoint's committed, held or guarded failure, or `None` if it has no failure.
+    /// Returns the kind of an endpoint's committed or held failure, or `None` if it has no failure.
     pub fn failure_kind(&self, id: &EndpointId) -> Option<FailureKind> {
         let health = self.health.agreed.get(id)?;
         let held = self.held.get(id);
-        if health.up && held.is_none() && !self.is_guarded(id) {
+        if health.up && held.is_none() {
             return None;
         }
 

@@ -1,5 +1,6 @@
 //! The differences between a node's copy of the state and the state that it started from.
 
+use super::{Holds, Safeguards};
 use crate::Replica;
 use crate::UndoneMove;
 use crate::addresses::{DegradedAddresses, Exclusions, HostHealth};
@@ -109,6 +110,9 @@ macro_rules! tables {
         pub struct LocalChanges {
             pub(super) lone_voter: Option<u64>,
             $(pub(crate) $name: Delta<$key, $value>,)+
+            /// Nodes exchange and store it only with `Feature::HeldNames`.
+            #[serde(with = "crate::formats::optional")]
+            pub(super) safeguards: Safeguards,
         }
 
         impl LocalChanges {
@@ -116,6 +120,7 @@ macro_rules! tables {
             pub(super) fn between(base: &State, copy: &State) -> Self {
                 Self {
                     lone_voter: copy.lone_voter,
+                    safeguards: copy.holds.safeguards.clone(),
                     $($($name: base.$field$(.$inner)?.delta_to(&copy.$field$(.$inner)?),)?)+
                     ..Self::default()
                 }
@@ -172,6 +177,7 @@ impl LocalChanges {
     pub(crate) fn applied_to(&self, base: &State) -> State {
         let mut state = State { lone_voter: self.lone_voter, ..base.clone() };
         self.write_tables(&mut state);
+        state.holds = Arc::new(Holds { safeguards: self.safeguards.clone(), ..Holds::default() });
         if !self.drills.is_empty() {
             // An operator may have ended a drill since its last local step.
             Arc::make_mut(&mut state.drills)
@@ -179,6 +185,13 @@ impl LocalChanges {
                 .retain(|id, _| base.drills.running.contains_key(id));
         }
         state
+    }
+
+    /// Like [`Self::applied_to`], but also lists the names that are held.
+    pub(crate) fn served_over(&self, base: &State) -> State {
+        let mut own = self.without_marks(base).applied_to(base);
+        own.holds = Arc::new(Holds::find(base, &own));
+        own
     }
 
     /// Returns whether the node's own results have replaced the committed ones for an endpoint.
@@ -226,8 +239,9 @@ impl LocalChanges {
     /// health and no host name. Manual failovers are adopted by their own rules, under which a majority can overrule
     /// them.
     pub fn adoptable(mut self, state: &State) -> Option<Self> {
-        for id in state.manual_sites().keys() {
-            if self.removes(id) {
+        for (id, sites) in &state.manual_sites() {
+            let is_held = sites.iter().all(|(pool, _)| self.safeguards.postponed.contains(pool));
+            if self.removes(id) && !is_held {
                 self.forget(id);
             }
         }
@@ -242,15 +256,10 @@ impl LocalChanges {
     }
 
     /// Returns an endpoint to its committed health.
-    fn forget(&mut self, id: &EndpointId) {
+    pub(super) fn forget(&mut self, id: &EndpointId) {
         self.health.remove(id);
         self.votes.remove(id);
         self.held.remove(id);
-        self.forget_addresses(id);
-    }
-
-    /// Returns the addresses of an endpoint to their committed health.
-    pub(super) fn forget_addresses(&mut self, id: &EndpointId) {
         self.address_health.remove(id);
         self.excluded_addresses.remove(id);
         self.degraded_addresses.remove(id);

@@ -8,8 +8,11 @@
 //!
 //! The copy follows the rules that a leader applies. Only its differences are kept, so they can be laid over each later
 //! committed state, stored for a restart, and sent to observers. They are never committed, and change no serial.
+//! The health in the copy is always the true one. The names that must not follow it are listed in [`Holds`].
 
 mod changes;
+mod holds;
+mod previous_release;
 mod rules;
 mod safeguards;
 mod survivor;
@@ -19,6 +22,8 @@ mod verdicts;
 mod tests;
 
 pub use changes::LocalChanges;
+pub use holds::{CommittedHealth, HeldSite, Hold, HoldReason, Holds, PoolGroupKey};
+pub use safeguards::Safeguards;
 pub use survivor::{Connectivity, Contact, Facts, Failure, OwnResult, OwnResults, Survivor};
 
 use crate::State;

@@ -1,11 +1,11 @@
 //! Feeds a node's own facts to the ordinary rules, on a copy of the state.
 
-use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult, OwnResults};
+use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult};
 use crate::addresses::AddressReport;
 use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
-use crate::{Feature, ProbingNode, State, Subject, Vote};
-use gslb_model::EndpointId;
+use crate::{ActiveSite, Feature, ProbingNode, State, Subject, Vote};
+use gslb_model::{EndpointId, PoolId};
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -13,60 +13,48 @@ use std::sync::Arc;
 impl LocalChanges {
     /// Returns the changes after the new `facts`, and the time of the next step that the clock causes, if any.
     ///
-    /// The ordinary rules run on a copy of `base`, the committed state, and `safeguards.rs` limits their results. Two
-    /// kinds of pools with manual failback keep their committed active site: the *guarded* ones, which a likely majority
-    /// still steers, and those whose committed failure this node has yet to check itself.
+    /// The ordinary rules run on a copy of `base`, the committed state. They postpone the switch of two kinds of pools
+    /// with manual failback: those that other nodes probably still steer, and those whose committed failure this node
+    /// has yet to check itself.
     pub(super) fn advanced(&self, base: &State, mut facts: Facts) -> (Self, Option<u64>) {
         // With `when_stale = "subtract"`, the node may take endpoints out, but never put any back.
         if facts.only_removes {
             facts.keep_only_removals(base);
         }
 
-        let served = self.applied_to(base);
-        let mut guarded = facts.guarded_pools(base, &served);
-        let mut copy = self.without_guard_marks(&served, &facts.results).copy_with(base, &facts);
+        let mut known = self.without_marks(base).into_owned();
+        let mut postponed = facts.postponed_pools(base, &known.applied_to(base));
+        postponed.extend(known.pools_with_old_failures(base, &facts.results).into_iter().cloned());
+        known.postpone(base, postponed);
+        known.safeguards.silent = facts.silent_endpoints(base, &known.safeguards.silent);
+
+        let copy = known.copy_with(base, &facts);
         let next_step_ms = copy.next_local_step_ms();
-
-        // All rules have seen the true health. Only now are the results marked that some names must not follow.
-        let mut failures = copy.switching_failures(base, &guarded);
-        failures.append(&mut facts.silent_last_endpoints(base, &copy));
-        let contested = copy.pools_with_recovered_standby(base, &guarded);
-        copy.mark_guarded(base, &failures, &facts.has_failed_with(Failure::Timeout));
-
-        // The guarded pools keep their committed active sites, and record no failover.
-        guarded.extend(self.pools_with_old_failures(base, &facts.results));
-        copy.keep_sites_of(base, guarded.iter().copied());
-        copy.hold_back_standbys(contested);
         let mut changes = Self::between(base, &copy);
+        changes.safeguards.demoted = facts.demoted_leaders(&copy, &known.safeguards.demoted);
 
         // A failed standby that a failover has passed over awaits failback too, and must be remembered with it.
         for standby in &copy.skipped_standbys(base) {
             changes.add_failover(standby);
         }
-        changes.awaiting_failback.retain(|(pool, _), _| !guarded.contains(pool));
 
         changes.pin_slow_starts(base, &copy);
         (changes, next_step_ms)
     }
 
-    /// Returns these changes without the marks of [`State::mark_guarded`] on the endpoints that have a new result. The
-    /// rules then continue with the true health of these endpoints, and the true age of their failures.
-    fn without_guard_marks(&self, served: &State, results: &OwnResults) -> Self {
-        let mut changes = self.clone();
-        for subject in results.keys().filter(|subject| subject.address.is_none()) {
-            let id = &subject.endpoint;
-            if let Some(since_ms) = served.guarded_since_ms(id)
-                && let Some(Some(health)) = changes.health.get_mut(id)
+    /// Postpones the switches of exactly these pools. They continue from their active sites in `base`, which a leader
+    /// may have changed, but keep their outages, so that a waiting time still passes.
+    fn postpone(&mut self, base: &State, pools: BTreeSet<PoolId>) {
+        self.awaiting_failback.retain(|(pool, _), _| !pools.contains(pool));
+        for (pool, site) in &mut self.active_sites {
+            if let Some(own) = site
+                && let Some(committed) = base.active_sites.get(pool)
+                && pools.contains(pool)
             {
-                health.degraded = None;
-                // The brake keeps an endpoint with a held failure up.
-                if !served.held.contains_key(id) {
-                    health.up = false;
-                    health.since_ms = since_ms;
-                }
+                *own = ActiveSite { outage: own.outage, ..committed.clone() };
             }
         }
-        changes
+        self.safeguards.postponed = pools;
     }
 
     /// Records the slow starts of the pools with changed health and of their alternatives, even if `copy` and `base`

@@ -2,26 +2,37 @@
 //!
 //! 1. A node whose own network may be broken changes nothing further (`own_network`).
 //! 2. One site's lookup never removes the last passing address (`with_passing_addresses`).
-//! 3. Against a likely majority, the node does not switch a name with manual failback (`guarded_pools`), and silence
-//!    selects no declared `all_down` (`silent_last_endpoints`). Such failures are recorded as a degradation, which
-//!    only the other names treat as a failure (`is_guarded`). Only these names use a standby that recovers meanwhile
-//!    (`pools_with_recovered_standby`). The node checks a committed failure itself before it switches
-//!    (`pools_with_old_failures`). Standbys that a failover skips under `single_site` await failback too
-//!    (`skipped_standbys`).
+//! 3. Against a likely majority, the node holds some names. [`Safeguards`] has the facts that decide this, and
+//!    `holds.rs` lists the names.
 //! 4. Drains and weights do not expire, but an expired drain gives way as a last resort (`end_drains_as_last_resort`).
 
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
 use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
-use crate::{
-    Degradation, Degraded, EndpointState, Health, Hosts, OverrideKind, OverrideTarget, State,
-    StateSource,
-};
+use crate::{Degradation, EndpointState, Hosts, OverrideTarget, State, StateSource};
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+
+/// The results of a node that other nodes may not share. They are empty in a committed state.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Safeguards {
+    /// The pools with manual failback that only a quorum or an operator may switch to another site.
+    pub postponed: BTreeSet<PoolId>,
+    /// The endpoints that time out while the node is probably cut off from a majority.
+    pub silent: BTreeSet<EndpointId>,
+    /// The last leaders of elections that have replied as a standby, while a majority has probably found a new leader.
+    pub demoted: BTreeSet<EndpointId>,
+}
+
+impl Safeguards {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
 
 /// Returns whether the exception *own network* applies: the node keeps its last answers, because its probes prove
 /// nothing while its network may be broken.
@@ -50,87 +61,119 @@ impl Facts {
     }
 
     /// Returns the endpoints that have this failure, themselves or at one of their addresses.
-    pub(super) fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
+    fn has_failed_with(&self, failure: Failure) -> BTreeSet<&EndpointId> {
         let failed = self.results.iter().filter(|(_, result)| result.failure() == Some(failure));
         failed.map(|(subject, _)| &subject.endpoint).collect()
     }
 
-    /// Returns the silent endpoints whose failure in `copy` would select a declared `all_down` for some clients.
-    /// Returns no endpoint unless the node is probably cut off from a majority.
-    pub(super) fn silent_last_endpoints(&self, base: &State, copy: &State) -> BTreeSet<EndpointId> {
-        let silent = self.has_failed_with(Failure::Timeout);
-        if silent.is_empty() || !self.is_likely_minority(base) {
+    /// Returns the endpoints that are silent against a likely majority. Those that were `known` to be silent remain so
+    /// until they have a new result.
+    pub(super) fn silent_endpoints(
+        &self,
+        base: &State,
+        known: &BTreeSet<EndpointId>,
+    ) -> BTreeSet<EndpointId> {
+        if !self.is_likely_minority(base) {
             return BTreeSet::new();
         }
-
-        // Many names can share a pool and a policy, so each pair is examined once.
-        let mut uses = BTreeSet::new();
-        for name in base.config.names.values() {
-            if let Some(policy) = &name.policy {
-                uses.extend(name.pool_ids().map(|pool| (pool, policy)));
-            }
-        }
-
-        let mut found = BTreeSet::new();
-        for (pool, policy) in uses {
-            let Some(pool) = base.config.pools.get(pool) else { continue };
-            let Some(policy) = base.config.policies.get(policy) else { continue };
-            if !policy.all_down.is_declared() {
-                continue;
-            }
-
-            for fence in policy.audiences() {
-                let mut regions = pool.regions();
-                if let Some(permitted) = fence {
-                    regions.retain(|region| permitted.contains(region));
-                }
-                if regions.iter().any(|region| copy.has_working_site(pool, region)) {
-                    continue;
-                }
-
-                let behind = regions.iter().flat_map(|region| base.endpoints_behind(pool, region));
-                for (_, endpoint) in behind {
-                    if silent.contains(&endpoint.id) {
-                        found.insert(endpoint.id.clone());
-                    }
-                }
-            }
-        }
-        found
+        let mut silent = known.clone();
+        silent.retain(|id| !self.results.contains_key(&id.into()));
+        silent.extend(self.has_failed_with(Failure::Timeout).into_iter().cloned());
+        silent
     }
 
-    /// Returns the pools with manual failback that only committed health may switch to another site. `served` is `base`
-    /// with the node's changes so far.
-    pub(super) fn guarded_pools<'s>(
+    /// Returns the leaders in the node's `own` state that are demoted. Those that were `known` to be demoted remain so
+    /// until they or another server pass the check.
+    pub(super) fn demoted_leaders(
         &self,
-        base: &'s State,
-        served: &State,
-    ) -> BTreeSet<&'s PoolId> {
+        own: &State,
+        known: &BTreeSet<EndpointId>,
+    ) -> BTreeSet<EndpointId> {
+        let mut demoted = BTreeSet::new();
+        if !self.is_likely_minority(own) {
+            return demoted;
+        }
+
+        for pool in own.config.pools.values().filter(|pool| pool.expects_one()) {
+            let Some(leader) = own.leader(pool) else { continue };
+            let outcome = self.results.get(&(&leader.id).into()).map(|result| result.outcome);
+            let is_new = outcome == Some(CheckOutcome::Standby) && !self.contact.hears_leader;
+            if (is_new || known.contains(&leader.id)) && !own.election(leader).passes() {
+                demoted.insert(leader.id.clone());
+            }
+        }
+        demoted
+    }
+
+    /// Returns only the replies of the servers in elections, which a broken network cannot have caused. Returns `None`
+    /// if the `served` state already has their results, or if the node is no likely minority.
+    pub(super) fn only_election_replies(&self, served: &State) -> Option<Self> {
+        if self.contact.hears_leader || !self.is_likely_minority(served) {
+            return None;
+        }
+
+        let mut results = OwnResults::new();
+        let mut has_news = false;
+        for (subject, result) in &self.results {
+            let Some((_, endpoint)) = served.config.endpoint(&subject.endpoint) else { continue };
+            let election = served.election(endpoint);
+            has_news |= match result.outcome {
+                CheckOutcome::Leads => !election.passes(),
+                CheckOutcome::Standby => {
+                    election.is_leader() && !served.holds.safeguards.demoted.contains(&endpoint.id)
+                }
+                CheckOutcome::Works(_) | CheckOutcome::Fails(..) => continue,
+            };
+            results.insert(subject.clone(), result.clone());
+        }
+        has_news.then(|| Self { results, hosts: Hosts::new(), ..self.clone() })
+    }
+
+    /// Returns the pools with manual failback that this node's probes must not switch to another site. `served` is
+    /// `base` with the node's changes so far.
+    pub(super) fn postponed_pools(&self, base: &State, served: &State) -> BTreeSet<PoolId> {
         let is_minority = self.is_likely_minority(base);
         let server_errors = self.has_failed_with(Failure::ServerError);
 
-        // Linked pools switch together, so a failover of one counts for all.
-        let pools = base.config.pools.values().filter(|pool| base.has_manual_failback(&pool.id));
-        let mut failed_over = BTreeSet::new();
-        for pool in pools.clone().filter(|_| self.contact.hears_leader) {
-            if !failed_over.contains(&pool.id) && has_failed_over(base, served, pool) {
-                failed_over.extend(base.linked_pools(&pool.id).pools.iter().map(|it| &it.id));
+        let mut postponed = BTreeSet::new();
+        let mut visited = BTreeSet::new();
+        for id in base.config.pools.keys() {
+            if visited.contains(id) || !base.has_manual_failback(id) {
+                continue;
             }
-        }
 
-        let mut guarded = BTreeSet::new();
-        for pool in pools {
-            let is_guarded = if self.contact.hears_leader {
-                is_minority || !failed_over.contains(&pool.id)
+            // Linked pools switch together.
+            let linked = base.linked_pools(id).pools;
+            visited.extend(linked.iter().map(|pool| &pool.id));
+            let must_wait = if self.contact.hears_leader {
+                is_minority || !linked.iter().any(|pool| has_failed_over(base, served, pool))
             } else {
-                is_minority && !base.may_leave_active_sites(pool, &server_errors)
+                is_minority && !active_sites_return_errors(base, &linked, &server_errors)
             };
-            if is_guarded {
-                guarded.insert(&pool.id);
+            if must_wait {
+                postponed.extend(linked.iter().map(|pool| pool.id.clone()));
             }
         }
-        guarded
+        postponed
     }
+}
+
+/// Returns whether some `linked` pools may fail over even against a likely majority, because each of their active sites
+/// has one of the `server_errors`. A 5xx shows that the path works, whereas a firewall can refuse a connection.
+fn active_sites_return_errors(
+    base: &State,
+    linked: &[&Pool],
+    server_errors: &BTreeSet<&EndpointId>,
+) -> bool {
+    if linked.iter().any(|pool| base.is_single_site(&pool.id)) {
+        return false;
+    }
+
+    let active: BTreeSet<_> = linked.iter().flat_map(|pool| base.active_regions_in(pool)).collect();
+    active.into_iter().all(|region| {
+        let mut behind = linked.iter().flat_map(|pool| base.endpoints_behind(pool, region));
+        behind.any(|(_, endpoint)| server_errors.contains(&endpoint.id))
+    })
 }
 
 /// Returns whether a region of a pool awaits failback, or an active site that is up in `base` is down in `served`.
@@ -186,176 +229,7 @@ impl LocalChanges {
     }
 }
 
-impl Health {
-    /// Returns the degradation that stands for a guarded failure, or `None` if the endpoint has no such mark.
-    pub(super) fn guard_mark(&self) -> Option<Degraded> {
-        // No vote gives an endpoint that is up these causes.
-        self.degraded.filter(|degraded| {
-            matches!(degraded.cause, Degradation::Unreachable | Degradation::GuardedFailure)
-        })
-    }
-}
-
 impl State {
-    /// Returns whether this node finds an endpoint down, but a likely majority keeps some names from leaving it.
-    pub fn is_guarded(&self, id: &EndpointId) -> bool {
-        self.guarded_since_ms(id).is_some()
-    }
-
-    /// Returns the start of the failure of a guarded endpoint, or `None` if the endpoint is not guarded.
-    pub(crate) fn guarded_since_ms(&self, id: &EndpointId) -> Option<u64> {
-        // Only the state of a node that votes alone has guarded endpoints.
-        self.lone_voter?;
-
-        Some(self.health.agreed.get(id)?.guard_mark()?.since_ms)
-    }
-
-    /// Returns whether a site has enough endpoints that are up, have no held failure, and pass the pool's election if
-    /// there is one.
-    fn has_working_site(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.site(pool, region).has_enough(&|endpoint: &Endpoint| {
-            self.endpoint_state(pool, endpoint).0 == EndpointState::Up
-                && !self.held.contains_key(&endpoint.id)
-                && (!pool.expects_one() || self.election(endpoint).passes())
-        })
-    }
-
-    /// Returns whether a node may leave all active sites of a pool even against a likely majority. `server_errors` are
-    /// the endpoints that reply with a failure, such as HTTP 503.
-    fn may_leave_active_sites(&self, pool: &Pool, server_errors: &BTreeSet<&EndpointId>) -> bool {
-        let active = self.active_regions_in(pool);
-        if self.is_single_site(&pool.id) {
-            return active.iter().all(|region| self.is_site_forced_down(pool, region));
-        }
-
-        // A 5xx from the active site shows that the path to it works, but a firewall can refuse a connection.
-        active.iter().all(|region| {
-            self.site(pool, region).is_only_taken_out()
-                || self.site_has_any_of(pool, region, server_errors)
-        })
-    }
-
-    /// Returns whether a region has too few endpoints that are not forced down, in any of the linked pools.
-    fn is_site_forced_down(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.linked_pools(&pool.id).pools.iter().any(|linked| {
-            let site = self.site(linked, region);
-            !site.has_enough(&|endpoint| !self.is_forced(linked, endpoint, OverrideKind::ForceDown))
-        })
-    }
-
-    /// Returns whether one of the endpoints `ids` is behind a region, in any of the linked pools.
-    fn site_has_any_of(&self, pool: &Pool, region: &RegionId, ids: &BTreeSet<&EndpointId>) -> bool {
-        let pools = self.linked_pools(&pool.id).pools;
-        let mut behind = pools.iter().flat_map(|linked| self.endpoints_behind(linked, region));
-        behind.any(|(_, endpoint)| ids.contains(&endpoint.id))
-    }
-
-    /// Returns the endpoints behind the active sites of the `guarded` pools that have gone down since `base`. Omits
-    /// those that the brake keeps up as a possibly broken check, and those that the cluster had confirmed itself.
-    pub(super) fn switching_failures(
-        &self,
-        base: &Self,
-        guarded: &BTreeSet<&PoolId>,
-    ) -> BTreeSet<EndpointId> {
-        let mut found = BTreeSet::new();
-        for pool in guarded.iter().filter_map(|id| base.config.pools.get(*id)) {
-            for region in base.active_regions_in(pool) {
-                if !base.site(pool, region).is_up() || self.site(pool, region).is_up() {
-                    continue;
-                }
-                for (_, endpoint) in base.endpoints_behind(pool, region) {
-                    let id = &endpoint.id;
-                    let is_doubtful = self.held.get(id).is_some_and(|held| !held.is_confirmed);
-                    let was_confirmed = base.held.get(id).is_some_and(|held| held.is_confirmed);
-                    if !is_doubtful && !was_confirmed {
-                        found.insert(id.clone());
-                    }
-                }
-            }
-        }
-        found
-    }
-
-    /// Returns the `guarded` pools whose active site remains failed, while another region has recovered since `base`.
-    pub(super) fn pools_with_recovered_standby<'p>(
-        &self,
-        base: &Self,
-        guarded: &BTreeSet<&'p PoolId>,
-    ) -> Vec<&'p PoolId> {
-        let mut found = Vec::new();
-        for &id in guarded {
-            let Some(pool) = base.config.pools.get(id) else { continue };
-            let mut failed = pool.regions();
-            failed.retain(|region| base.site(pool, region).has_failed());
-
-            let is_up = |region: &RegionId| self.site(pool, region).is_up();
-            let active = base.active_regions_in(pool);
-            let remains_failed =
-                active.iter().any(|region| failed.contains(region) && !is_up(region));
-            if remains_failed && failed.iter().any(|region| is_up(region)) {
-                found.push(id);
-            }
-        }
-        found
-    }
-
-    /// Turns the failures of the `guarded` endpoints since `base` into marks: each endpoint is up but degraded, and has
-    /// its committed addresses. The `silent` endpoints have timed out.
-    pub(super) fn mark_guarded(
-        &mut self,
-        base: &Self,
-        guarded: &BTreeSet<EndpointId>,
-        silent: &BTreeSet<&EndpointId>,
-    ) {
-        if !guarded.is_empty() {
-            self.restore_addresses(base, guarded);
-        }
-
-        for id in guarded.iter().filter(|id| base.health.is_up(id)) {
-            let Some(since_ms) = self.down_or_held_since_ms(id) else { continue };
-
-            let cause = if silent.contains(id) {
-                Degradation::Unreachable
-            } else {
-                Degradation::GuardedFailure
-            };
-
-            let mut health =
-                base.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
-            health.degraded = Some(Degraded { cause, since_ms });
-            health.unconfirmed_until_ms = self.unconfirmed_until_ms(id);
-            health.has_reply = self.fails_with_reply(id);
-            Arc::make_mut(&mut self.health).agreed.insert(id.clone(), health);
-        }
-        self.mark_guarded_slow_starts(guarded);
-    }
-
-    /// Returns the addresses of some endpoints to their health in `base`.
-    fn restore_addresses(&mut self, base: &Self, ids: &BTreeSet<EndpointId>) {
-        let mut changes = LocalChanges::between(base, self);
-        for id in ids.iter().filter(|id| base.health.is_up(id)) {
-            changes.forget_addresses(id);
-        }
-        let restored = changes.applied_to(base);
-        self.address_health = restored.address_health;
-        self.excluded_addresses = restored.excluded_addresses;
-        self.degraded_addresses = restored.degraded_addresses;
-
-        // The node's own lookups may have changed the addresses.
-        self.reconcile_addresses();
-    }
-
-    /// Returns the time since which an endpoint is down, or else the start of the window of its held failure. Returns
-    /// `None` if the endpoint is neither down nor held.
-    fn down_or_held_since_ms(&self, id: &EndpointId) -> Option<u64> {
-        if let Some(health) = self.health.agreed.get(id)
-            && !health.up
-        {
-            return Some(health.since_ms);
-        }
-        self.held.get(id).map(|failure| failure.window_start_ms)
-    }
-
     /// Completes the addresses that only one site has looked up. In each family, the passing addresses stay until a new
     /// one passes.
     pub fn with_passing_addresses(&self, mut hosts: Hosts) -> Hosts {

@@ -191,6 +191,9 @@ impl Survivor {
         }
 
         if safeguards::own_network(&facts) {
+            if let Some(replies) = facts.only_election_replies(&self.changes.applied_to(base)) {
+                self.changes = Arc::new(self.changes.advanced(base, replies).0);
+            }
             if facts.contact.hears_leader && !facts.contact.overdue.is_empty() {
                 // The node abstains, so it would never commit its votes.
                 *self = Self::default();
@@ -314,9 +317,9 @@ impl LocalChanges {
     }
 }
 
-/// Returns the start of an endpoint's failure, even a guarded one. Returns `None` if the endpoint works.
+/// Returns the start of an endpoint's failure, or `None` if the endpoint works.
 fn failed_since_ms(health: &Health) -> Option<u64> {
-    if health.up { health.guard_mark().map(|mark| mark.since_ms) } else { Some(health.since_ms) }
+    (!health.up).then_some(health.since_ms)
 }
 
 /// Returns whether an endpoint with this health is the leader of its pool's election.
@@ -325,16 +328,10 @@ fn is_elected(health: Option<&Health>) -> bool {
 }
 
 /// Returns whether the node finds an endpoint degraded, other than by a cooldown, while it is healthy for the cluster.
-/// A guarded failure is stored as a degradation too, and only a committed failure replaces it.
 fn lacks_degradation(committed: Option<&Health>, own: Option<&Health>) -> bool {
     let Some(degraded) = own.and_then(|health| health.degraded) else { return false };
-    match degraded.cause {
-        Degradation::Cooldown => false,
-        Degradation::Unreachable | Degradation::GuardedFailure => {
-            committed.is_none_or(|health| health.up)
-        }
-        _ => committed.is_none_or(|health| health.up && health.degraded.is_none()),
-    }
+    degraded.cause != Degradation::Cooldown
+        && committed.is_none_or(|health| health.up && health.degraded.is_none())
 }
 
 /// Returns whether an endpoint has live votes that all find it down, and no held failure.

@@ -230,14 +230,10 @@ fn only_a_5xx_switches_against_a_likely_majority_and_never_a_single_site() {
         Arc::make_mut(&mut node.bench.state.sites).insert(2, "ams".to_owned());
         let mut after = |failing| {
             let in_service = node.after(60_000, failing);
-            let served = node.survivor.changes.applied_to(&node.bench.state);
-            (in_service, served.is_guarded(&"f".parse().unwrap()))
+            let served = node.survivor.changes.served_over(&node.bench.state);
+            (in_service, served.holds.sites().any(|site| site.region.as_str() == "fra"))
         };
-        assert_eq!(
-            after("f"),
-            (if switches { "i" } else { "fi" }.to_owned(), !switches),
-            "{failure:?}"
-        );
+        assert_eq!(after("f"), ("i".to_owned(), !switches), "{failure:?}");
         assert!(!after("").1);
     }
 }

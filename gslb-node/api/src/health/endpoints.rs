@@ -190,7 +190,7 @@ impl From<Degradation> for DegradedCause {
             | Degradation::RareErrors
             | Degradation::Unreachable
             | Degradation::NeverReached
-            | Degradation::GuardedFailure => Self::FailedProbes,
+            | Degradation::MarkedFailure => Self::FailedProbes,
             Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,

@@ -11,7 +11,7 @@ use crate::control::warnings::overrides::forced_warnings;
 use crate::control::warnings::pools::failback_warnings;
 use crate::control::warnings::suspects::Suspects;
 use crate::dns::cluster_servfail::ClusterServfail;
-use crate::health::{active_sites, brake, detours, guarded};
+use crate::health::{active_sites, brake, detours, holds};
 use crate::outcomes::Evidence;
 use crate::outcomes::advice::Advisor;
 use crate::outcomes::conditions::with_only;
@@ -54,7 +54,7 @@ impl crate::Fuzzing {
             failback_warnings(state, now_ms),
             active_sites::warnings(state, now_ms),
             forced_warnings(state, None),
-            guarded::warnings(state, &answers.failing),
+            holds::warnings(state, &answers.failing),
         ];
         let first_line = match quorum {
             Quorum::Present => inputs.summary().text,

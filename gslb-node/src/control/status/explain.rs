@@ -9,7 +9,7 @@ use crate::capacity::loads::DEMAND_TIMEOUT;
 use crate::context::budget::run_low_priority;
 use crate::context::{ApiError, Params, Result};
 use crate::features::Features;
-use crate::health::guarded;
+use crate::health::holds;
 use axum::Json;
 use geo::{Country, Prefix};
 use gslb_api::{AnswerKind, DecidedBy, ExplainParams, ExplainReply, Explanation};
@@ -66,8 +66,9 @@ pub(crate) async fn explain(
         }
         let regions = reply.decision.iter().flat_map(|it| &it.regions);
         let given = regions.flat_map(|it| &it.endpoints).filter(|it| it.given);
-        let given = Vec::from_iter(given.filter_map(|it| it.id.parse().ok()));
-        for warning in guarded::warnings(&explained, &given) {
+        let given = given.filter_map(|endpoint| endpoint.id.parse().ok()).collect();
+        let steered = reply.decision.as_ref().map_or(&name, |decision| &decision.steered);
+        for warning in holds::reasons(&explained, steered, &given) {
             reply.summary = format!("{}; {}", reply.summary, warning.text());
         }
         replace_if_hidden(&mut reply, &explained, &name);

@@ -91,7 +91,7 @@ pub(super) fn is_followed(
     counts: &Counts,
 ) -> bool {
     let Some(active) = sites(truth.world).remove(name).filter(|_| {
-        is_ipv4 && truth.safeguard(permitted).is_none() && !permitted.iter().any(|it| it.is_paused)
+        is_ipv4 && truth.world.own_network().is_none() && !permitted.iter().any(|it| it.is_paused)
     }) else {
         return true;
     };

@@ -1,5 +1,6 @@
 //! Checks that moves are explained only by causes that the plan has injected.
 
+use super::holds::Row;
 use super::judge::Promise;
 use super::plan::Mode;
 use super::run::{Run, Violation, require};
@@ -15,9 +16,11 @@ impl Run {
         for entry in moved(state) {
             let servers =
                 Vec::from_iter(entry.names.iter().flat_map(|name| self.servers(state, name)));
-            // A pause or a safeguard keeps a failure that has ended.
-            let truth = Truth { world: &self.world, settings: state, client: Client::American };
-            if truth.safeguard(&servers).is_some() || servers.iter().any(|it| it.is_paused) {
+            // A pause or a broken network keeps a failure that has ended, and so does a standby that is held.
+            let is_outdated = |server: &Server<'_>| {
+                server.is_paused || server.held == Some(Row::RecoveredStandby)
+            };
+            if self.world.own_network().is_some() || servers.iter().any(is_outdated) {
                 continue;
             }
             let is_true = |cause| servers.iter().any(|it| is_injected(state, cause, it));

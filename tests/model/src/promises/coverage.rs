@@ -79,6 +79,7 @@ pub struct Coverage {
     exceptions: BTreeMap<Exception, usize>,
     names: usize,
     compared_names: usize,
+    held_clients: usize,
     reasons: BTreeSet<Reason>,
 }
 
@@ -88,10 +89,11 @@ fn read(path: &str) -> String {
 
 impl std::fmt::Display for Coverage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { names, compared_names, exceptions, .. } = self;
+        let Self { names, compared_names, held_clients, exceptions, .. } = self;
         write!(
             f,
-            "{names} names; {compared_names} compared with and without a quorum; plans with each exception: {exceptions:?}"
+            "{names} names; {compared_names} compared with and without a quorum; {held_clients} held answers; \
+             plans with each exception: {exceptions:?}"
         )
     }
 }
@@ -111,6 +113,7 @@ impl Coverage {
         run.exceptions.iter().for_each(|it| *self.exceptions.entry(*it).or_default() += 1);
         self.names += run.names().count();
         self.compared_names += run.compared_names;
+        self.held_clients += run.held_clients;
         self.reasons.extend(&run.reasons);
     }
 

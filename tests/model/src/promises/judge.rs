@@ -25,6 +25,8 @@ pub enum Promise {
     SafeAdvice,
     /// A node without a quorum answers as a cluster with one would.
     AsWithQuorum,
+    /// The clients that a node without a quorum holds get the answers of the committed state.
+    Held,
     /// The answers are those that an example expects.
     Example,
 }
@@ -40,7 +42,6 @@ pub enum Exception {
     Alias,
     ProbePause,
     OwnNetwork,
-    LikelyMajority,
 }
 
 /// How many of the responses contain each address. `None` counts the responses without an address.
@@ -68,6 +69,10 @@ impl<'c> Case<'c> {
                 found.push((if is_gone { Promise::Working } else { Promise::Boundaries }, None));
             }
             found.extend(served.filter(|it| it.is_other_site).map(|_| (Promise::SingleSite, None)));
+            // `holds.rs` has the promise for these answers.
+            if served.is_some_and(|server| server.held.is_some()) {
+                continue;
+            }
             if served.is_some_and(|it| it.mode > Mode::Missing) && self.must_prefer_reply() {
                 found.push((Promise::Working, None));
             }
@@ -349,7 +354,7 @@ impl<'c> Case<'c> {
     /// Covers health that is outdated on purpose.
     fn outdated(&self) -> Option<Exception> {
         let is_paused = self.permitted.iter().any(|it| it.is_paused);
-        self.truth.safeguard(self.permitted).or(is_paused.then_some(Exception::ProbePause))
+        self.truth.world.own_network().or(is_paused.then_some(Exception::ProbePause))
     }
 
     /// Returns whether shifts leave a pool less than half the share of another one, but more than nothing.

@@ -22,6 +22,7 @@ pub mod edits;
 #[cfg(test)]
 mod elections;
 pub mod examples;
+mod holds;
 pub mod judge;
 pub mod nodes;
 pub mod notation;

@@ -46,6 +46,8 @@ pub struct Run {
     /// While the node is alone, a cluster with a quorum that sees the same events.
     pub(super) twin: Option<World>,
     pub(super) compared_names: usize,
+    /// The number of checked answers to clients that are held.
+    pub(super) held_clients: usize,
     expectations: usize,
     /// The sites that names with `single_site` have left through a failure.
     pub(super) stale: active_site::Sites,
@@ -90,6 +92,7 @@ impl Run {
             world,
             twin: None,
             compared_names: 0,
+            held_clients: 0,
             expectations: 0,
             stale: BTreeMap::new(),
             exceptions: BTreeSet::new(),
@@ -158,11 +161,13 @@ impl Run {
             }
             let broken = active_site::broken_rule(&self.world, &before, event);
             require(broken.is_none(), Promise::Standby, || broken.unwrap_or_default())?;
+            self.check_postponed_switches(&before)?;
             self.check_single_sites(&before, if has_started { &Event::Wait } else { event })?;
         }
 
         self.check_failovers()?;
         let answers = self.check(false)?;
+        self.check_held_clients(&answers)?;
         self.compare_with_quorum(&answers)
     }
 

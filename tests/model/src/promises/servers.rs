@@ -2,10 +2,11 @@
 //!
 //! This module reads only the configuration and stored settings. It calls no steering code.
 
+use super::holds::{Row, Site, apply_table};
 use super::plan::Mode;
 use super::world::{World, servers};
 use gslb_model::{
-    AllDown, Endpoint, Fallback, MonitorId, Policy, Pool, RegionId, SteeredName, Target,
+    AllDown, DnsName, Endpoint, Fallback, MonitorId, Policy, Pool, RegionId, SteeredName, Target,
 };
 use gslb_state::PoolWeights;
 use gslb_state::{OverrideKind, OverrideTarget, State};
@@ -67,6 +68,8 @@ pub struct Server<'w> {
     pub is_short: bool,
     /// Whether the region would be short without its degraded endpoints.
     pub needs_degraded: bool,
+    /// The reason for which a name on the path holds the server's site.
+    pub held: Option<Row>,
 }
 
 impl<'w> Server<'w> {
@@ -89,6 +92,7 @@ impl<'w> Server<'w> {
             kept: 1_000,
             is_short: false,
             needs_degraded: false,
+            held: None,
         }
     }
 
@@ -106,7 +110,8 @@ impl<'w> Server<'w> {
             || self.is_drained
             || self.is_drilled
             || self.is_deleted
-            || self.is_other_site)
+            || self.is_other_site
+            || self.held == Some(Row::RecoveredStandby))
     }
 
     /// Returns whether the server works in a region that is up, and is no fallback.
@@ -147,6 +152,16 @@ impl Step<'_> {
     }
 }
 
+/// The moment at which the servers behave as described.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Behaviour {
+    Present,
+    /// The loss of the quorum.
+    Committed,
+    /// The loss of the quorum for the servers that are silent now, and otherwise the present.
+    WithoutSilence,
+}
+
 pub struct Truth<'w> {
     pub world: &'w World,
     /// The source of the operators' settings.
@@ -157,6 +172,21 @@ pub struct Truth<'w> {
 impl<'w> Truth<'w> {
     /// Returns the permitted servers of a name. `is_flattened` is set if an outer name returns its addresses.
     pub fn servers(&self, name: &'w SteeredName, is_flattened: bool) -> Vec<Server<'w>> {
+        self.servers_if(name, is_flattened, Behaviour::Present).0
+    }
+
+    /// Returns whether a name holds a site itself, and not only through a nested name.
+    pub fn holds_itself(&self, name: &DnsName) -> bool {
+        self.servers_if(&self.world.config.names[name], false, Behaviour::Present).1
+    }
+
+    /// Like [`Self::servers`], but with the given behaviour. Also returns whether the name itself holds any server.
+    fn servers_if(
+        &self,
+        name: &'w SteeredName,
+        is_flattened: bool,
+        behaviour: Behaviour,
+    ) -> (Vec<Server<'w>>, bool) {
         let config = &*self.world.config;
         let policy = name.policy.as_ref().map(|id| &*config.policies[id]);
         let mut ids = Vec::from_iter(
@@ -168,7 +198,7 @@ impl<'w> Truth<'w> {
         // A query that no entry matches gets NODATA, and not the fallback.
         let mut found = Vec::new();
         if ids.is_empty() {
-            return found;
+            return (found, false);
         }
         match policy.map(|it| &it.all_down) {
             Some(AllDown::Fallback(Fallback::Addresses(all))) => {
@@ -180,6 +210,8 @@ impl<'w> Truth<'w> {
         let is_fenced = self.client == Client::European && policy.is_some_and(Policy::has_fence);
         let is_flattened_by_outer = is_flattened;
         let is_flattened = is_flattened || config.resolves_aliases(name);
+        let may_hold = behaviour == Behaviour::Present && self.world.is_likely_minority();
+        let mut sites = Vec::new();
         for pool in ids.into_iter().map(|id| &*config.pools[id]) {
             let is_fallback = !name.uses_pool(&pool.id);
             for (region, endpoints) in pool.endpoints_by_region() {
@@ -189,18 +221,18 @@ impl<'w> Truth<'w> {
                         let weights = self.settings.pool_weights(pool);
                         Step { name, policy, pool, weights, endpoint, is_fallback, is_cname }
                     };
-                    let behind = endpoints.into_iter().map(|it| self.behind(step(it))).collect();
-                    found.extend(match name.single_site && !is_fallback {
-                        true => at_site(
-                            pool,
-                            behind,
-                            self.settings.active_sites[&pool.id].regions.contains(region),
-                        ),
-                        false => in_region(pool, behind),
-                    });
+                    let steps = Vec::from_iter(endpoints.into_iter().map(step));
+                    let mut site = Site::new(pool, region, self.in_site(&steps, behaviour));
+                    if may_hold && !is_fallback {
+                        site.committed = self.in_site(&steps, Behaviour::Committed);
+                        site.without_silence = self.in_site(&steps, Behaviour::WithoutSilence);
+                    }
+                    sites.push(site);
                 }
             }
         }
+        let holds_any = may_hold && apply_table(self, name, &mut sites);
+        found.extend(sites.into_iter().flat_map(|site| site.servers));
 
         // A fallback gives a name no further record type, and the host names have only IPv4 addresses. An outer
         // name has its own types, and can use all servers of a fallback pool.
@@ -214,13 +246,36 @@ impl<'w> Truth<'w> {
                 server.address.is_ipv4() || (is_flattened_by_outer && !server.path.is_empty())
             });
         }
-        found
+        (found, holds_any)
     }
 
-    fn behind(&self, step @ Step { pool, endpoint, .. }: Step<'w>) -> Vec<Server<'w>> {
+    /// Returns the servers behind the endpoints of one region.
+    fn in_site(&self, steps: &[Step<'w>], behaviour: Behaviour) -> Vec<Server<'w>> {
+        let Step { name, pool, endpoint, is_fallback, .. } = steps[0];
+        let behind = steps.iter().map(|step| self.behind(*step, behaviour)).collect();
+        if name.single_site && !is_fallback {
+            let active = &self.settings.active_sites[&pool.id].regions;
+            at_site(pool, behind, active.contains(&endpoint.region))
+        } else {
+            in_region(pool, behind)
+        }
+    }
+
+    fn mode(&self, address: IpAddr, behaviour: Behaviour) -> Mode {
+        let present = self.client.mode(self.world, address);
+        match behaviour {
+            Behaviour::Present => present,
+            Behaviour::WithoutSilence if present != Mode::Silent => present,
+            Behaviour::Committed | Behaviour::WithoutSilence => self.world.committed_mode(address),
+        }
+    }
+
+    fn behind(&self, step: Step<'w>, behaviour: Behaviour) -> Vec<Server<'w>> {
+        let Step { pool, endpoint, .. } = step;
         let (world, state) = (self.world, self.settings);
         if let (Target::Alias(host), []) = (&endpoint.target, &*servers(endpoint)) {
-            let mut inner = self.servers(&world.config.names[host], !step.is_cname);
+            let (mut inner, _) =
+                self.servers_if(&world.config.names[host], !step.is_cname, behaviour);
             inner
                 .iter_mut()
                 .filter(|it| !it.path.is_empty())
@@ -268,7 +323,7 @@ impl<'w> Truth<'w> {
         let has = |kind| overrides.iter().any(|it| it.kind == kind);
         let server = |address| Server {
             path: vec![step],
-            mode: self.client.mode(world, address),
+            mode: self.mode(address, behaviour),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
             is_forced_up: has(OverrideKind::ForceUp)
                 && (lasts.is_none() || (step.name.single_site && !step.is_fallback)),

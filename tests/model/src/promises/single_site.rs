@@ -148,6 +148,12 @@ impl Run {
         Ok(())
     }
 
+    /// Returns whether a likely minority keeps a single site, because no operator has forced any of its servers down.
+    fn must_stay(&self, servers: &[Server<'_>]) -> bool {
+        let mut active = servers.iter().filter(|server| !server.is_other_site);
+        self.world.is_likely_minority() && !active.all(|server| server.is_forced_down)
+    }
+
     /// Checks that no name stays at a site with a confirmed failure while a flawless standby is left.
     pub(super) fn check_failovers(&mut self) -> Result<(), Violation> {
         let (world, now) = (&self.world, sites(&self.world));
@@ -174,9 +180,9 @@ impl Run {
             if now[&name.name].iter().flat_map(servers).any(|pool| pool.iter().all(is_lost))
                 && standbys.any(|id| servers(id).concat().iter().all(is_flawless))
                 && !all.iter().any(|it| it.is_paused)
+                && !self.must_stay(&all)
             {
-                let exception =
-                    Truth { world, settings: state, client: Client::American }.safeguard(&all);
+                let exception = world.own_network();
                 require(exception.is_some(), Promise::SingleSite, || {
                     format!("{} stays at a failed site", name.name)
                 })?;

@@ -1,32 +1,15 @@
 //! Compares a node without a quorum with a cluster that has one and sees the same failures.
 
 use super::judge::{Exception, Promise};
-use super::plan::{Event, Layout, Mode};
+use super::plan::{Event, Mode};
 use super::run::{Answers, Run, Violation, require};
-use super::servers::{Client, Server, Truth};
 use super::world::World;
-use gslb_model::DnsName;
 use gslb_state::State;
 
-impl Truth<'_> {
-    /// Returns the safeguard of an isolated node that may change the answers from these `servers`.
-    pub fn safeguard(&self, servers: &[Server<'_>]) -> Option<Exception> {
-        let nodes = &self.world.nodes;
-        if !nodes.is_alone() {
-            return None;
-        }
-        let is_guarded = |it: &Server<'_>| {
-            let is_silent = matches!(it.mode, Mode::Silent | Mode::Unreachable);
-            it.any(|step| step.is_manual() || (is_silent && !step.fails_open()))
-        };
-        let safeguards = [
-            (Exception::OwnNetwork, nodes.has_broken_network()),
-            (
-                Exception::LikelyMajority,
-                nodes.layout != Layout::TwoSites && servers.iter().any(is_guarded),
-            ),
-        ];
-        safeguards.into_iter().find_map(|(exception, applies)| applies.then_some(exception))
+impl World {
+    /// Returns the exception that applies to all answers while the node's own network is broken.
+    pub fn own_network(&self) -> Option<Exception> {
+        self.nodes.has_broken_network().then_some(Exception::OwnNetwork)
     }
 }
 
@@ -105,7 +88,14 @@ impl Run {
     pub(super) fn compare_with_quorum(&mut self, answers: &Answers) -> Result<(), Violation> {
         let Some(state) = self.twin.as_ref().map(World::served) else { return Ok(()) };
         self.compared_names = self.names().count();
-        self.compare(answers, &self.answers_in(&state), Promise::AsWithQuorum)
+        let mut expected = self.answers_in(&state);
+        for (question @ (name, client, _), counts) in &mut expected {
+            let is_different = *counts != answers[question];
+            if is_different && self.is_held(&self.world.config.names[name], *client, &state) {
+                counts.clone_from(&answers[question]);
+            }
+        }
+        self.compare(answers, &expected, Promise::AsWithQuorum)
     }
 
     fn compare(
@@ -116,18 +106,12 @@ impl Run {
     ) -> Result<(), Violation> {
         for ((question, own), other) in own.iter().zip(other.values()).filter(|((_, a), b)| a != b)
         {
-            let exception = self.safeguard_of(&question.0);
+            let exception = self.world.own_network();
             require(exception.is_some(), promise, || {
                 format!("{question:?} gets {own:?} instead of {other:?}")
             })?;
             self.exceptions.extend(exception);
         }
         Ok(())
-    }
-
-    fn safeguard_of(&self, name: &DnsName) -> Option<Exception> {
-        let settings = &*self.world.served();
-        Truth { world: &self.world, settings, client: Client::American }
-            .safeguard(&self.servers(settings, name))
     }
 }

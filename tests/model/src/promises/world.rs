@@ -33,6 +33,8 @@ pub struct World {
     /// The names for which that edit had the finding `switches-site`.
     pub accepted_switches: BTreeSet<DnsName>,
     modes: BTreeMap<IpAddr, Mode>,
+    /// The servers that were not healthy when the node lost its quorum.
+    committed_modes: BTreeMap<IpAddr, Mode>,
     have_failed: BTreeSet<IpAddr>,
     pub offline: BTreeSet<String>,
     /// The endpoints whose dynamic records were deleted.
@@ -113,6 +115,7 @@ impl World {
             edited: None,
             accepted_switches: BTreeSet::new(),
             modes,
+            committed_modes: BTreeMap::new(),
             have_failed,
             offline,
             deleted,
@@ -160,6 +163,11 @@ impl World {
             return Mode::Refusing;
         }
         self.modes.get(&address).copied().unwrap_or(Mode::Healthy)
+    }
+
+    /// Returns the behaviour that a server had when the node lost its quorum.
+    pub fn committed_mode(&self, address: IpAddr) -> Mode {
+        self.committed_modes.get(&address).copied().unwrap_or(Mode::Healthy)
     }
 
     pub fn mode_in_europe(&self, address: IpAddr) -> Mode {
@@ -227,6 +235,8 @@ impl World {
             Event::LoseQuorum | Event::KillNode => {
                 (self.blind, self.cut) = Default::default();
                 self.report();
+                self.committed_modes = self.modes.clone();
+                self.committed_modes.extend(self.unlisted.iter().map(|it| (*it, Mode::Refusing)));
                 self.nodes.stop_others(*event == Event::LoseQuorum);
             }
             Event::DeleteAddresses(scope) => self.publish(scope, false),

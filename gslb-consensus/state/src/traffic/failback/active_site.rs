@@ -223,21 +223,6 @@ impl State {
         }
         pools
     }
-
-    /// Returns these pools to their active sites in `base`. Keeps the outages, so that a waiting time still passes.
-    pub(crate) fn keep_sites_of<'p>(
-        &mut self,
-        base: &Self,
-        pools: impl IntoIterator<Item = &'p PoolId>,
-    ) {
-        for pool in pools {
-            if let Some(committed) = base.active_sites.get(pool)
-                && let Some(own) = self.active_sites_mut().get_mut(pool)
-            {
-                *own = ActiveSite { outage: own.outage, ..committed.clone() };
-            }
-        }
-    }
 }
 
 impl LinkedPools<'_> {
@@ -251,7 +236,7 @@ impl LinkedPools<'_> {
         // An outage in one pool postpones the switch in all of them.
         let mut outages =
             Vec::from_iter(self.pools.iter().map(|pool| self.state.outage_of(pool, self, &before)));
-        if outages.iter().all(Option::is_none) {
+        if outages.iter().all(Option::is_none) && !self.is_postponed(&before) {
             let next = choice.after_failovers(self, &orders, self.state.time_ms);
             let contested_until_ms =
                 self.contested_until_ms(&before, &next.active_regions(self, &orders));

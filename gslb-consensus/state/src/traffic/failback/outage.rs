@@ -11,7 +11,7 @@
 use super::decision::Sites;
 use super::{ActiveSite, LinkedPools};
 use crate::schedule::Trigger;
-use crate::{OldFeature, State};
+use crate::{EndpointState, OldFeature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -50,13 +50,24 @@ impl State {
         may_recover && !site.regions.contains(region)
     }
 
-    /// Holds the standbys of these pools back until the next decision, because a likely majority contests the switch.
-    pub(crate) fn hold_back_standbys(&mut self, pools: Vec<&PoolId>) {
-        for pool in pools {
-            if let Some(site) = self.active_sites_mut().get_mut(pool) {
-                site.outage.get_or_insert(Outage::Contested { until_ms: site.since_ms });
+    /// Returns the pools whose switch a node without a quorum postpones.
+    pub(crate) fn postponed_pools(&self) -> BTreeSet<&PoolId> {
+        let mut postponed = BTreeSet::new();
+        let mut visited = BTreeSet::new();
+        for id in &self.holds.safeguards.postponed {
+            if visited.contains(id) {
+                continue;
+            }
+            let linked = self.linked_pools(id);
+            let ids = linked.pools.iter().map(|pool| &pool.id);
+            visited.extend(ids.clone());
+
+            let orders = linked.orders();
+            if linked.is_postponed(&linked.choice(&orders).active_regions(&linked, &orders)) {
+                postponed.extend(ids);
             }
         }
+        postponed
     }
 
     /// Reverts the decisions since `before`, and postpones them until the nodes have had time to report.
@@ -135,6 +146,33 @@ impl State {
 }
 
 impl<'s> LinkedPools<'s> {
+    /// Returns whether a node without a quorum must keep these pools at their `active` regions. An operator ends that
+    /// by taking all of them out.
+    pub(super) fn is_postponed(&self, active: &BTreeSet<&RegionId>) -> bool {
+        let postponed = &self.state.holds.safeguards.postponed;
+        self.pools.iter().any(|pool| postponed.contains(&pool.id))
+            && !active.iter().all(|region| self.is_taken_out(region))
+    }
+
+    /// Returns whether a region is forced down in any pool, or drained in all of them. A drain moves no single site.
+    fn is_taken_out(&self, region: &RegionId) -> bool {
+        let state = self.state;
+        let mut is_drained = !self.is_single_site();
+        for pool in &self.pools {
+            let site = state.site(pool, region);
+            if site.endpoints().next().is_none() {
+                continue;
+            }
+            if !site.has_enough(&|endpoint| !site.is_forced_down(endpoint)) {
+                return true;
+            }
+            is_drained &= !site.has_enough(&|endpoint| {
+                state.endpoint_state(pool, endpoint).0 <= EndpointState::Sick
+            });
+        }
+        is_drained
+    }
+
     /// Returns the time until which a switch waits, because it depends on the votes of nodes that find the standby down
     /// too. Their check may be broken everywhere, or they have yet to see both sites recover.
     pub(super) fn contested_until_ms(

@@ -30,9 +30,9 @@ use crate::drill::plan::{FULL_SHARE, ramp};
 use crate::formats::optional;
 use crate::schedule::Scheduled;
 use crate::{EndpointState, OldFeature, State};
-use gslb_model::{Config, Endpoint, EndpointId, Pool, PoolId, RegionId};
+use gslb_model::{Config, Endpoint, Pool, PoolId, RegionId};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The share of traffic that a region receives immediately after recovering, per mille.
@@ -50,10 +50,9 @@ pub struct SlowStart {
     pub keep: u16,
     /// The remaining steps of the ramp, earliest first.
     pub ahead: Vec<PlannedStep>,
-    /// Whether the names with manual failback have stayed at the region throughout, so that only other names ramp up.
-    /// Only a node without a quorum sets this; see [`State::is_guarded`].
+    /// Only the local changes of 0.9 set this, and `served/previous_release.rs` converts it.
     #[serde(with = "optional")]
-    pub is_guarded: bool,
+    pub is_marked: bool,
 }
 
 /// Whether a region is in service now, and whether it was at the last update.
@@ -65,17 +64,9 @@ struct RegionChange<'p> {
 }
 
 impl State {
-    /// Returns the share of its traffic that slow start allows a region in all names of a pool, per mille.
+    /// Returns the share of its traffic that slow start allows a region in a pool, per mille.
     pub fn slow_start_share(&self, pool: &PoolId, region: &RegionId) -> u16 {
-        match self.ramp(pool, region) {
-            Some(start) if !start.is_guarded => start.keep,
-            _ => FULL_SHARE,
-        }
-    }
-
-    /// Returns the share, per mille, of a ramp that applies only to the names without manual failback.
-    pub fn guarded_slow_start_share(&self, pool: &PoolId, region: &RegionId) -> Option<u16> {
-        self.ramp(pool, region).filter(|start| start.is_guarded).map(|start| start.keep)
+        self.ramp(pool, region).map_or(FULL_SHARE, |start| start.keep)
     }
 
     /// Returns the slow start of a region, if it is ramping up.
@@ -84,22 +75,6 @@ impl State {
             return None;
         }
         self.slow_starts.get(&(pool.clone(), region.clone())).filter(|start| !start.is_out())
-    }
-
-    /// Marks the regions that are out of service only because of the failures of the `guarded` endpoints, which must
-    /// count as up already.
-    pub(crate) fn mark_guarded_slow_starts(&mut self, guarded: &BTreeSet<EndpointId>) {
-        let mut starts = self.slow_starts.0.clone();
-        for ((id, region), start) in starts.iter_mut().filter(|(_, start)| start.is_out()) {
-            let Some(pool) = self.config.pools.get(id) else { continue };
-            let behind = self.endpoints_behind(pool, region);
-            start.is_guarded = behind.iter().any(|(_, endpoint)| guarded.contains(&endpoint.id))
-                && self.region_in(pool, region).is_up();
-        }
-
-        if starts != self.slow_starts.0 {
-            *self.slow_starts_mut() = starts;
-        }
     }
 
     /// Returns a copy of the state in which all slow starts have finished.
@@ -191,9 +166,8 @@ impl State {
             if !is_in_service {
                 self.slow_starts_mut().insert(key, SlowStart::OUT);
             } else if can_ramp {
-                let is_guarded = self.slow_starts.get(&key).is_some_and(|out| out.is_guarded);
                 let start = SlowStart::begin(self.time_ms, pool.slow_start_ms);
-                self.slow_starts_mut().insert(key, SlowStart { is_guarded, ..start });
+                self.slow_starts_mut().insert(key, start);
             } else {
                 self.slow_starts_mut().remove(&key);
             }
@@ -248,12 +222,12 @@ impl State {
 
 impl SlowStart {
     /// The entry of a region that is out of service.
-    const OUT: Self = Self { keep: 0, ahead: Vec::new(), is_guarded: false };
+    const OUT: Self = Self { keep: 0, ahead: Vec::new(), is_marked: false };
 
     /// Begins a slow start with a non-zero share, so that a region that is up is never excluded.
     fn begin(now_ms: u64, duration_ms: u64) -> Self {
         let ahead = ramp(now_ms, duration_ms, INITIAL_SHARE, FULL_SHARE);
-        Self { keep: INITIAL_SHARE, ahead, is_guarded: false }
+        Self { keep: INITIAL_SHARE, ahead, is_marked: false }
     }
 
     fn is_out(&self) -> bool {

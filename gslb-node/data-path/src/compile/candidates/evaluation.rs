@@ -2,7 +2,7 @@
 
 use super::candidate::Candidate;
 use super::cause;
-use super::facts::{self, Facts, Role, UsedPool};
+use super::facts::{self, ActiveHolds, Facts, Role, UsedPool};
 use super::judge::{NameRules, judge};
 use super::lineup::{self, Lineup};
 use super::rulings::rulings;
@@ -13,6 +13,7 @@ use crate::compile::{AnswerSource, Group};
 use geo::Continent;
 use gslb_model::{AllDown, DnsName, Endpoint, Failover, Policy, Pool, PoolId, RegionId};
 use gslb_state::State;
+use gslb_state::served::Hold;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ struct ViewKey {
     chosen: Vec<RegionId>,
     /// The regions to which clients fail open only if they may get no other one.
     long_failed: Vec<RegionId>,
+    /// The regions that skip their slow start because the name is held, each with its share in per mille.
+    held_shares: Vec<(RegionId, u16)>,
 }
 
 /// The views that names share.
@@ -37,7 +40,8 @@ impl Views {
     fn get_or_build(&mut self, state: &State, pool: &Arc<Pool>, key: ViewKey) -> Arc<PoolView> {
         let view = self.0.entry(key).or_insert_with_key(|key| {
             let view = PoolView::with_rulings(state, pool, key.is_resolved, &key.rulings);
-            let view = view.ranking_last(&key.long_failed).preferring(state, &key.chosen);
+            let view = view.ranking_last(&key.long_failed).keeping(&key.held_shares);
+            let view = view.preferring(state, &key.chosen);
             Arc::new(view.with_ipv6_rule(key.ipv6))
         });
         Arc::clone(view)
@@ -54,6 +58,7 @@ pub(super) struct Evaluation<'s, 'v> {
     pub(super) steps: usize,
     /// Whether the name that is being decided, or an outer name, has manual failback.
     serves_manual_failback: bool,
+    pub(super) holds: ActiveHolds<'s>,
     /// Whether the facts include the settings that reports name as causes.
     pub(super) needs_causes: bool,
     /// The continent of the clients for which the name is decided.
@@ -77,6 +82,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             path: Vec::new(),
             steps: 0,
             serves_manual_failback: false,
+            holds: ActiveHolds::default(),
             needs_causes: false,
             continent: None,
             detours: BTreeSet::new(),
@@ -89,6 +95,21 @@ impl<'s, 'v> Evaluation<'s, 'v> {
     /// The result is for the clients in `self.continent`, and its lineup has no detours yet. The continents that need
     /// one are added to `self.detours`, and new views to `self.views`.
     pub(super) fn decide(&mut self, group: Group<'s>, flattens: bool) -> Option<Decided<'s>> {
+        let Some(hold) = group.hold(self.state) else {
+            return self.decide_pools(group, None, flattens);
+        };
+        self.holds.push(hold);
+        let decided = self.decide_pools(group, Some(hold), flattens);
+        self.holds.pop();
+        decided
+    }
+
+    fn decide_pools(
+        &mut self,
+        group: Group<'s>,
+        hold: Option<&Hold>,
+        flattens: bool,
+    ) -> Option<Decided<'s>> {
         let state = self.state;
         let policy = group.policy.and_then(|id| state.config.policies.get(id));
         let fallback_pool =
@@ -104,7 +125,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         if let Some(pool) = fallback_pool {
             pools.push(UsedPool { pool, role: Role::Fallback, is_canary: false });
         }
-        let candidates = self.candidates(&pools, policy.map(Arc::as_ref), flattens);
+        let candidates = self.candidates(&pools, policy.map(Arc::as_ref), hold, flattens);
 
         // A preferred reply precedes later failures, so the age of a failure counts from the latest such reply.
         let replies = candidates.iter().filter(|it| it.treatment.is_first_of_failed);
@@ -124,6 +145,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
                     Some(outage_ms) => state.long_failed_regions(pool, outage_ms),
                     None => Vec::new(),
                 },
+                held_shares: self.holds.shares_in(&pool.id),
             };
             self.views.get_or_build(state, pool, key)
         };
@@ -146,6 +168,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         &mut self,
         pools: &[UsedPool<'s>],
         policy: Option<&Policy>,
+        hold: Option<&Hold>,
         flattens: bool,
     ) -> Vec<Candidate<'s>> {
         let state = self.state;
@@ -169,9 +192,10 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             let site = if used.role == Role::Regular { single_site } else { None };
             for own in self.endpoints(used, policy) {
                 match site {
-                    None => eligible.extend(self.addresses(own, flattens)),
+                    None => eligible.extend(self.addresses(self.as_held(own), flattens)),
                     Some(site) if *site == own.entry.region => {
-                        eligible.extend(self.addresses(own.at_single_site(state), flattens));
+                        let own = self.as_held(own.at_single_site(state));
+                        eligible.extend(self.addresses(own, flattens));
                     }
                     Some(_) => standbys.extend(self.addresses(own, flattens)),
                 }
@@ -179,23 +203,35 @@ impl<'s, 'v> Evaluation<'s, 'v> {
         }
 
         self.serves_manual_failback = outer_has_manual_failback;
+        if let Some(hold) = hold {
+            for facts in &mut eligible {
+                *facts = facts.at_held_site(hold);
+            }
+        }
 
         let rules = NameRules {
             audiences: policy.map_or_else(|| [None].into(), Policy::audiences),
             all_down: policy.map_or(&AllDown::All, |policy| &policy.all_down),
             has_manual_failback,
             prefers_replies: !serves_manual_failback,
-            is_nested: !self.path.is_empty(),
         };
         let mut candidates = judge(eligible, &rules);
         candidates.extend(standbys.into_iter().map(Candidate::undecided));
         candidates
     }
 
+    /// Gives an endpoint its committed health if this name, or an outer one, is held at its site.
+    fn as_held(&self, own: Facts<'s>) -> Facts<'s> {
+        match self.holds.health_of(&own.entry.id) {
+            Some(committed) => own.with_committed_health(self.state, committed),
+            None => own,
+        }
+    }
+
     /// Returns whether a report or an outer name reads the candidates, or the states of the endpoints alone may not give
     /// the right answers.
     fn needs_candidates(&self, pools: &[UsedPool<'_>]) -> bool {
-        if self.needs_causes || !self.path.is_empty() {
+        if self.needs_causes || !self.path.is_empty() || !self.holds.is_empty() {
             return true;
         }
 
@@ -211,11 +247,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
     fn endpoints(&self, used: UsedPool<'s>, policy: Option<&Policy>) -> Vec<Facts<'s>> {
         let state = self.state;
         let has_manual_failback = manual_order(policy).is_some();
-        // A nested name keeps guarded failures for its outer names.
-        let heeds_guard = has_manual_failback
-            || !self.path.is_empty()
-            || policy.is_some_and(|policy| policy.all_down.is_declared());
-        let mut endpoints = facts::endpoints(state, used, has_manual_failback, heeds_guard);
+        let mut endpoints = facts::endpoints(state, used, has_manual_failback);
 
         if self.needs_causes {
             for facts in &mut endpoints {
@@ -223,29 +255,35 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             }
         }
         if used.pool.expects_one() {
-            let leader = offered_leader(state, used.pool, policy);
+            let leader = self.offered_leader(used.pool, policy);
             for facts in &mut endpoints {
                 *facts = facts.in_election(state, leader);
             }
         }
         endpoints
     }
+
+    /// Returns the leader that a name answers with, or `None` if it has none.
+    ///
+    /// A declared `all_down` replaces the last leader after a minute, unless the name is held. A node that is probably
+    /// cut off from a majority offers no demoted leader, so that resolvers try another node.
+    fn offered_leader<'p>(&self, pool: &'p Pool, policy: Option<&Policy>) -> Option<&'p Endpoint> {
+        let state = self.state;
+        let leader = state.leader(pool)?;
+        if state.holds.safeguards.demoted.contains(&leader.id) {
+            return None;
+        }
+
+        let has_lapsed = policy.is_some_and(|policy| policy.all_down.is_declared())
+            && state.has_leader_lapsed(leader)
+            && self.holds.health_of(&leader.id).is_none();
+        if has_lapsed { None } else { Some(leader) }
+    }
 }
 
 /// Returns the failover order of a policy with manual failback.
 fn manual_order(policy: Option<&Policy>) -> Option<&Failover> {
     policy?.failover().filter(|failover| failover.is_manual())
-}
-
-/// Returns the leader that a name answers with. A declared `all_down` replaces the last leader after a minute.
-fn offered_leader<'p>(
-    state: &State,
-    pool: &'p Pool,
-    policy: Option<&Policy>,
-) -> Option<&'p Endpoint> {
-    let leader = state.leader(pool)?;
-    let declares_all_down = policy.is_some_and(|policy| policy.all_down.is_declared());
-    if declares_all_down && state.has_leader_lapsed(leader) { None } else { Some(leader) }
 }
 
 /// Returns the regions that precede all others, because of an election or a switchover in the manual failover `order`.

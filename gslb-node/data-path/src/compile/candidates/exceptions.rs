@@ -12,7 +12,7 @@
 //! `served/safeguards.rs`.
 
 use super::candidate::Candidate;
-use super::facts::{Guard, UnconfirmedFailure};
+use super::facts::UnconfirmedFailure;
 use super::judge::{Alternatives, NameRules, Refuges, Remainder};
 use gslb_model::Pool;
 use gslb_state::{Degradation, State};
@@ -110,23 +110,11 @@ pub(super) fn alias(behind: &[Candidate<'_>], is_cname: bool, name_has_ipv4: boo
     is_cname && name_has_ipv4 && behind.iter().any(|candidate| !candidate.facts().is_ipv6())
 }
 
-/// Keeps a candidate that only an isolated node finds down, because the majority probably still serves it.
-///
-/// Such a failure never switches a name with manual failback. Without any reply from the endpoint, it does not select a
-/// declared `all_down` either.
-pub(super) fn likely_majority(
-    candidate: &Candidate<'_>,
-    guard: Guard,
-    remainder: &Remainder<'_>,
-) -> bool {
-    remainder.rules.has_manual_failback
-        || (guard == Guard::Silence && remainder.selects_all_down(candidate))
-}
-
 /// Keeps the last leader of an election while no server passes, because a new leader usually follows within seconds.
 ///
 /// The clients leave only for a working candidate, and never if the name has manual failback. A declared `all_down`
-/// follows after a minute, when the name no longer offers that leader.
+/// follows after a minute, when the name no longer offers that leader. The same rule keeps the site of a nested name that
+/// a node without a quorum holds.
 pub(super) fn last_leader(candidate: &Candidate<'_>, remainder: &Remainder<'_>) -> bool {
     remainder.rules.has_manual_failback
         || !remainder.has_working_candidate

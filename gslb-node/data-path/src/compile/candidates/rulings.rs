@@ -144,7 +144,8 @@ fn service(candidate: &Candidate<'_>) -> Service {
         candidate.unconfirmed(),
         Some(
             UnconfirmedFailure::Brake(_)
-                | UnconfirmedFailure::Guarded(_)
+                | UnconfirmedFailure::HeldByName
+                | UnconfirmedFailure::LastResort
                 | UnconfirmedFailure::DeletedHost
         )
     );

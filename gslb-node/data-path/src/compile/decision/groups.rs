@@ -2,6 +2,7 @@
 
 use gslb_model::{Config, DnsName, PolicyId, PoolGroup, PoolId, RegionId, SteeredName};
 use gslb_state::State;
+use gslb_state::served::Hold;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 /// The settings that determine the answers of a steered name. A name with `sources` has one value for each set of
@@ -58,6 +59,14 @@ impl<'s> Group<'s> {
         let policy = self.policy.and_then(|id| state.config.policies.get(id));
         let fallback = policy.and_then(|policy| policy.all_down.pool());
         self.pools(state).chain(fallback).any(|pool| pools.contains(pool))
+    }
+
+    /// Returns what a node without a quorum holds for the names of this group, or `None` if they are not held.
+    pub fn hold(self, state: &'s State) -> Option<&'s Hold> {
+        if state.holds.groups.is_empty() {
+            return None;
+        }
+        state.holds.of(self.policy?, self.pools(state))
     }
 
     /// Returns the pool by which messages about `regions` refer to the group: the main pool, unless only another pool

@@ -28,6 +28,7 @@ pub(super) fn address_states(
     resolved: &Pool,
 ) -> Vec<EndpointState> {
     let address_state = |(entry, whole)| match (whole, state.exclusion(pool, entry)) {
+        _ if rulings.grade(entry).has_committed_health => whole,
         (EndpointState::Up, Some(_)) => EndpointState::Sick,
         // If a drained endpoint has to be served, its failed addresses are the last choice.
         (EndpointState::Drained, Some(_)) => EndpointState::ForcedDown,

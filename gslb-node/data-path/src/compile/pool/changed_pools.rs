@@ -28,6 +28,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
         brakes: _,
         offline_regions,
         rescued,
+        holds,
         settling,
         held,
         active_sites,
@@ -45,6 +46,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
     endpoints.extend(differing(&old.degraded_addresses, degraded_addresses));
     endpoints.extend(differing(&old.rescued, rescued));
+    endpoints.extend(old.holds.safeguards.demoted.symmetric_difference(&holds.safeguards.demoted));
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
 
@@ -61,6 +63,9 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     pools.extend(pairs.map(|(pool, _)| pool.clone()));
     pools.extend(differing(&old.active_sites, active_sites).into_iter().cloned());
     pools.extend(differing(&old.splits, splits).into_iter().cloned());
+    for group in differing(&old.holds.groups, &holds.groups) {
+        pools.extend(group.pools.iter().cloned());
+    }
 
     for target in differing(&old.overrides, overrides) {
         match target {
@@ -189,6 +194,7 @@ pub(crate) fn keep_removed_objects(state: &mut State, active: &State, pending: &
         disputed: _,
         offline_regions: _,
         rescued: _,
+        holds: _,
         settling: _,
         degraded_addresses: _,
         held: _,

@@ -122,6 +122,16 @@ impl PoolView {
         self
     }
 
+    /// Lets some regions keep at least a share of their traffic, in per mille, despite their slow start.
+    pub(in crate::compile) fn keeping(mut self, shares: &[(RegionId, u16)]) -> Self {
+        for (region, status) in self.regions.iter().zip(&mut self.status) {
+            if let Some((_, share)) = shares.iter().find(|(id, _)| *id == region.id) {
+                status.kept_per_mille = status.kept_per_mille.max(*share);
+            }
+        }
+        self
+    }
+
     /// Puts the `chosen` regions first. A single site keeps all its traffic, and the other regions count as down.
     pub(in crate::compile) fn preferring(mut self, state: &State, chosen: &[RegionId]) -> Self {
         self.is_single_site =

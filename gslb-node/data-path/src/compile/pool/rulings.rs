@@ -35,6 +35,8 @@ pub(crate) struct Grade {
     /// Whether the endpoint counts as failed, but precedes other failures. Either it is a nested name that is down but
     /// still returns working addresses such as its fallback, or it replies while every check fails.
     pub(crate) is_reserve: bool,
+    /// Whether a held name has graded the endpoint by its committed health, which the state no longer has.
+    pub(crate) has_committed_health: bool,
     /// The share of its traffic that the endpoint keeps in per mille, and its traffic dial.
     pub(crate) kept: u16,
     pub(crate) dial: Dial,
@@ -48,6 +50,7 @@ impl Grade {
         avoidance: Avoidance::None,
         is_refuge: true,
         is_reserve: false,
+        has_committed_health: false,
         kept: WHOLE,
         dial: Dial::WHOLE,
         service: Service::Healthy,

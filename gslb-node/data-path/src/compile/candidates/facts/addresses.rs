@@ -1,10 +1,11 @@
 //! Expands an endpoint into its candidates: its address, its CNAME target, or the addresses behind its host name.
 
-use super::Facts;
 use super::endpoint::avoidance;
+use super::{Facts, UnconfirmedFailure};
 use crate::compile::candidates::evaluation::Evaluation;
 use crate::compile::pool::rulings::Grade;
 use gslb_model::{Endpoint, Target};
+use gslb_state::served::CommittedHealth;
 use gslb_state::{Degradation, EndpointState, State};
 use std::net::IpAddr;
 
@@ -53,7 +54,8 @@ impl<'s> Evaluation<'s, '_> {
                 *facts = self.with_path(*facts);
             }
             if flattens {
-                *facts = facts.with_failed_address(state).with_degraded_address(state);
+                let committed = self.holds.health_of(&entry.id);
+                *facts = facts.with_failed_address(state, committed).with_degraded_address(state);
             }
         }
 
@@ -88,8 +90,9 @@ impl Facts<'_> {
         Self { address: Some(address), ..self }
     }
 
-    /// Marks the candidate as down if the probes of its single address exclude it from the answers.
-    fn with_failed_address(self, state: &State) -> Self {
+    /// Marks the candidate as down if the probes of its single address exclude it from the answers. A held name
+    /// keeps an address that its `committed` health includes.
+    fn with_failed_address(self, state: &State, committed: Option<&CommittedHealth>) -> Self {
         let Some(address) = self.address else { return self };
         if self.grade.state != EndpointState::Up
             || !state.excluded_addresses.contains_key(&self.entry.id)
@@ -100,6 +103,9 @@ impl Facts<'_> {
         let endpoint = Endpoint { target: Target::Address(address), ..self.entry.clone() };
         if state.exclusion(self.pool, &endpoint).is_none() {
             return self;
+        }
+        if committed.is_some_and(|health| !health.excluded_addresses.contains(&address)) {
+            return Self { unconfirmed: Some(UnconfirmedFailure::HeldByName), ..self };
         }
         Self { grade: Grade { state: EndpointState::Sick, ..self.grade }, ..self }
     }

@@ -1,6 +1,6 @@
 //! Reads the facts about each endpoint of a pool from the state.
 
-use super::{Facts, Guard, Home, Role, UnconfirmedFailure, UsedPool, Withdrawal};
+use super::{Facts, Home, Role, UnconfirmedFailure, UsedPool, Withdrawal};
 use crate::compile::candidates::exceptions;
 use crate::compile::pool::rulings::{AddressWeight, Grade};
 use crate::steer::Avoidance;
@@ -27,26 +27,22 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
         || state.fails_with_reply(&endpoint.id)
         || state.steered_target(endpoint).is_some()
         || state.degraded_addresses.contains_key(&endpoint.id)
-        || unconfirmed_failure(state, pool, endpoint, false).is_some()
+        || unconfirmed_failure(state, pool, endpoint).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
-        || state.guarded_slow_start_share(&pool.id, &endpoint.region).is_some()
         || withdrawal(state, pool, endpoint, false).is_some()
 }
 
-/// Returns the facts about each endpoint of a pool, still without addresses. `heeds_guard` is set if the guard against
-/// a likely majority can keep a failed endpoint in the name.
+/// Returns the facts about each endpoint of a pool, still without addresses.
 pub(in crate::compile::candidates) fn endpoints<'s>(
     state: &'s State,
     used: UsedPool<'s>,
     has_manual_failback: bool,
-    heeds_guard: bool,
 ) -> Vec<Facts<'s>> {
     let pool = used.pool;
     let reader = PoolReader {
         state,
         used,
         has_manual_failback,
-        heeds_guard,
         regions: state.regions_in(pool),
         avoided: state.avoided(pool),
     };
@@ -59,7 +55,6 @@ struct PoolReader<'s> {
     state: &'s State,
     used: UsedPool<'s>,
     has_manual_failback: bool,
-    heeds_guard: bool,
     regions: BTreeMap<&'s RegionId, RegionInPool>,
     avoided: AvoidedEndpoints,
 }
@@ -102,10 +97,7 @@ impl<'s> PoolReader<'s> {
             (None, None)
         } else {
             let degraded = health.and_then(|health| health.degraded);
-            (
-                degraded.map(|degraded| degraded.cause),
-                unconfirmed_failure(state, pool, entry, self.heeds_guard),
-            )
+            (degraded.map(|degraded| degraded.cause), unconfirmed_failure(state, pool, entry))
         };
         let degraded = degradation.map_or(Avoidance::None, |cause| avoidance(state, pool, cause));
         let is_avoided_in_pool = self.avoided.contains_key(&entry.id);
@@ -141,18 +133,7 @@ impl<'s> PoolReader<'s> {
             has_weight_0: region.is_some_and(|region| region.dial == Dial::ZERO),
             withdrawal,
             setting: None,
-            grade: Grade { state: entry_state, avoidance, kept: self.kept(entry), ..Grade::UP },
-        }
-    }
-
-    /// Returns the share of its traffic that an endpoint keeps in the slow start after a guarded failure, in per mille.
-    /// Names with manual failback never left the endpoint, so they skip that slow start. All other ramps apply to every
-    /// name, and are in the status of the region.
-    fn kept(&self, entry: &Endpoint) -> u16 {
-        let ramp = self.state.guarded_slow_start_share(&self.used.pool.id, &entry.region);
-        match ramp {
-            Some(share) if !self.has_manual_failback => share,
-            _ => Grade::UP.kept,
+            grade: Grade { state: entry_state, avoidance, ..Grade::UP },
         }
     }
 
@@ -177,30 +158,19 @@ pub(super) fn avoidance(state: &State, pool: &Pool, cause: Degradation) -> Avoid
 }
 
 /// Returns the failure that leaves the decision to each name, or `None` if the endpoint has none. A lost uplink takes
-/// precedence. A guard precedes the brake only in a name that `heeds_guard`.
+/// precedence.
 fn unconfirmed_failure(
     state: &State,
     pool: &Pool,
     endpoint: &Endpoint,
-    heeds_guard: bool,
 ) -> Option<UnconfirmedFailure> {
-    let id = &endpoint.id;
     if state.is_offline(endpoint) {
         return Some(UnconfirmedFailure::Uplink);
     }
     if state.has_deleted_host(pool, endpoint) {
         return Some(UnconfirmedFailure::DeletedHost);
     }
-    if let Some(held) = state.held.get(id)
-        && !(heeds_guard && state.is_guarded(id))
-    {
-        return Some(UnconfirmedFailure::Brake(*held));
-    }
-    if !state.is_guarded(id) {
-        return None;
-    }
-    let has_replied = state.degradation_of(&id.into()) == Some(Degradation::GuardedFailure);
-    Some(UnconfirmedFailure::Guarded(if has_replied { Guard::Failure } else { Guard::Silence }))
+    state.held.get(&endpoint.id).copied().map(UnconfirmedFailure::Brake)
 }
 
 /// Returns the withdrawal that leaves an endpoint the least traffic, or `None` if it has none. The possible causes are
@@ -270,7 +240,7 @@ impl Facts<'_> {
     }
 
     /// Returns the facts for a pool with `expect = "one"`. Only its `leader` is up, whatever the drains, drills and
-    /// weights are. A leader that no longer passes stays up with a guarded failure, so that each name decides whether
+    /// weights are. A leader that no longer passes stays up as a last resort, so that each name decides whether
     /// to keep it.
     pub(in crate::compile::candidates) fn in_election(
         self,
@@ -293,8 +263,8 @@ impl Facts<'_> {
             return Self { entry_state: EndpointState::Sick, grade, ..facts };
         }
 
-        let has_failed = !state.election(self.entry).passes() || state.is_guarded(&self.entry.id);
-        let unconfirmed = has_failed.then_some(UnconfirmedFailure::Guarded(Guard::LastLeader));
+        let has_failed = !state.election(self.entry).passes();
+        let unconfirmed = has_failed.then_some(UnconfirmedFailure::LastResort);
         Self { entry_state: EndpointState::Up, unconfirmed, grade: Grade::UP, ..facts }
     }
 }

@@ -7,9 +7,11 @@
 
 mod addresses;
 mod endpoint;
+mod held;
 mod nested;
 
 pub(super) use endpoint::{endpoints, needs_judging};
+pub(super) use held::ActiveHolds;
 
 use super::Cause;
 use crate::compile::pool::rulings::{AddressWeight, Grade};
@@ -45,21 +47,12 @@ pub(super) enum UnconfirmedFailure {
     Uplink,
     /// The members no longer find the host name of an endpoint without a monitor. The clients' resolvers still may.
     DeletedHost,
-    /// The candidate has failed, but removing it could switch a name or select `all_down` by mistake.
-    Guarded(Guard),
+    /// Only this node finds the candidate down, and the name is held at its site. This failure never counts.
+    HeldByName,
+    /// The candidate is the last leader of an election in which no server passes, or a nested name is held there.
+    LastResort,
     /// So many endpoints failed at once that the check may be broken.
     Brake(HeldFailure),
-}
-
-/// The reason for which some names keep a failed candidate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Guard {
-    /// Only a node that is probably cut off from a majority finds the candidate down.
-    Failure,
-    /// Like `Failure`, but without any reply, so it must not select `all_down` either.
-    Silence,
-    /// No server of an election passes, so the last leader stays in the answers.
-    LastLeader,
 }
 
 /// A reason to move clients away from a working endpoint: a drill, the weight 0 of its site, or deleted addresses.
@@ -112,7 +105,7 @@ pub(super) struct Facts<'s> {
     pub(super) passes: bool,
     /// The time of the failure, while the committed health is down.
     pub(super) failed_ms: Option<u64>,
-    /// The kind of the endpoint's committed, held or guarded failure. `force up` and elections overrule it.
+    /// The kind of the endpoint's committed or held failure. `force up` and elections overrule it.
     pub(super) failure: Option<FailureKind>,
     /// Whether the endpoint is forced up although `check` fails.
     pub(super) hides_failure: bool,

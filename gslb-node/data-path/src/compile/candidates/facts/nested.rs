@@ -73,7 +73,7 @@ impl<'s> Evaluation<'s, '_> {
         let mut found = Vec::new();
         for behind in by_entry {
             for candidate in behind {
-                let mut facts = candidate.as_facts();
+                let mut facts = candidate.as_facts().for_outer_name(&self.holds);
                 let id = &facts.entry.id;
                 let mut share = None;
                 if let Some(own) = shares.get(&(id, facts.address)) {

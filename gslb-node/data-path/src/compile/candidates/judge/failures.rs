@@ -4,7 +4,7 @@
 use super::{Audience, Ipv4Result, NameRules, permits};
 use crate::compile::candidates::candidate::Candidate;
 use crate::compile::candidates::exceptions;
-use crate::compile::candidates::facts::{Facts, Guard, Home, Role, UnconfirmedFailure};
+use crate::compile::candidates::facts::{Facts, Home, Role, UnconfirmedFailure};
 use gslb_model::{AllDown, Fallback, MonitorId, PoolId};
 use gslb_state::StateSource;
 use std::collections::BTreeSet;
@@ -63,7 +63,7 @@ impl<'s> Alternatives<'s> {
     /// Returns the source of a candidate's unconfirmed failure if that failure counts, and otherwise `None`.
     ///
     /// A lost uplink counts if an alternative exists. A held failure counts unless the exception *brake* applies, or
-    /// `must_not_switch` is set for manual failback. [`Remainder`] decides the guarded failures.
+    /// `must_not_switch` is set for manual failback. [`Remainder`] decides the last resorts.
     pub(super) fn removal(
         &self,
         candidate: &Candidate<'s>,
@@ -79,12 +79,12 @@ impl<'s> Alternatives<'s> {
                 let stays = must_not_switch || exceptions::brake(candidate, self);
                 (!stays).then_some(StateSource::Probes)
             }
-            UnconfirmedFailure::Guarded(_) => None,
+            UnconfirmedFailure::HeldByName | UnconfirmedFailure::LastResort => None,
         }
     }
 }
 
-/// What would remain without the candidates that have a guarded failure.
+/// What would remain without the candidates that are a last resort.
 pub(in crate::compile::candidates) struct Remainder<'r> {
     pub(in crate::compile::candidates) rules: &'r NameRules<'r>,
     /// Whether a candidate works, in this family or else in IPv4.
@@ -94,13 +94,13 @@ pub(in crate::compile::candidates) struct Remainder<'r> {
 }
 
 impl<'r> Remainder<'r> {
-    /// Returns `None` if no candidate has a guarded failure, which is the usual case.
+    /// Returns `None` if no candidate is a last resort, which is the usual case.
     pub(super) fn new(
         family: &[&mut Candidate<'_>],
         rules: &'r NameRules<'r>,
         ipv4: Ipv4Result,
     ) -> Option<Self> {
-        if family.iter().all(|candidate| guard_of(candidate).is_none()) {
+        if !family.iter().any(|candidate| is_last_resort(candidate)) {
             return None;
         }
 
@@ -124,28 +124,16 @@ impl<'r> Remainder<'r> {
             && self.stranded.iter().any(|audience| permits(*audience, candidate))
     }
 
-    /// Returns the source of a candidate's guarded failure if that failure counts. It counts unless the exception
-    /// *likely majority* or the rule for the last leader applies. A nested name without a working candidate leaves the
-    /// failures of an isolated node to the outer name.
+    /// Returns the source of the failure of a last resort, if the clients can leave it.
     pub(super) fn removal(&self, candidate: &Candidate<'_>) -> Option<StateSource> {
-        let stays = match guard_of(candidate)? {
-            Guard::LastLeader => exceptions::last_leader(candidate, self),
-            guard @ (Guard::Failure | Guard::Silence) => {
-                // A nested name keeps its last candidates, because the outer name may have to stay there.
-                let is_last_of_nested_name = self.rules.is_nested && !self.has_working_candidate;
-                is_last_of_nested_name || exceptions::likely_majority(candidate, guard, self)
-            }
-        };
-        (!stays).then_some(StateSource::Probes)
+        let is_removed = is_last_resort(candidate) && !exceptions::last_leader(candidate, self);
+        is_removed.then_some(StateSource::Probes)
     }
 }
 
-/// Returns the guard of a candidate that is still in the answers.
-fn guard_of(candidate: &Candidate<'_>) -> Option<Guard> {
-    match candidate.unconfirmed() {
-        Some(UnconfirmedFailure::Guarded(guard)) if candidate.is_up() => Some(guard),
-        _ => None,
-    }
+/// Returns whether a failed candidate is still in the answers as a last resort.
+fn is_last_resort(candidate: &Candidate<'_>) -> bool {
+    candidate.is_up() && candidate.unconfirmed() == Some(UnconfirmedFailure::LastResort)
 }
 
 /// Returns the pools whose failed endpoints the brake leaves in the answers.

@@ -41,8 +41,6 @@ pub(super) struct NameRules<'p> {
     /// Whether replies may rank above other failures. That could switch a name with manual failback without a
     /// record, so it is not set for such a name, or for the names behind its aliases.
     pub(super) prefers_replies: bool,
-    /// Whether the name is decided for an alias of an outer name.
-    pub(super) is_nested: bool,
 }
 
 impl<'p> NameRules<'p> {
@@ -111,7 +109,7 @@ fn judge_family(
     ipv4: Ipv4Result,
     ranks_replies: bool,
 ) {
-    // Failures come first. The guarded ones are last among them, because their rules depend on what is left.
+    // Failures come first. The last resorts are last among them, because their rules depend on what is left.
     let alternatives = Alternatives::new(family, rules);
     let must_not_switch = exceptions::manual_failback(family, rules, &alternatives);
     for candidate in family.iter_mut() {

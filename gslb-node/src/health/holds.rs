@@ -1,0 +1,102 @@
+//! Describes the names that a node holds, because it is probably cut off from a majority.
+
+use crate::context::finding::Finding;
+use crate::context::text::first_and_more;
+use gslb_api::WarningCode;
+use gslb_data_path::compile::Group;
+use gslb_model::{DnsName, EndpointId, Pool, PoolId, RegionId};
+use gslb_state::State;
+use gslb_state::served::{HeldSite, HoldReason};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Returns the warnings about the held names. `served` has the failing endpoints in the answers.
+pub(crate) fn warnings(state: &State, served: &BTreeSet<EndpointId>) -> Vec<Finding> {
+    let mut warnings = site_warnings(state, state.holds.sites(), served);
+    for id in &state.holds.safeguards.demoted {
+        warnings.extend(state.config.endpoint(id).map(|(pool, _)| demoted_leader(pool, id)));
+    }
+    warnings
+}
+
+/// Returns the warnings that explain the answer of a steered name, which contains the endpoints `given`.
+pub(crate) fn reasons(state: &State, name: &DnsName, given: &BTreeSet<EndpointId>) -> Vec<Finding> {
+    let Some(name) = state.config.names.get(name) else { return Vec::new() };
+    let groups = Group::all_of(name, state.config.resolves_aliases(name));
+    let sites = groups.filter_map(|group| group.hold(state)).flat_map(|hold| &hold.sites);
+
+    let mut reasons = site_warnings(state, sites, given);
+    for id in &state.holds.safeguards.demoted {
+        if let Some((pool, _)) = state.config.endpoint(id)
+            && name.uses_pool(&pool.id)
+        {
+            reasons.push(demoted_leader(pool, id));
+        }
+    }
+    reasons
+}
+
+/// Returns one warning for each region and reason, except for the held sites that no answer in `served` uses.
+fn site_warnings<'s>(
+    state: &State,
+    sites: impl Iterator<Item = &'s HeldSite>,
+    served: &BTreeSet<EndpointId>,
+) -> Vec<Finding> {
+    let mut regions = BTreeMap::<(&RegionId, HoldReason), BTreeSet<&PoolId>>::new();
+    for site in sites {
+        let is_served = site.endpoints.keys().any(|id| served.contains(id));
+        if is_served || site.reason == HoldReason::RecoveredStandby {
+            regions.entry((&site.region, site.reason)).or_default().insert(&site.pool);
+        }
+    }
+
+    let warnings = regions.into_iter();
+    warnings.filter_map(|((region, reason), pools)| held(state, region, reason, &pools)).collect()
+}
+
+/// Returns the warning about one region, or `None` without any pool.
+fn held(
+    state: &State,
+    region: &RegionId,
+    reason: HoldReason,
+    pools: &BTreeSet<&PoolId>,
+) -> Option<Finding> {
+    let first = *pools.first()?;
+    let listed = first_and_more(pools);
+    let fails = format!("{region} fails this node's probes in pool {listed}");
+    let problem = match reason {
+        HoldReason::SingleSite => format!("{fails}, but names with single_site stay there"),
+        HoldReason::ManualFailback => format!("{fails}, but names with manual failback stay there"),
+        HoldReason::SilentLastRegion => format!(
+            "{region} does not reply to this node's probes in pool {listed}, but clients stay there instead of \
+             getting the declared all_down"
+        ),
+        HoldReason::RecoveredStandby => format!(
+            "{region} passes this node's probes again in pool {listed}, but names with manual failback stay at their \
+             failed site"
+        ),
+    };
+
+    // The command takes out the site that the clients must leave.
+    let kept = match reason {
+        HoldReason::RecoveredStandby => state.active_sites.get(first)?.regions.first()?,
+        HoldReason::SingleSite | HoldReason::ManualFailback | HoldReason::SilentLastRegion => {
+            region
+        }
+    };
+    let advice =
+        format!("A majority of the nodes probably still serves it. If {kept} has really failed");
+    let scope = if pools.len() == 1 { format!(" --pool {first}") } else { String::new() };
+    let command = format!("gslbctl force {kept} down{scope} --for 4h --emergency --reason \"...\"");
+
+    let warning = Finding::warning(WarningCode::NamesStay, "guarded", problem).critical_if(true);
+    Some(warning.pool(first).region(kept).group(kept).command(advice, command))
+}
+
+fn demoted_leader(pool: &Pool, leader: &EndpointId) -> Finding {
+    let problem = format!(
+        "{leader} no longer leads pool {}, and this node sees no new leader. A majority of the nodes probably does, so \
+         the names of that pool return SERVFAIL here, or their declared all_down",
+        pool.id
+    );
+    Finding::warning(WarningCode::NamesStay, "demoted", problem).critical_if(true).pool(&pool.id)
+}
