@@ -3,11 +3,13 @@
 use super::*;
 use crate::Replica;
 use crate::bench::{Bench, drain, region};
+use crate::formats::Encoding;
 use crate::health::CheckOutcome;
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
 use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
-use crate::{Command, Generation, Subject, decode_message, encode_message};
+use crate::{Command, Degradation, Degraded, Generation, Health, Subject};
+use crate::{decode_message, encode_message};
 use gslb_model::{DnsName, EndpointId};
 use std::net::IpAddr;
 
@@ -265,4 +267,53 @@ fn handover_waits_until_the_cluster_has_the_true_age_of_a_failure() {
 
     node.after(0, "f");
     assert!(node.survivor.changes.is_empty());
+}
+
+/// Returns a node whose name is held in fra, which is silent.
+fn holding_node(generation: Generation) -> Node {
+    let mut node = Node::new(TRAFFIC);
+    node.bench.state.generation = generation;
+    Arc::make_mut(&mut node.bench.state.sites).insert(2, "ams".to_owned());
+    node.after(60_000, "f");
+    node
+}
+
+#[test]
+fn held_name_keeps_its_site_while_the_health_is_true() {
+    let node = holding_node(Generation::NEWEST);
+    let base = &node.bench.state;
+    let stored = encode_message(&node.survivor.changes.for_storage(base));
+    let served = decode_message::<LocalChanges>(&stored).unwrap().served_over(base);
+
+    assert!(!served.health.is_up(&"f".parse().unwrap()));
+    assert_eq!(served.active_sites, base.active_sites);
+    assert!(served.awaiting_failback.is_empty());
+    let held = Vec::from_iter(served.holds.sites().map(|site| (site.region.as_str(), site.reason)));
+    assert_eq!(held, [("fra", HoldReason::ManualFailback)]);
+}
+
+#[test]
+fn previous_release_gets_the_committed_health_of_a_held_site() {
+    let node = holding_node(Generation::FLOOR);
+    let base = &node.bench.state;
+    let stored = node.survivor.changes.for_storage(base);
+
+    assert_eq!(Encoding::detect(&encode_message(&stored)).0, Encoding::Released);
+    assert!(stored.applied_to(base).health.is_up(&"f".parse().unwrap()));
+}
+
+#[test]
+fn mark_of_the_previous_release_holds_its_names() {
+    let base = &holding_node(Generation::FLOOR).bench.state;
+    let id: EndpointId = "f".parse().unwrap();
+    for cause in [Degradation::Unreachable, Degradation::MarkedFailure] {
+        let degraded = Some(Degraded { cause, since_ms: 7 });
+        let mut changes = LocalChanges::default();
+        changes.health.insert(id.clone(), Some(Health { degraded, ..Health::new(true, 1) }));
+
+        let served = changes.served_over(base);
+        assert_eq!(served.health.agreed.get(&id), Some(&Health::new(false, 7)));
+        assert_eq!(served.holds.sites().count(), 1);
+        assert_eq!(served.holds.safeguards.silent.contains(&id), cause == Degradation::Unreachable);
+    }
 }

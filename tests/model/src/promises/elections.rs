@@ -215,3 +215,28 @@ fn broken_and_repaired_links_never_elect_a_standby() {
         }
     }
 }
+
+#[test]
+fn likely_minority_returns_no_demoted_leader() {
+    for start in [&["lose-quorum"][..], &["uplink-down site=iad", "lose-quorum"]] {
+        let (_, plan) = read(&format!("== elections{FILE}-- three-sites\n")).unwrap().remove(0);
+        let mut run = Run::new(&plan).unwrap();
+        let mut gets_after = |events: &[&str]| {
+            events.iter().for_each(|event| run.world.play(&event.parse().unwrap()));
+            let answers = run.answers_in(&run.world.served());
+            ["db.z.example", "guarded.z.example"].map(|name| {
+                let question = (name.parse().unwrap(), Client::European, true);
+                Vec::from_iter(answers[&question].keys().copied())
+            })
+        };
+        let led_by = |server| [vec![Some(address(server))], vec![Some(address(server))]];
+        let demoted = [vec![None], vec![Some(address(9))]];
+
+        assert_eq!(gets_after(&["missing endpoint=e1", "missing endpoint=e2"]), led_by(3));
+        gets_after(start);
+        assert_eq!(gets_after(&["silent", "wait-hours"]), led_by(3), "silence proves nothing");
+        assert_eq!(gets_after(&["missing endpoint=e3"]), demoted, "{start:?}");
+        assert_eq!(gets_after(&["restart", "refusing endpoint=e3"]), demoted, "{start:?}");
+        assert_eq!(gets_after(&["healthy endpoint=e2"]), led_by(2), "{start:?}");
+    }
+}

@@ -6,7 +6,7 @@ use super::active_site::{Sites, servers_in, sites};
 use super::judge::Promise;
 use super::plan::{Event, Mode, Plan, Scope};
 use super::run::{Run, Violation, require};
-use super::servers::{Client, Server, Truth};
+use super::servers::Server;
 use gslb_model::{DnsName, RegionId, SteeredName};
 use gslb_state::{OverrideKind, State};
 use gslb_tools::random::{Random, one_in, pick};
