@@ -40,7 +40,7 @@ const NODE: &[Row] = &[
     ("probe_first", &["context", "hosts", "probe"]),
     ("query_log", &["config", "context"]),
     ("rollback", &["context", "telemetry"]),
-    ("takeover", &["context", "telemetry"]),
+    ("takeover", &["context", "health", "telemetry"]),
     ("tsig", &["context"]),
     ("outcomes", &["capacity", "context", "health", "telemetry"]),
     (
