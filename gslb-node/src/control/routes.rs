@@ -178,6 +178,7 @@ fn cluster_routes(routes: Routes<'_>) -> Routes<'_> {
         .route(api::GetAuditRetention, READ, audit::routes::retention)
         .route(api::VerifyAudit, READ.and_witnesses(), audit::routes::verify)
         .route(api::GetIdentity, Access::to(Action::Identify).and_witnesses(), access::whoami)
+        .route(api::SignOut, Access::to(Action::Identify), sso::session::sign_out)
         .route(api::ListUsers, READ, access::users)
         .route(api::ListProviders, READ, sso::settings::list)
         .route(api::ListTokens, READ, access::tokens)

@@ -69,8 +69,8 @@ impl Sso {
         let state = self.context.cluster.state();
         let (actor, sign_in) = match token.strip_prefix(SIGN_IN_PREFIX) {
             Some(sealed) => {
-                let session = Session::open(&self.context, sealed, now_ms(&state))
-                    .map_err(|it| unauthorized(&it))?;
+                let session = Session::open(&self.context, sealed, &state)
+                    .map_err(|reason| unauthorized(&reason))?;
                 (session.actor, session.sign_in)
             }
             None => {

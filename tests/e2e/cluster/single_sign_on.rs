@@ -8,7 +8,7 @@ use gslb_tests::cluster::Cluster;
 use gslb_tests::operator::{Operator, list};
 use gslb_tests::process::Process;
 use gslb_tests::receiver::Receiver;
-use gslb_tests::{loopback, programs, tree};
+use gslb_tests::{loopback, programs, tree, wait};
 use serde_json::json;
 use std::net::IpAddr;
 use std::process::Command;
@@ -144,7 +144,7 @@ fn people_sign_in_and_keep_working_without_the_provider() {
         ann.attempt("status", &[]).err.contains("has ended")
             && admin.json("token list")["tokens"] == json!([])
     );
-    login(&cluster, &browser, "ann", "--no-browser").0.run("status", &[]);
+    logout_ends_a_copy_of_the_sign_in(&login(&cluster, &browser, "ann", "--no-browser").0);
 
     admin.until("the provider", "sso list", |list| list["providers"][0]["problem"].is_null());
     provider.kill();
@@ -158,6 +158,18 @@ fn people_sign_in_and_keep_working_without_the_provider() {
     admin.wait_for("audit --actor corp:bo", "INC-3");
     admin.run("audit verify", &[]);
     device_sign_in_works_with_a_secret(&browser, address, &site);
+}
+
+fn logout_ends_a_copy_of_the_sign_in(person: &Operator) {
+    person.run("status", &[]);
+    let file = person.context().with_extension("token");
+    let copy = std::fs::read(&file).unwrap();
+    person.run("logout", &[]);
+    assert!(!file.exists());
+
+    std::fs::write(&file, copy).unwrap();
+    wait::until_true("a refusal", || person.attempt("whoami", &[]).err.contains("has ended"));
+    (0..2).for_each(|_| drop(person.run("logout", &[])));
 }
 
 fn device_sign_in_works_with_a_secret(browser: &Browser, address: IpAddr, site: &str) {

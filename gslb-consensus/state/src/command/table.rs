@@ -246,6 +246,7 @@ commands! {
     285 = SetProvider(sso::SetProvider): ADMINISTRATION cluster final reason;
     286 = SetProviderRule(sso::SetProviderRule): ADMINISTRATION cluster undo reason;
     287 = NotePerson(sso::NotePerson): REPORT cluster final silent;
+    302 = EndSignIn(sso::EndSignIn): REPORT cluster final silent;
     288 = RestorePerson(sso::RestorePerson): ADMINISTRATION cluster final reason;
     190 = SetSecondary(secondaries::SetSecondary): ADMINISTRATION cluster undo reason;
     191 = RaiseSerials(secondaries::RaiseSerials): REPORT cluster final silent;

@@ -5,7 +5,7 @@
 //! ```
 //!
 //! A [`SignIn`] holds no role. Changing or removing a rule, and removing the person, therefore take effect at once.
-//! Only the node that accepts a request checks the expiry, so an expired sign-in undoes no accepted change.
+//! Only the node that accepts a request checks the expiry and the sign-outs, so neither undoes an accepted change.
 
 mod people;
 mod provider;
@@ -13,6 +13,6 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-pub use people::{NotePerson, Person, RestorePerson, actor_name, identity_of, is_actor};
+pub use people::{EndSignIn, NotePerson, Person, RestorePerson, actor_name, identity_of, is_actor};
 pub use provider::{Provider, ProviderUse, SetProvider};
 pub use rules::{ProviderRule, SetProviderRule, SignIn};

@@ -3,16 +3,22 @@
 //! An identity is `PROVIDER:ID`. No local user or token has a colon in its name. In the audit trail, the actor is
 //! `LABEL (IDENTITY)`, where the label is an email address or a repository, and decides nothing.
 
+use super::SignIn;
 use crate::command::change::{Change, Sender};
+use crate::formats::optional;
 use crate::{Generation, Reply, State};
 use gslb_model::limits::PEOPLE_MAX;
 use gslb_model::text::sanitize;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The maximum length of an ID in bytes (OpenID Connect Core 2), and of a label in characters.
 const ID_LEN_MAX: usize = 255;
 const LABEL_LEN_MAX: usize = 100;
+
+/// The number of sign-outs that are stored for one person.
+pub(super) const SIGN_OUTS_MAX: usize = 32;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Person {
@@ -23,6 +29,9 @@ pub struct Person {
     pub restored_ms: u64,
     /// The issuer of an identity that was blocked when its provider was removed.
     pub blocked_at: Option<String>,
+    /// The times of the latest sign-ins that the person has ended.
+    #[serde(with = "optional")]
+    pub signed_out: BTreeSet<u64>,
 }
 
 fn is_id(id: &str) -> bool {
@@ -113,6 +122,16 @@ impl State {
         Ok(())
     }
 
+    /// Returns whether the person behind an actor has ended a sign-in.
+    pub fn has_signed_out(&self, actor: &str, sign_in: SignIn) -> bool {
+        let Some(person) = self.people.get(split(actor).1) else { return false };
+        let ended = &person.signed_out;
+
+        // A full list may have dropped this sign-in, so it ends all older ones.
+        let is_older = ended.first().is_some_and(|oldest| sign_in.at_ms < *oldest);
+        ended.contains(&sign_in.at_ms) || (is_older && ended.len() >= SIGN_OUTS_MAX)
+    }
+
     /// Returns the command that lists the person behind an actor, unless the person is listed or the list is full.
     pub fn person_to_note(&self, actor: &str) -> Option<NotePerson> {
         let (label, identity) = split(actor);
@@ -139,6 +158,36 @@ impl Change for NotePerson {
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
         let person = Arc::make_mut(&mut state.people).entry(self.identity.clone()).or_default();
         (person.label, person.since_ms) = (self.label.clone(), state.time_ms);
+        Ok(None)
+    }
+}
+
+/// Ends one sign-in at the request of its holder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndSignIn {
+    identity: String,
+    at_ms: u64,
+}
+
+impl EndSignIn {
+    pub fn new(actor: &str, sign_in: SignIn) -> Self {
+        Self { identity: split(actor).1.to_owned(), at_ms: sign_in.at_ms }
+    }
+}
+
+impl Change for EndSignIn {
+    fn summary(&self, _: Generation) -> String {
+        format!("sign-out of {}", self.identity)
+    }
+
+    fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let new = Person { since_ms: state.time_ms, ..Person::default() };
+        let person = Arc::make_mut(&mut state.people).entry(self.identity.clone()).or_insert(new);
+
+        person.signed_out.insert(self.at_ms);
+        if person.signed_out.len() > SIGN_OUTS_MAX {
+            person.signed_out.pop_first();
+        }
         Ok(None)
     }
 }

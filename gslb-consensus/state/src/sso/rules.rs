@@ -48,7 +48,7 @@ pub struct ProviderRule {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SignIn {
     /// The time at which the claims were verified, in ms since 1970.
-    at_ms: u64,
+    pub(super) at_ms: u64,
     /// The fingerprints of the matched rules, filled up with zeros.
     rules: [u32; MATCHED_MAX],
 }

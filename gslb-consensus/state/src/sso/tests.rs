@@ -177,6 +177,35 @@ fn adding_a_provider_again_revives_no_sign_in_and_no_blocked_person() {
 }
 
 #[test]
+fn a_sign_out_ends_only_its_own_sign_in_until_the_list_is_full() {
+    let mut bench = bench();
+    bench.done(rule("admins", ("groups", "admins"), Some(Grant::new(Role::Admin))));
+    let sign_ins = Vec::from_iter((0..people::SIGN_OUTS_MAX + 3).map(|_| {
+        bench.pass(1_000);
+        bench.state.providers["corp"].sign_in(bench.state.time_ms, |_, _| true).unwrap()
+    }));
+    let [oldest, first, later @ .., next_to_last, newest] = &sign_ins[..] else { unreachable!() };
+
+    bench.done(Command::EndSignIn(EndSignIn::new(ANN, *first)));
+    assert!(bench.state.has_signed_out("new@corp.example (corp:u1)", *first));
+    assert!(!bench.state.has_signed_out("corp:u2", *first));
+    assert_eq!(State::decode(&bench.state.encode()).unwrap(), bench.state);
+    // An emergency change that a node has accepted is committed later, with this proof.
+    assert!(bench.state.grant_for(ANN, Proof::Provider(*first)).is_ok());
+
+    for ended in later {
+        assert!(!bench.state.has_signed_out(ANN, *oldest));
+        bench.done(Command::EndSignIn(EndSignIn::new(ANN, *ended)));
+    }
+    assert!(bench.state.has_signed_out(ANN, *oldest));
+
+    bench.done(Command::EndSignIn(EndSignIn::new(ANN, *next_to_last)));
+    assert_eq!(bench.state.people["corp:u1"].signed_out.len(), people::SIGN_OUTS_MAX);
+    assert!(bench.state.has_signed_out(ANN, *first));
+    assert!(!bench.state.has_signed_out(ANN, *newest));
+}
+
+#[test]
 fn a_label_cannot_pose_as_another_actor() {
     let forged = actor_name("corp", "u2", "x (corp:u1)\n").unwrap();
     assert_eq!(identity_of(&forged), Some("corp:u2"));

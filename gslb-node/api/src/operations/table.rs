@@ -263,6 +263,9 @@ operations! {
     /// Redeems an authorization code or a device code for a bearer token.
     FinishSignIn: Post "/sign-in/finish", body FinishRequest => FinishReply;
 
+    /// Ends the caller's sign-in on all members, and returns the identity that it had.
+    SignOut: Post "/v1/sign-out" => WhoReply;
+
     /// Returns the audit trail, newest records last. Older records are read from this node's files.
     ListAudit: Get "/v1/audit", query AuditParams => AuditReply;
 

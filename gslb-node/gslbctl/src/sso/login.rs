@@ -11,7 +11,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::routing::get;
 use clap::Args;
-use gslb_api::operations::{FinishSignIn, ListSignInProviders, StartDeviceSignIn};
+use gslb_api::operations::{FinishSignIn, ListSignInProviders, SignOut, StartDeviceSignIn};
 use gslb_api::{
     DeviceRequest, DeviceStart, FinishReply, FinishRequest, SIGN_IN_PREFIX, SignInProviders,
     SignedIn,
@@ -205,10 +205,10 @@ async fn with_browser(
     result
 }
 
-/// Delete the sign-in from this machine.
+/// End the sign-in, and delete it from this machine.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-A copy of the sign-in stays valid until it expires. `user remove` ends all sign-ins of a person.
+This needs a quorum. Without one, the command deletes the sign-in and fails.
 
 Examples:
   gslbctl logout")]
@@ -216,14 +216,42 @@ pub struct Logout;
 
 impl Logout {
     pub(crate) async fn run(self, session: &Session) -> Result<()> {
-        let file = sign_in_file(&session.context()?)?;
-        match std::fs::remove_file(&file) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(CtlError::unwritable(&file, error))
+        let context = session.context()?;
+        let file = sign_in_file(&context)?;
+        let token = match std::fs::read_to_string(&file) {
+            Ok(token) => token,
+            Err(error) if error.kind() == ErrorKind::NotFound => return show_signed_out(session),
+            Err(error) => {
+                return Err(CtlError::File(format!("cannot read {}: {error}", file.display())));
             }
-            _ => session
-                .output
-                .show(&serde_json::json!({ "signed_out": true }), |o| o.line("signed out")),
+        };
+
+        // Delete the file first, so that it does not stay behind if the request fails or is interrupted.
+        std::fs::remove_file(&file).map_err(|error| CtlError::unwritable(&file, error))?;
+        if let Err(error) = end_sign_in(&context, token.trim()).await {
+            session.output.diagnostic(
+                "the sign-in is deleted from this machine, but a copy of it stays valid until it expires",
+            );
+            return Err(error);
         }
+        show_signed_out(session)
     }
+}
+
+async fn end_sign_in(context: &Context, token: &str) -> Result<()> {
+    if token.is_empty() {
+        return Ok(());
+    }
+
+    let client = Client::new(&context.without_identity())?.with_token(token);
+    match client.get(SignOut).await {
+        // A refused sign-in has already expired or ended.
+        Ok(_) | Err(CtlError::Refused { status: 401, .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+fn show_signed_out(session: &Session) -> Result<()> {
+    let reply = serde_json::json!({ "signed_out": true });
+    session.output.show(&reply, |output| output.line("signed out"))
 }

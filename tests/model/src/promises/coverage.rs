@@ -68,6 +68,7 @@ const EXEMPT: [(&str, &str); 15] = [
         "ReportBudget QueueMessages NoteDelivery NotePerson NoteCredentials NoteClockLead AcknowledgeEmergency",
         "They change no answer.",
     ),
+    ("EndSignIn", "It changes no answer."),
 ];
 
 #[derive(Default)]
