@@ -64,6 +64,10 @@ pub enum Feature {
     FormerAdmins,
     /// The choice of a side keeps the roles that the other side has lowered.
     LoweredRoles,
+    /// A failover that a node has made without a quorum names the new site of the names with `single_site`.
+    FailoverDestinations,
+    /// A split diverts the clients of a name with manual failback, but does not switch its active site.
+    DivertingSplits,
 }
 
 impl From<Feature> for Generation {

@@ -135,7 +135,10 @@ impl Memory {
     /// Returns the stored changes together with the failovers, for observers that connect before the first build.
     pub(super) fn for_feed(&self) -> Arc<LocalChanges> {
         let mut changes = LocalChanges::clone(&self.local);
-        self.own.iter().for_each(|failover| changes.add_failover(failover));
+        for failover in &self.own {
+            changes.add_failover(failover);
+            changes.add_destination(failover);
+        }
         Arc::new(changes)
     }
 
@@ -171,7 +174,7 @@ impl Cluster {
     pub fn set_local_changes(&self, changes: Arc<LocalChanges>, hears_leader: bool) {
         self.core.change_failovers(|memory| {
             if !hears_leader {
-                changes.update_failovers(&mut memory.own);
+                changes.update_failovers(&self.state(), &mut memory.own);
             }
             (memory.local, memory.is_loaded) = (changes, false);
         });
@@ -357,11 +360,8 @@ impl Exchange<'_> {
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
         let served = kept.iter().filter(|it| self.was_served_by_others(&state, it));
-        overruled.extend(served.map(|it| LocalFailover {
-            at_ms: now_ms,
-            is_return: true,
-            ..it.clone()
-        }));
+        overruled
+            .extend(served.map(|failover| LocalFailover::new_return(failover.key.clone(), now_ms)));
         self.record(kept, overruled).await;
     }
 
@@ -453,7 +453,7 @@ impl Exchange<'_> {
     }
 
     /// Returns whether a node outside the site of `origin` has had a quorum since before the failover, and the
-    /// region is still healthy.
+    /// region is still healthy or that quorum has chosen another successor.
     fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
         // A report from before the failover does not show that its sender kept the quorum.
         let age =
@@ -473,8 +473,8 @@ impl Exchange<'_> {
         let is_forced = pools.iter().any(|it| {
             state.is_single_site(&it.id) && view.state.site(it, &failover.key.1).has_failed()
         });
-        regions.map(|it| it.healthy).min() > Some(0)
-            && !is_forced
+        let is_healthy = regions.map(|region| region.healthy).min() > Some(0) && !is_forced;
+        (is_healthy || state.has_chosen_again(failover))
             && peers.chain([own]).any(|(id, since_ms)| {
                 state.site_of(id) != state.site_of(origin)
                     && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)

@@ -29,11 +29,10 @@ impl ServedAlone {
         if has_quorum {
             self.since_ms = None;
             self.sites.retain(|_, at_ms| now_ms < *at_ms + REMEMBERED_MS);
-            let all = self.sites.iter().map(|(key, at_ms)| LocalFailover {
-                key: key.clone(),
-                at_ms: *at_ms,
-                is_return: true,
-            });
+            let all = self
+                .sites
+                .iter()
+                .map(|(key, at_ms)| LocalFailover::new_return(key.clone(), *at_ms));
             return all.filter(|it| committed.is_unrecorded_split(it)).collect();
         }
         if now_ms >= *self.since_ms.get_or_insert(now_ms) + ALONE_MS_MIN {

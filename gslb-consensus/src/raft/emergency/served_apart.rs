@@ -75,7 +75,7 @@ fn splits_between(own: &State, until_ms: u64, joined: &State) -> Vec<LocalFailov
             continue;
         }
         if joined.awaits_failback(&id, &region) {
-            splits.push(LocalFailover { key: (id, region), at_ms: until_ms, is_return: true });
+            splits.push(LocalFailover::new_return((id, region), until_ms));
             continue;
         }
 

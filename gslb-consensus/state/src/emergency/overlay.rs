@@ -4,7 +4,7 @@ use super::merge::Moment;
 use super::outcome::Verdict;
 use super::{EmergencyChange, EmergencyId, Outcome};
 use crate::schedule::Trigger;
-use crate::served::{LocalChanges, ServedState, Survivor};
+use crate::served::{Contact, Facts, LocalChanges, OwnResults, ServedState, Survivor};
 use crate::traffic::LocalFailover;
 use crate::{Proposal, Sender, State};
 use gslb_model::PoolId;
@@ -100,13 +100,14 @@ impl EmergencyView {
         self.local = Arc::clone(local);
         for failover in failovers {
             if self.state.is_unsettled(failover) {
-                failover.write(Arc::make_mut(&mut self.state), failover.at_ms);
                 Arc::make_mut(&mut self.local).add_failover(failover);
                 self.is_overlaid = true;
             }
         }
         if !failovers.is_empty() {
-            Arc::make_mut(&mut self.state).follow_failovers(failovers);
+            for failover in Arc::make_mut(&mut self.state).assume_failovers(failovers) {
+                Arc::make_mut(&mut self.local).add_destination(&failover);
+            }
         }
         if !self.local.is_empty() {
             self.served = ServedState(Arc::new(local.applied_to(&self.state)));
@@ -126,15 +127,14 @@ impl EmergencyView {
         let new =
             after.awaiting_failback.keys().filter(|it| !before.awaiting_failback.contains_key(it));
         self.caused = new
-            .map(|key| LocalFailover::new(key.clone(), time_ms))
+            .map(|key| after.failover_to(key.clone(), time_ms, after.active_sites.get(&key.0)))
             .chain(after.skipped_standbys(&before))
             .collect();
 
         // Without the return, both sites would await failback once the change ends.
         for key in before.awaiting_failback.keys() {
             if !after.awaiting_failback.contains_key(key) {
-                let key = key.clone();
-                self.caused.push(LocalFailover { key, at_ms: time_ms, is_return: true });
+                self.caused.push(LocalFailover::new_return(key.clone(), time_ms));
             }
         }
         self.served = ServedState(Arc::new(State { time_ms: before.time_ms, ..after }));
@@ -161,6 +161,24 @@ impl EmergencyView {
 
         let local = survivor.changes_on(&base)?;
         Some(changed.with_local(&failovers, &local).served)
+    }
+
+    /// Returns the state that follows from a node's probe `results` once they decide, as they do after a takeover. The
+    /// node then holds no name for a likely majority.
+    pub fn after_takeover(
+        &self,
+        survivor: &Survivor,
+        node: u64,
+        results: OwnResults,
+        now_ms: u64,
+    ) -> State {
+        let contact = Contact { is_lost: true, ..Contact::default() };
+        let connectivity = survivor.connectivity();
+        let facts = Facts { node, now_ms, results, connectivity, contact, ..Facts::default() };
+
+        let mut alone = survivor.clone();
+        alone.advance(&self.state, facts);
+        alone.changes.applied_to(&self.state)
     }
 
     /// Adds the failovers that must outlast the emergency changes to those that a node remembers as its `own`.

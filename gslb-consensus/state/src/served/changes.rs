@@ -172,6 +172,7 @@ impl LocalChanges {
     pub(crate) fn applied_to(&self, base: &State) -> State {
         let mut state = State { lone_voter: self.lone_voter, ..base.clone() };
         self.write_tables(&mut state);
+        state.replace_left_sites(base, self.active_sites.keys());
         if !self.drills.is_empty() {
             // An operator may have ended a drill since its last local step.
             Arc::make_mut(&mut state.drills)
@@ -200,20 +201,31 @@ impl LocalChanges {
     }
 
     /// Updates the manual failovers that a node remembers as its `own`.
-    pub fn update_failovers(&self, own: &mut Vec<LocalFailover>) {
+    pub fn update_failovers(&self, state: &State, own: &mut Vec<LocalFailover>) {
         let new = self.awaiting_failback.iter().map(|(key, left_ms)| {
-            // A removed entry is a return to the region, which dates from the pool's last switch.
             let (pool, _) = key;
-            let at_ms = left_ms.or_else(|| self.switched_ms(pool)).unwrap_or(0);
-            LocalFailover { key: key.clone(), at_ms, is_return: left_ms.is_none() }
+            let site = self.active_sites.get(pool).and_then(Option::as_ref);
+            match left_ms {
+                Some(left_ms) => state.failover_to(key.clone(), *left_ms, site),
+                // A removed entry is a return to the region, which dates from the pool's last switch.
+                None => {
+                    LocalFailover::new_return(key.clone(), site.map_or(0, |site| site.since_ms))
+                }
+            }
         });
         LocalFailover::remember(own, new);
     }
 
-    /// Returns the time since which a pool has its active site, or `None` if these changes set no site for the pool.
-    fn switched_ms(&self, pool: &PoolId) -> Option<u64> {
-        let site = self.active_sites.get(pool)?.as_ref()?;
-        Some(site.since_ms)
+    /// Records the destination of a failover as the active site, unless these changes have that site or a later one.
+    pub fn add_destination(&mut self, failover: &LocalFailover) {
+        let Some(site) = failover.active_site() else { return };
+        let entry = self.active_sites.entry(failover.pool().clone()).or_default();
+        let is_newer = entry
+            .as_ref()
+            .is_none_or(|known| known.chosen != site.chosen && known.since_ms <= site.since_ms);
+        if is_newer {
+            *entry = Some(site);
+        }
     }
 
     /// Records that a region awaits failback, or that its clients have returned. An existing entry has precedence.

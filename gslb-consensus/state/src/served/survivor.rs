@@ -225,6 +225,11 @@ impl Survivor {
         Some(copy.changes)
     }
 
+    /// Returns the state of the node's own network according to its last facts.
+    pub(crate) fn connectivity(&self) -> Connectivity {
+        self.last_facts.as_ref().map_or_default(|facts| facts.connectivity)
+    }
+
     /// Returns the pools that the cluster has frozen only because it learned of several failures at once. This node saw
     /// them one after another, so the brake would return its clients to failed endpoints.
     pub fn wrongly_frozen<'s>(&self, base: &'s State) -> Vec<&'s PoolId> {

@@ -392,7 +392,7 @@ impl Nodes {
         }
         self.deadline_ms = self.survivor.advance(&base, Facts { now_ms, ..self.facts.clone() });
         if self.is_alone() {
-            self.survivor.changes.update_failovers(&mut self.failovers);
+            self.survivor.changes.update_failovers(&base, &mut self.failovers);
         }
         for pool in self.survivor.wrongly_frozen(&base).into_iter().cloned() {
             self.commit(Command::AcceptBrake(AcceptBrake { pool, reason: reason() }).into());

@@ -192,6 +192,12 @@ macro_rules! structs {
                 self.field(value)
             }
 
+            // An optional field that JSON omits still has its position.
+            $(fn skip_field(&mut self, _: $name) -> Result {
+                self.position += 1;
+                Ok(())
+            })?
+
             fn end(self) -> Result {
                 self.serialize_u8(END)
             }

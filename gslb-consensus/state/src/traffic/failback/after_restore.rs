@@ -131,12 +131,7 @@ impl State {
     /// quorum, and would serve after its start.
     #[must_use]
     pub fn with_starting_sites(mut self, failovers: &[LocalFailover]) -> Self {
-        for failover in failovers {
-            if self.is_unsettled(failover) {
-                failover.write(&mut self, failover.at_ms);
-            }
-        }
-        self.follow_failovers(failovers);
+        self.assume_failovers(failovers);
 
         let config = Arc::clone(&self.config);
         for pool in config.pools.values() {

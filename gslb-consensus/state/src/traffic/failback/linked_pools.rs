@@ -3,7 +3,7 @@
 
 use super::decision::{Choice, Order, Sites, Waiting};
 use super::{manual_failovers, tiers_of};
-use crate::{Degradation, OldFeature, State, is_nonempty_and_all};
+use crate::{Degradation, Feature, OldFeature, PoolWeights, State, is_nonempty_and_all};
 use gslb_model::{EndpointId, Failover, PolicyId, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,6 +39,19 @@ impl State {
     /// Returns a pool without the pools that are linked to it.
     pub(super) fn pool_alone<'s>(&'s self, pool: &'s Pool) -> LinkedPools<'s> {
         LinkedPools { state: self, pools: vec![pool] }
+    }
+
+    /// Returns the weights that rank the sites of a pool. A split does not, or its start and end would switch the site.
+    fn ranking_weights<'s>(&'s self, pool: &'s Pool) -> &'s PoolWeights {
+        if self.has(Feature::DivertingSplits) { &pool.weights } else { self.pool_weights(pool) }
+    }
+
+    /// Returns the weight that a split gives to a site. Returns `None` if the pool has no split that diverts clients.
+    pub(super) fn diverting_weight(&self, pool: &PoolId, region: &RegionId) -> Option<u16> {
+        if !self.has(Feature::DivertingSplits) {
+            return None;
+        }
+        self.split_of(pool)?.weights.get(region).copied()
     }
 
     fn is_manual_policy(&self, id: &PolicyId) -> bool {
@@ -124,7 +137,7 @@ impl<'s> LinkedPools<'s> {
             self.state.config.regions.get(id).is_some_and(|region| region.weight > 0);
         has_own_weight
             && self.pools.iter().any(|pool| {
-                has_region(pool, id) && self.state.pool_weights(pool).get(id) != Some(&0)
+                has_region(pool, id) && self.state.ranking_weights(pool).get(id) != Some(&0)
             })
     }
 
@@ -222,7 +235,10 @@ impl Sites for LinkedPools<'_> {
     }
 
     fn is_turned_off(&self, region: &RegionId) -> bool {
-        self.pools.iter().any(|pool| self.state.has_runtime_weight_0(&pool.id, region))
+        self.pools.iter().any(|pool| {
+            self.state.has_runtime_weight_0(&pool.id, region)
+                || self.state.diverting_weight(&pool.id, region) == Some(0)
+        })
     }
 
     // The nodes may have been switched off together with the standby, while the site kept serving.

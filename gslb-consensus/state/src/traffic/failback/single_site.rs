@@ -118,12 +118,12 @@ impl State {
         sites
     }
 
-    /// Returns the standbys that failovers since `before` have skipped. A node without a quorum must bar them too,
-    /// because a remembered failover does not name its destination.
+    /// Returns the standbys that failovers since `before` have skipped, before format generation 21. A node without a
+    /// quorum must then bar them too, because a remembered failover cannot name its destination.
     pub(crate) fn skipped_standbys(&self, before: &Self) -> Vec<LocalFailover> {
         let mut skipped = Vec::new();
         for (pool, site) in self.active_sites.iter() {
-            if !self.is_single_site(pool) {
+            if !self.is_single_site(pool) || self.remembers_destinations(pool) {
                 continue;
             }
             let Some(old_site) = before.active_sites.get(pool) else { continue };

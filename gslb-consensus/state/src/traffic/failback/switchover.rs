@@ -125,16 +125,32 @@ impl State {
     }
 
     /// Returns the regions that precede a failover order in the answers: the single site, or else the tier of the
-    /// chosen site. The result is empty if the pool has neither.
+    /// chosen site. The result is empty if the order alone gives the active site.
     pub fn chosen_tier(&self, pool: &Pool, order: &Failover) -> Vec<RegionId> {
         if let Some(region) = self.single_site(pool) {
             return vec![region.clone()];
         }
-        let Some(chosen) = self.chosen_site(&pool.id) else { return Vec::new() };
+
+        // With its weight from the split, a standby could precede the active site in the answers.
+        let chosen = self.chosen_site(&pool.id);
+        let follows_order = chosen.is_none_or(|region| self.awaits_failback(&pool.id, region));
+        if follows_order && self.has_split_for_standby(pool) {
+            let mut active = self.active_regions(pool, order);
+            active.retain(|region| self.diverting_weight(&pool.id, region) != Some(0));
+            return active.into_iter().cloned().collect();
+        }
+        let Some(chosen) = chosen else { return Vec::new() };
 
         let order = self.pool_alone(pool).order(order);
         let tiers = Choice { chosen: Some(chosen), ..Choice::default() }.tiers(&order);
         let Some(first_tier) = tiers.first() else { return Vec::new() };
         first_tier.iter().copied().cloned().collect()
+    }
+
+    /// Returns whether a split gives a share to a region that has the weight 0 in the traffic file.
+    fn has_split_for_standby(&self, pool: &Pool) -> bool {
+        pool.weights.iter().any(|(region, declared)| {
+            *declared == 0 && self.diverting_weight(&pool.id, region).is_some_and(|split| split > 0)
+        })
     }
 }
