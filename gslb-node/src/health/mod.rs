@@ -33,8 +33,8 @@ use crate::context::finding::{Finding, MayDrain};
 use crate::probe::{Board, Heartbeats, Hints, Measured, Measures, Suspects};
 use gslb_api::{NodeStatus, ProbeLine, Uplink};
 use gslb_model::{EndpointId, MonitorId, PoolId};
-use gslb_state::ServedState;
-use gslb_state::served::Survivor;
+use gslb_state::served::{OwnResults, Survivor};
+use gslb_state::{ServedState, State};
 use remarks::Remarks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -94,6 +94,20 @@ impl Probes {
             uplink: watch::Sender::default(),
             survivor: watch::Sender::default(),
         }
+    }
+
+    /// Returns the state that this node's probe results lead to once a takeover lets it commit them.
+    pub(crate) fn state_after_takeover(&self) -> State {
+        let cluster = &self.context.cluster;
+        let view = cluster.emergency_view();
+        let results = if self.board.is_outdated(&view.served) {
+            OwnResults::new()
+        } else {
+            self.board.results(&view.served)
+        };
+
+        let survivor = self.survivor.borrow().clone();
+        view.after_takeover(&survivor, cluster.status().node_id, results, cluster.time_ms())
     }
 
     /// Returns the measurements of each probe, as the API reports them, in no particular order.

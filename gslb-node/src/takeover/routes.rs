@@ -3,6 +3,7 @@
 use super::overview::{Overview, discarded_line};
 use crate::context::text::node_name;
 use crate::context::{ApiError, Body, Context, Operator, Read, Result};
+use crate::health::Probes;
 use axum::Json;
 use axum::http::StatusCode;
 use gslb_api::{
@@ -13,6 +14,7 @@ use gslb_consensus::raft::{Survivor, TakeoverError};
 use gslb_model::limits::REASON_LEN_MAX;
 use gslb_state::takeover::Takeover;
 use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// Handles the operation `ListTakeovers`.
 pub(crate) async fn list_takeovers(
@@ -42,6 +44,7 @@ pub(crate) async fn list_takeovers(
 /// Handles the operation `TakeOverCluster`.
 pub(crate) async fn take_over(
     context: Arc<Context>,
+    probes: Arc<Probes>,
     operator: Operator,
     Body(request): Body<TakeOverRequest>,
 ) -> Result<Json<TakeOverReply>> {
@@ -52,6 +55,9 @@ pub(crate) async fn take_over(
         check_confirmation(&context.identity.cluster, &request.confirm, &request.reason)?;
         cluster.take_over(origin, request.reason).await.map_err(api_error)?
     };
+    let describe = move || probes.state_after_takeover().describe_active_sites();
+    let active_sites = spawn_blocking(describe).await.map_err(ApiError::internal)?;
+
     let line = |survivor: &Survivor| SurvivorLine {
         name: survivor.name.clone(),
         last_log_index: survivor.last_log_index,
@@ -67,7 +73,7 @@ pub(crate) async fn take_over(
         unconfirmed: plan.unconfirmed,
         stalled: plan.stalled,
         outdated: plan.outdated,
-        active_sites: cluster.served_state().describe_active_sites(),
+        active_sites,
     }))
 }
 
