@@ -68,6 +68,10 @@ pub enum Feature {
     FailoverDestinations,
     /// A split diverts the clients of a name with manual failback, but does not switch its active site.
     DivertingSplits,
+    /// A drain or `force down` of an address range records that range.
+    RecordedRanges,
+    /// A host name that has lost all its addresses stays out of the answers until a new address passes its probes.
+    EmptiedHosts,
 }
 
 impl From<Feature> for Generation {
