@@ -481,3 +481,22 @@ impl Exchange<'_> {
             })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn observer_restarts_with_the_failovers_of_its_upstream_node() {
+        let left = LocalFailover::new(("db".parse().unwrap(), "fra".parse().unwrap()), 7);
+        let failover = LocalFailover { destination: "sin".parse().ok(), ..left };
+        let upstream = Memory { own: vec![failover], ..Memory::default() };
+        let local = Arc::new(upstream.for_feed().for_observers());
+        assert!(!local.is_empty());
+
+        let dir = tempfile::tempdir().unwrap();
+        let observer = Memory { local, ..Memory::default() };
+        observer.stored().write(&dir.path().join(FILE), 0).unwrap();
+        assert_eq!(Memory::load(dir.path()).local, observer.local);
+    }
+}
