@@ -27,29 +27,27 @@ impl State {
     pub fn permit(&self, actor: &str, grant: &Grant, action: Action<'_>) -> Result<(), Reply> {
         let has_region = |id| !grant.is_limited() || grant.regions.contains(id);
         let is_operator = grant.role >= Role::Operator;
+        let may_report = grant.role != Role::Viewer;
         let for_admins = |what| (grant.is_admin(), format!("{what} needs the role admin"));
         let (is_allowed, needs) = match action {
-            Action::Identify | Action::ReportRtts(None) => return Ok(()),
-            Action::ReportRtts(Some(id)) => (
-                grant.role != Role::Viewer && has_region(id),
-                format!("this needs the role reporter for {id}"),
-            ),
-            _ if grant.role == Role::Reporter => refuse!(
-                Forbidden,
-                "{actor} has the role reporter and may only report RTTs. Reading needs the role viewer, changing the role operator"
-            ),
-            Action::Read
-            | Action::Change
-            | Action::PushHealth(None)
-            | Action::ReadQueries(None) => return Ok(()),
+            Action::Identify | Action::ReportRtts(None) | Action::PushHealth(None) => return Ok(()),
+            Action::ReportRtts(Some(id)) => {
+                (may_report && has_region(id), format!("this needs the role reporter for {id}"))
+            }
             Action::PushHealth(Some((pool, region))) => {
                 let is_own =
                     self.apps.owner_of_pool(pool).is_some_and(|app| grant.apps.contains(app));
                 (
-                    is_operator && (is_own || has_region(region)),
-                    format!("push reports need the role operator for {region}"),
+                    may_report && (is_own || has_region(region)),
+                    format!("a heartbeat needs the role reporter for {region}"),
                 )
             }
+            _ if grant.role == Role::Reporter => refuse!(
+                Forbidden,
+                "{actor} has the role reporter and may only report RTTs and heartbeats. Reading needs the role \
+                 viewer, changing the role operator"
+            ),
+            Action::Read | Action::Change | Action::ReadQueries(None) => return Ok(()),
             Action::ReadQueries(Some((name, with_below))) => {
                 let is_own =
                     self.config.zone_of(name).is_some_and(|zone| grant.zones.contains(&zone.name));
@@ -83,6 +81,24 @@ impl State {
 mod tests {
     use super::*;
     use gslb_test_traffic::TrafficFile;
+
+    #[test]
+    fn reporter_sends_heartbeats_only_for_its_region_and_changes_nothing() {
+        let state = State::default();
+        let pool: PoolId = "db".parse().unwrap();
+        let [fra, iad] = ["fra", "iad"].map(|id| id.parse::<RegionId>().unwrap());
+        let reporter = Grant { regions: [fra.clone()].into(), ..Grant::new(Role::Reporter) };
+
+        for (grant, action, may) in [
+            (&reporter, Action::PushHealth(None), true),
+            (&reporter, Action::PushHealth(Some((&pool, &fra))), true),
+            (&reporter, Action::PushHealth(Some((&pool, &iad))), false),
+            (&reporter, Action::Change, false),
+            (&Grant::new(Role::Viewer), Action::PushHealth(Some((&pool, &fra))), false),
+        ] {
+            assert_eq!(state.permit("db", grant, action).is_ok(), may, "{grant} {action:?}");
+        }
+    }
 
     #[test]
     fn client_addresses_need_operator_role_for_zone() {

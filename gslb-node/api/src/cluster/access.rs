@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GrantShape {
-    /// The role: `viewer`, `operator`, `admin` or `reporter`. A reporter may only submit RTT reports.
+    /// The role: `viewer`, `operator`, `admin` or `reporter`. A reporter may only send RTTs and heartbeats.
     pub role: String,
     /// The zones that an operator may change. If `zones`, `regions` and `apps` are all empty, the operator may
     /// change everything.

@@ -16,7 +16,7 @@ fn role() -> impl TypedValueParser<Value = String> {
 #[derive(Debug, Args)]
 #[group(skip)]
 pub(crate) struct GrantArgs {
-    /// The role of the user or token. A `reporter` can only run `latency report`.
+    /// The role of the user or token. A `reporter` sends only RTTs and heartbeats.
     #[arg(long, ignore_case = true, value_parser = role())]
     pub role: String,
     /// Limit an operator to this zone; repeatable.
