@@ -19,6 +19,7 @@ mod grpc;
 mod http;
 mod icmp;
 mod line;
+mod mysql;
 mod prober;
 mod tcp;
 

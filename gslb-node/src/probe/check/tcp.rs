@@ -8,8 +8,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::echo;
 use super::prober::READ_MAX;
+use super::{echo, mysql};
 use crate::probe::failure::Failure;
 use crate::probe::observation::Passed;
 
@@ -60,23 +60,39 @@ impl TcpProbe {
         let until = Instant::now() + self.limit.saturating_sub(self.limit / 16);
         let mut stream = TcpStream::connect(self.address).await?;
         let mut read = Vec::new();
+        let result = self.exchange(&mut stream, &mut read, until).await;
+
+        let may_be_mysql = self.address.port() == mysql::PORT || mysql::is_greeting(&read);
+        if may_be_mysql && self.sent_texts().next().is_none() {
+            // The handshake runs apart from the check, so that it changes neither the result nor the response time.
+            tokio::spawn(timeout(self.limit, mysql::finish_handshake(stream, read)));
+        }
+        result
+    }
+
+    async fn exchange(
+        &self,
+        stream: &mut TcpStream,
+        read: &mut Vec<u8>,
+        until: Instant,
+    ) -> Result<Passed, Failure> {
         if let Some(text) = &self.send {
             if self.expects_greeting {
                 // Wait at most half of the remaining time for a greeting. Not every server greets, and the reply needs
                 // time too.
                 let wait = until.saturating_duration_since(Instant::now()) / 2;
-                let _ = timeout(wait, read_greeting(&mut stream, &mut read)).await;
+                let _ = timeout(wait, read_greeting(stream, read)).await;
             }
             stream.write_all(text.as_bytes()).await?;
         }
-        self.wait_for(self.expect.as_ref(), &mut stream, &mut read, until).await?;
+        self.wait_for(self.expect.as_ref(), stream, read, until).await?;
         for (send, expect) in &self.steps {
             if let Some(text) = send {
                 // Discard earlier data, which cannot be the reply to this step.
                 read.clear();
                 stream.write_all(text.as_bytes()).await?;
             }
-            self.wait_for(expect.as_ref(), &mut stream, &mut read, until).await?;
+            self.wait_for(expect.as_ref(), stream, read, until).await?;
         }
         let is_answered =
             self.expect.is_some() || self.steps.iter().any(|(_, expect)| expect.is_some());
@@ -103,9 +119,13 @@ impl TcpProbe {
         Ok(())
     }
 
-    fn unexpected_reply(&self, reply: &[u8]) -> Failure {
+    fn sent_texts(&self) -> impl Iterator<Item = &str> {
         let of_steps = self.steps.iter().filter_map(|(send, _)| send.as_deref());
-        let sent: Vec<&str> = self.send.as_deref().into_iter().chain(of_steps).collect();
+        self.send.as_deref().into_iter().chain(of_steps)
+    }
+
+    fn unexpected_reply(&self, reply: &[u8]) -> Failure {
+        let sent: Vec<&str> = self.sent_texts().collect();
         let quoted = echo::quote(&String::from_utf8_lossy(reply), &sent);
         Failure::rejection(format!("unexpected reply: {}", quoted.trim_end()))
     }
@@ -217,6 +237,33 @@ mod live {
             result.unwrap().unwrap();
         };
         tokio::join!(probe("", Some("250")), probe("", None), probe("> ", Some("250")));
+    }
+
+    #[tokio::test]
+    async fn mysql_handshake_is_completed_after_the_check() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let expect = Some("MariaDB".to_owned());
+        let check = TcpCheck { port: 1, send: None, expect, steps: Vec::new() };
+        let tcp = TcpProbe::new(&check, listener.local_addr().unwrap(), scaled(LIMIT)).unwrap();
+        let greet = async {
+            let (mut stream, _) = listener.accept().await.unwrap();
+            stream.write_all(b"\x0b\0\0\0\x0aMariaDB").await.unwrap();
+            stream
+        };
+        let (done, mut stream) = tokio::join!(tcp.check(), greet);
+        assert!(done.is_ok());
+
+        // The rest of the greeting, a request for another plugin, and the refusal.
+        stream.write_all(b"\0id\x01\0\0\x02\xfe\x01\0\0\x04\xff").await.unwrap();
+        let mut received = Vec::new();
+        stream.read_to_end(&mut received).await.unwrap();
+        let expected: [&[u8]; 4] = [
+            b"\x42\0\0\x01\x01\x82\x08\0\0\0\0\x01\x21",
+            &[0; 23],
+            b"gslb-probe\0\0mysql_native_password\0",
+            b"\0\0\0\x03",
+        ];
+        assert_eq!(received, expected.concat());
     }
 
     #[tokio::test]
