@@ -83,7 +83,12 @@ pub(super) fn secondary_servers(lab: &mut Lab, count: usize) {
     lab.apply(&many_zones(ZONES));
     lab.reset_cpu_time();
     for n in 0..count {
-        lab.gslbctl(&format!("secondary add s{n} --from 127.0.0.0/8 --place 10.0.{n}.1"), &[]);
+        lab.gslbctl(
+            &format!(
+                "secondary add s{n} --from 127.0.0.0/8 --place 10.0.{n}.1 --follow-health=false"
+            ),
+            &[],
+        );
     }
     transfer_out(lab, ZONES);
     lab.gslbctl("secondary list", &[]);
@@ -92,7 +97,7 @@ pub(super) fn secondary_servers(lab: &mut Lab, count: usize) {
 pub(super) fn zones_sent(lab: &mut Lab, count: usize) {
     lab.apply(&many_zones(count));
     lab.reset_cpu_time();
-    lab.gslbctl("secondary add s --from 127.0.0.0/8", &[]);
+    lab.gslbctl("secondary add s --from 127.0.0.0/8 --follow-health=false", &[]);
     transfer_out(lab, count);
     lab.gslbctl("secondary list", &[]);
 }

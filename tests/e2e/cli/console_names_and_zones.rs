@@ -181,7 +181,10 @@ fn zone_shows_dnssec_secondaries_and_records(viewer: &Viewer, cluster: &Cluster)
             serial.map(|serial| serial.to_string()).ok_or(printed)
         })
     };
-    operator.run("secondary add ns2 --zone z0001.example --from 127.0.0.0/8", &[]);
+    operator.run(
+        "secondary add ns2 --zone z0001.example --from 127.0.0.0/8 --follow-health=false",
+        &[],
+    );
     let transferred = soa("AXFR");
     let browser = viewer.open("/zones/z0001.example");
     browser.wait_for("#secondary-ns2", "up to date");

@@ -273,7 +273,7 @@ fn check_reports_whether_queries_reach_the_cluster() {
     let doctor = cluster.operator.attempt("doctor --json --parent", &[&parent_address]).out;
     assert!(doctor.contains(warning), "{doctor}");
 
-    cluster.operator.run("secondary add old --from 127.0.5.1", &[]);
+    cluster.operator.run("secondary add old --from 127.0.5.1 --follow-health=false", &[]);
     let report = run("zone check-delegation shop.example --json");
     assert!(report.contains("and the zone has a secondary"), "{report}");
 

@@ -71,7 +71,7 @@ fn removals_are_idempotent(cluster: &Cluster) {
     for (make, remove) in [
         ("token add NAME --role viewer --out OUT", "token remove NAME"),
         ("key add NAME --zone shop.example", "key remove NAME"),
-        ("secondary add NAME --from 127.0.0.9", "secondary remove NAME"),
+        ("secondary add NAME --from 127.0.0.9 --follow-health=false", "secondary remove NAME"),
         ("rule add NAME max-removal --reason x", "rule remove NAME --reason x"),
         (
             "drill schedule add NAME fra --at tue,09:00 --for 1h --reason x",

@@ -16,7 +16,7 @@ fn section_2_response_is_soa_diff_or_full_zone() {
     programs::need(&["dig"]);
     let cluster = with_key(1);
     cluster.apply(&traffic::base(traffic::ZONE));
-    cluster.operator.run("secondary add ns2 --key xfr", &[]);
+    cluster.operator.run("secondary add ns2 --key xfr --follow-health=false", &[]);
     // Abbreviates each SOA record to its serial, and every other record to its first label.
     let transfer = |args: &str| {
         let printed = dig(cluster.nodes[0].dns(), &format!("+key shop.example {args}"));

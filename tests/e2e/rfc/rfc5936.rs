@@ -95,9 +95,9 @@ fn section_5_transfers_need_authorization_and_ignore_health() {
         status.unwrap_or(&printed).to_owned()
     };
     assert_eq!(status("+key shop.example AXFR"), "REFUSED");
-    operator.run("secondary add both --key xfr --from 127.0.0.2", &[]);
+    operator.run("secondary add both --key xfr --from 127.0.0.2 --follow-health=false", &[]);
     operator.run("secondary add plain --from 127.0.1.0/24 --without-steered", &[]);
-    operator.run("secondary add private --from 127.0.0.3 --tls-only", &[]);
+    operator.run("secondary add private --from 127.0.0.3 --tls-only --follow-health=false", &[]);
     for (args, code) in [
         ("-b 127.0.0.2 +key shop.example", "NOERROR"),
         ("-b 127.0.0.2 +key other.example", "NOTAUTH"),
@@ -181,7 +181,7 @@ fn section_6_interrupted_large_transfer_is_atomic() {
     let log = cluster.logs();
     assert!(in_broke.load(Ordering::Relaxed) && log.contains("the connection broke"), "{log}");
 
-    operator.run("secondary add ns2 --key xfr", &[]);
+    operator.run("secondary add ns2 --key xfr --follow-health=false", &[]);
     let (outbound_proxy, _) = proxy_that_breaks_once(node);
     let cut = records(&dig(outbound_proxy, "+key shop.example AXFR"));
     assert!((1_000..100_000).contains(&cut.len()), "{}", cut.len());

@@ -115,12 +115,28 @@ mod tests {
             ("default", json!({ "notify": notify })),
             ("opted-out", json!({ "notify": notify, "follow_health": false })),
             ("static", json!({ "notify": notify, "without_steered": true })),
-            ("unnotified", json!({})),
+            ("unnotified", json!({ "follow_health": false })),
         ] {
             settings["from"] = json!(["127.0.0.9"]);
             node.request_ok("PUT", &format!("/v1/secondaries/{name}"), &settings.to_string()).await;
         }
         node
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn only_a_new_secondary_with_steered_names_needs_notify_or_an_opt_out() {
+        let node = node_with_secondaries().await;
+        for (name, without_steered, expected) in [
+            ("new", false, 400),
+            ("default", false, 400),
+            ("new", true, 200),
+            ("unnotified", false, 200),
+        ] {
+            let settings = json!({ "from": ["127.0.0.10"], "without_steered": without_steered });
+            let path = format!("/v1/secondaries/{name}");
+            let (status, reply) = node.request("PUT", &path, &settings.to_string()).await;
+            assert_eq!(status, expected, "{name}: {reply}");
+        }
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -119,7 +119,7 @@ mod tests {
     }
 
     fn secondary() -> String {
-        json!({ "from": ["127.0.0.9"] }).to_string()
+        json!({ "from": ["127.0.0.9"], "follow_health": false }).to_string()
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

@@ -4,11 +4,11 @@ use crate::changes::{
     RequestContext, RequestError, Result, parse_field, parse_optional, zone_name,
 };
 use geo::{Country, Prefix};
-use gslb_model::Feature;
 use gslb_model::document::input::Address;
 use gslb_model::server_address::{DNS_PORT, ServerAddress};
-use gslb_state::Command;
+use gslb_model::{DnsName, Feature};
 use gslb_state::secondaries::{Client, Secondary, SetSecondary};
+use gslb_state::{Command, State};
 use serde::{Deserialize, Serialize};
 
 /// A request to allow a secondary server to transfer zones. It must set `key`, `from` or both.
@@ -89,12 +89,40 @@ impl SecondaryRequest {
                 "`follow_health` needs steered names and a `notify` address",
             ));
         }
+        if self.follow_health.is_none() {
+            check_failover(context.state, &self.name, &secondary)?;
+        }
         let follows_by_default = can_follow && context.state.has(Feature::FollowingSecondaries);
         secondary.follows_health = self.follow_health.unwrap_or(follows_by_default);
 
         let secondary = Some(secondary);
         Ok(Command::SetSecondary(SetSecondary { name: self.name, secondary, reason: self.reason }))
     }
+}
+
+/// Refuses a secondary that would keep the failed endpoints of a steered name, unless it already does so.
+fn check_failover(state: &State, name: &str, secondary: &Secondary) -> Result<()> {
+    let stored = state.secondaries.get(name);
+    if stored.is_some_and(|stored| name_without_failover(state, stored).is_some()) {
+        return Ok(());
+    }
+    let Some(steered) = name_without_failover(state, secondary) else { return Ok(()) };
+
+    Err(RequestError::bad_request(format!(
+        "without NOTIFY, secondary {name} would keep sending the clients of {steered} to failed endpoints: add \
+         --notify ADDRESS, or accept that with --follow-health=false"
+    )))
+}
+
+/// Returns a steered name that a secondary without a NOTIFY address receives.
+fn name_without_failover<'s>(state: &'s State, secondary: &Secondary) -> Option<&'s DnsName> {
+    if secondary.steered.is_none() || secondary.can_follow_health() {
+        return None;
+    }
+
+    let config = &state.config;
+    let mut names = config.names.keys();
+    names.find(|name| config.zone_of(name).is_some_and(|zone| secondary.has(&zone.name)))
 }
 
 fn parse_prefix(text: &str) -> Result<Prefix> {
