@@ -64,6 +64,8 @@ pub enum Feature {
     FormerAdmins,
     /// The choice of a side keeps the roles that the other side has lowered.
     LoweredRoles,
+    /// The webhooks share the space for waiting messages.
+    SharedOutboxes,
     /// A failover that a node has made without a quorum names the new site of the names with `single_site`.
     FailoverDestinations,
     /// A split diverts the clients of a name with manual failback, but does not switch its active site.

@@ -168,7 +168,9 @@ pub const PEOPLE_MAX: usize = 10_000;
 /// Maximum number of webhooks.
 pub const WEBHOOKS_MAX: usize = 500;
 /// Maximum number of messages that wait for one webhook. A further message displaces the oldest.
-pub const WEBHOOK_QUEUE_MAX: usize = 50;
+pub const WEBHOOK_QUEUE_MAX: usize = 1_000;
+/// Maximum number of messages that wait for all webhooks, which have equal shares of it.
+pub const WEBHOOK_MESSAGES_MAX: usize = 25_000;
 
 /// Maximum size of an encrypted secret, in bytes.
 pub const SEALED_LEN_MAX: usize = 16 << 10;

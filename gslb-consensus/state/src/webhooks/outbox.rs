@@ -4,10 +4,14 @@ use super::OpenIncident;
 use crate::command::change::{Change, Sender};
 use crate::formats::optional;
 use crate::{Generation, Reply, Revision, State};
-use gslb_model::limits::WEBHOOK_QUEUE_MAX;
+use gslb_model::Feature;
+use gslb_model::limits::{WEBHOOK_MESSAGES_MAX, WEBHOOK_QUEUE_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+/// The capacity of an outbox before [`Feature::SharedOutboxes`], and after its receiver has answered 410 Gone.
+const SMALL_CAPACITY: usize = 50;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outbox {
@@ -76,12 +80,23 @@ fn outbox<'s>(state: &'s mut State, webhook: &str) -> Result<&'s mut Outbox, Rep
     Ok(Arc::make_mut(Arc::make_mut(&mut state.outboxes).entry(webhook.to_owned()).or_default()))
 }
 
+/// Returns the number of messages that may wait for a webhook.
+fn capacity(state: &State, webhook: &str) -> usize {
+    // Such messages never expire, and would all be sent when the webhook is added again.
+    let is_gone = state.outboxes.get(webhook).is_some_and(|outbox| outbox.is_gone);
+    if is_gone || !state.has(Feature::SharedOutboxes) {
+        return SMALL_CAPACITY;
+    }
+    (WEBHOOK_MESSAGES_MAX / state.webhooks.len().max(1)).min(WEBHOOK_QUEUE_MAX)
+}
+
 impl Change for QueueMessages {
     fn summary(&self, _: Generation) -> String {
         format!("messages for webhook {}", self.webhook)
     }
 
     fn apply(&self, state: &mut State, _: Sender<'_>) -> Result<Option<u64>, Reply> {
+        let capacity = capacity(state, &self.webhook);
         let outbox = outbox(state, &self.webhook)?;
         if outbox.seen != self.expected.0
             || outbox.open != self.expected.1
@@ -94,7 +109,7 @@ impl Change for QueueMessages {
             outbox.expiries.clone_from(expiries);
         }
         outbox.messages.extend(self.messages.iter().cloned().map(Arc::new));
-        let excess = outbox.messages.len().saturating_sub(WEBHOOK_QUEUE_MAX);
+        let excess = outbox.messages.len().saturating_sub(capacity);
         outbox.messages.drain(..excess);
         outbox.dropped += excess as u64;
         Ok(None)

@@ -52,6 +52,25 @@ fn messages_are_queued_once_and_survive_a_corrected_url() {
 }
 
 #[test]
+fn webhooks_share_the_space_for_messages() {
+    for (generation, webhooks, capacity) in [
+        (Generation::FLOOR, 1, 50),
+        (Generation::NEWEST, 25, WEBHOOK_QUEUE_MAX),
+        (Generation::NEWEST, 100, 250),
+    ] {
+        let mut bench = Bench::empty(generation);
+        bench.done(set("ops", None));
+        for number in 1..webhooks {
+            bench.done(set(&number.to_string(), None));
+        }
+
+        bench.done(queue(&bench, 0..capacity + 1));
+        let outbox = &bench.state.outboxes["ops"];
+        assert_eq!((outbox.messages.len(), outbox.dropped), (capacity, 1));
+    }
+}
+
+#[test]
 fn webhooks_are_limited_and_resealed() {
     let mut bench = Bench::empty(Generation::NEWEST);
     bench.refused_because(set("team", Some("shop")), RefusalCode::NotFound, "no app shop");
