@@ -25,9 +25,9 @@ pub(super) async fn watch_removal(context: Arc<Context>, is_barred: watch::Sende
         was_member |= cluster.status().quorum_age_ms.is_some();
         let is_removed = context.was_removed();
         let is_out = match cluster.acceptance() {
-            Acceptance::Accepted => is_removed && !was_member,
+            Acceptance::Accepted => (is_removed && !was_member) || cluster.may_have_lost_volumes(),
             Acceptance::Retired => !was_member,
-            Acceptance::Unconfirmed => cluster.is_founding(),
+            Acceptance::Unconfirmed => cluster.may_have_lost_volumes(),
             Acceptance::Stranger => true,
         };
         is_barred.send_if_modified(|shown| replace(shown, is_out) != is_out);

@@ -30,6 +30,14 @@ fn lose_volume(node: &mut Node) -> PathBuf {
     old
 }
 
+/// Replaces the node's directory with the result of `gslb-node copy`.
+fn fill_like_a_pod(node: &Node) {
+    let secret = node.directory.with_extension("secret");
+    fs::rename(&node.directory, &secret).unwrap();
+    let copy = Command::new(&node.program).arg("copy").args([&secret, &node.directory]).status();
+    assert!(copy.unwrap().success());
+}
+
 /// Waits until the node reports `reason` in `/readyz`, and checks that its DNS port is closed.
 #[track_caller]
 fn wait_until_closed(node: &Node, reason: &str) {
@@ -193,16 +201,29 @@ fn lone_first_node_is_ready_unless_its_directory_is_a_copy() {
         let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
         let first = &mut cluster.nodes[0];
         if is_copy {
-            let secret = first.directory.with_extension("secret");
-            fs::rename(&first.directory, &secret).unwrap();
-            let copy =
-                Command::new(&first.program).arg("copy").args([&secret, &first.directory]).status();
-            assert!(copy.unwrap().success());
+            fill_like_a_pod(first);
         }
         first.start();
         wait_until_closed(first, "[+]serving");
         let (status, body) = first.get("/readyz");
         assert!(status.contains(expected) && body.contains("dns not open yet"), "{status}: {body}");
+    }
+}
+
+#[test]
+fn empty_pods_answer_only_when_all_initial_members_have_joined() {
+    let mut cluster = Cluster::init(&["n1", "n2", "n3"], &Setup::default());
+    cluster.nodes.iter().for_each(fill_like_a_pod);
+    cluster.nodes[..2].iter_mut().for_each(Node::start);
+    only(&cluster, 0).until("two voters", "node list", |list| voters(list) == 2);
+    for node in &cluster.nodes[..2] {
+        wait_until_closed(node, "waiting for another initial member");
+        assert!(node.get("/readyz").0.contains("503"));
+    }
+
+    cluster.nodes[2].start();
+    for node in &cluster.nodes {
+        wait::until_true("an open DNS port", || TcpStream::connect(node.dns()).is_ok());
     }
 }
 

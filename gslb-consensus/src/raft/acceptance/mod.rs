@@ -187,10 +187,25 @@ impl Cluster {
         self.core.is_forming() || self.acceptance().is_refused()
     }
 
-    /// Returns whether this node has founded a cluster that has neither another member nor a configuration yet.
-    pub fn is_founding(&self) -> bool {
-        self.acceptance() == Acceptance::Unconfirmed
+    /// Returns whether this node's cluster has no configuration, and too few members to rule out lost volumes.
+    pub fn may_have_lost_volumes(&self) -> bool {
+        let is_lone_founder = self.acceptance() == Acceptance::Unconfirmed
             && self.core.is_alone()
-            && self.state().config_index == 0
+            && self.state().config_index == 0;
+
+        // A copied identity loses the record of the founding with its volume, so any missing member may have the data.
+        let is_copy = self.core.identity.is_copy() && !self.is_observer();
+        is_lone_founder || (is_copy && self.core.is_forming())
+    }
+
+    /// Returns whether this node takes part in a new cluster that answers only once it has more members or a
+    /// configuration.
+    pub fn is_founding(&self) -> bool {
+        let takes_part = match self.acceptance() {
+            Acceptance::Unconfirmed => true,
+            Acceptance::Accepted => !self.state().nodes.is_empty(),
+            Acceptance::Stranger | Acceptance::Retired => false,
+        };
+        takes_part && self.may_have_lost_volumes()
     }
 }

@@ -150,7 +150,7 @@ pub(crate) async fn wait_for_dns(
     next: Next,
 ) -> Result<Response> {
     let deadline = Instant::now() + DNS_OPEN_TIMEOUT;
-    // A founder that runs alone opens DNS with its first configuration.
+    // An incomplete new cluster opens DNS with its first configuration.
     while request.method() != Method::GET && !dns.is_open() && !context.cluster.is_founding() {
         if Instant::now() >= deadline {
             let message = "this node does not answer DNS queries yet: see /readyz";

@@ -54,8 +54,8 @@ pub(crate) async fn ready(features: Arc<Features>) -> Response {
     let is_witness = features.context.identity.witness;
     if !is_witness && !features.dns.is_open() {
         let reason = match features.context.cluster.acceptance() {
-            Acceptance::Accepted => "not open yet",
-            Acceptance::Unconfirmed => {
+            Acceptance::Accepted if !features.context.cluster.is_founding() => "not open yet",
+            Acceptance::Accepted | Acceptance::Unconfirmed => {
                 "not open yet: waiting for another initial member, or for a configuration"
             }
             Acceptance::Stranger => {
