@@ -1,11 +1,11 @@
 //! Applies one command to the replicated state.
 
-use super::addresses::AddressInputs;
 use super::audit::AuditEntry;
 use super::command::change::{Scope, Sender};
 use super::{Command, Drill, Envelope, PreparedConfig, Proposal, RefusalCode, Reply, State};
 use crate::OldFeature;
 use crate::safety::{Risk, Violation};
+use crate::schedule::{BeforeCommand, Stage};
 use std::sync::Arc;
 
 /// Decides whether a violation refuses the command.
@@ -169,31 +169,11 @@ impl State {
         let before = proposal.command.is_audited().then(|| self.clone());
         let result = self.check_drill_conflict(envelope, judge).and_then(|()| {
             self.check_rollover_pause(&proposal.command)?;
-            let address_inputs = AddressInputs::of(self);
-            let voters = self.voters();
+            let inputs = BeforeCommand::new(self, before.as_ref());
             let by = Sender::from_envelope(envelope);
             let unchanged = self.app_grant(by).map(|_| self.clone());
             let id = proposal.apply(self, by)?;
-            if let Some(before) = &before {
-                self.follow_own_hosts(before);
-            }
-            self.release_kept_addresses();
-            if address_inputs.is_some_and(|inputs| inputs.differ_from(self)) {
-                self.reconcile_addresses();
-            }
-            self.update_offline_regions();
-            if self.lone_voter.is_some() {
-                // This is a preview on a node without a quorum.
-                self.end_drains_as_last_resort();
-            } else {
-                self.update_unprobed(None);
-            }
-            if let Some(before) = &before {
-                self.settle_after_command(before, &proposal.command);
-            }
-            if self.voters() != voters {
-                self.settle_changed_voters();
-            }
+            self.settle_stage(Stage::Changed { command: &proposal.command, before: &inputs });
             if let Some(before) = &before {
                 unchanged.map_or(Ok(()), |it| self.protect_settings(&it, proposal, by))?;
                 self.violations(before, proposal).into_iter().try_for_each(judge)?;
@@ -220,10 +200,7 @@ impl State {
                 refused
             }
         };
-        self.follow_sticky_chains(&config, &proposal.command);
-        self.advance_drills();
-        self.evaluate_drills();
-        self.reconcile_outer_pools();
+        self.settle_stage(Stage::Decided { command: &proposal.command, config_before: &config });
         reply
     }
 

@@ -4,6 +4,7 @@ use super::command::change::{Change, Sender, describe_both};
 use super::{Command, Feature, Generation, OldFeature, Reply, State};
 use crate::formats::check_generation;
 use crate::safety::Rule;
+use crate::schedule::Stage;
 use gslb_model::limits::REASON_LEN_MAX;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -133,10 +134,6 @@ impl State {
             self.limit_audit_if_new();
         }
         self.raise_meanings(to);
-        let recounts_votes =
-            [OldFeature::SiteVotes, OldFeature::ActiveSites, OldFeature::JudgedChecks]
-                .iter()
-                .any(|it| !self.has(*it) && to.has(*it));
         if to.has(OldFeature::ReceivedMoves) {
             self.slow_since = Arc::default();
         }
@@ -144,16 +141,15 @@ impl State {
             self.let_secondaries_follow_health();
         }
         self.generation = to;
-        self.resolve_own_hosts();
-        self.derive_active_sites();
-        if recounts_votes {
-            self.recount_votes();
-        }
-        self.update_sticky_salts(&Arc::clone(&self.config));
-        // Find the disputed endpoints, for which a node's probe result differs from the committed health. Format
-        // generation 1 does not track them.
-        let health = Arc::clone(&self.health);
-        health.votes.keys().for_each(|endpoint| self.update_dispute(endpoint));
+
+        self.settle_stage(Stage::Upgraded { before: &before });
         self.raise_serials_for_record_rules(&before);
+    }
+
+    /// Returns whether this format generation counts votes by other rules than that of the state `before`.
+    pub(crate) fn counts_votes_unlike(&self, before: &Self) -> bool {
+        [OldFeature::SiteVotes, OldFeature::ActiveSites, OldFeature::JudgedChecks]
+            .into_iter()
+            .any(|feature| self.has(feature) && !before.has(feature))
     }
 }

@@ -2,18 +2,21 @@
 //!
 //! ```text
 //! a command, or the clock --> Trigger --> passes, pool by pool --> active sites of all pools --> remaining passes
+//! a stage of a command, or an upgrade --> Stage --> passes over the whole state, which can report triggers
 //! ```
 //!
-//! Code that changes a fact reports a [`Trigger`] to [`State::settle`]. Only this file can call a pass, because each
-//! pass needs a [`Scheduled`].
+//! Code that changes a fact reports a [`Trigger`] to [`State::settle`]. A pass that needs a [`Scheduled`] can be called
+//! only from this file. The clock also calls some of the passes over the whole state (`expiry.rs`).
 //!
 //! The order of the passes can change the result, so every row is part of the released behaviour of `State::apply`. A
 //! new order needs a `Feature`.
 
+use crate::addresses::AddressInputs;
 use crate::command::change::Scope;
 use crate::health::HealthTable;
+use crate::sites::Voter;
 use crate::{Command, OldFeature, State, SwitchCause};
-use gslb_model::{Pool, PoolId};
+use gslb_model::{Config, Pool, PoolId};
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -147,7 +150,195 @@ impl Trigger {
     }
 }
 
+/// The inputs of the passes, as they were before a command.
+pub(crate) struct BeforeCommand<'s> {
+    /// The whole state. Only an audited command has it, because the copy would slow down the frequent reports.
+    state: Option<&'s State>,
+    address_inputs: Option<AddressInputs>,
+    voters: Vec<Voter>,
+}
+
+impl<'s> BeforeCommand<'s> {
+    /// Reads the inputs from `state`. `copy` is the copy that an audited command keeps.
+    pub(crate) fn new(state: &State, copy: Option<&'s State>) -> Self {
+        Self { state: copy, address_inputs: AddressInputs::of(state), voters: state.voters() }
+    }
+}
+
+/// A point at which the whole state follows a change.
+#[derive(Clone, Copy)]
+pub(crate) enum Stage<'s> {
+    /// A command has made its change. The safety rules judge the result of this stage.
+    Changed { command: &'s Command, before: &'s BeforeCommand<'s> },
+    /// A command was accepted, or refused and rolled back.
+    Decided { command: &'s Command, config_before: &'s Arc<Config> },
+    /// The state has a new format generation.
+    Upgraded { before: &'s State },
+}
+
+/// A recomputation for the whole state.
+#[derive(Clone, Copy)]
+enum StatePass {
+    /// The addresses of the host names in the cluster's own zones.
+    OwnHosts,
+    /// Which deleted addresses are still needed. Reads the host names and the health.
+    KeptAddresses,
+    /// Which addresses have a health of their own. Reads the host names and the kept addresses.
+    Addresses,
+    /// Which regions have lost their uplink.
+    OfflineRegions,
+    /// Which monitors have no live node at their `sites`.
+    Unprobed,
+    /// Which expired drains a node without a quorum ignores. Reads the health, the overrides and the drills.
+    LastResort,
+    /// The passes of the pools whose settings or votes have changed.
+    ChangedPools,
+    /// The passes of the pools that depend on all nodes.
+    ChangedVoters,
+    /// The salts of the sticky names that aliases link.
+    StickySalts,
+    /// The steps of drills that are due.
+    DrillSteps,
+    /// Which drills have become unsafe. Reads the states of all endpoints.
+    DrillAborts,
+    /// The passes of the pools with aliases to steered names. Reads the states of the pools behind them.
+    OuterPools,
+    /// The first active sites, which follow from the regions that await failback.
+    FirstActiveSites,
+    /// The health of all endpoints, if the new format generation counts votes differently.
+    Recount,
+    /// Which endpoints have a vote that differs from their health. Format generation 1 does not track them.
+    Disputes,
+}
+
+const AFTER_CHANGE: &[StatePass] = &[
+    StatePass::OwnHosts,
+    StatePass::KeptAddresses,
+    StatePass::Addresses,
+    StatePass::OfflineRegions,
+    StatePass::Unprobed,
+    StatePass::LastResort,
+    StatePass::ChangedPools,
+    StatePass::ChangedVoters,
+];
+
+const AFTER_DECISION: &[StatePass] =
+    &[StatePass::StickySalts, StatePass::DrillSteps, StatePass::DrillAborts, StatePass::OuterPools];
+
+const AFTER_UPGRADE: &[StatePass] = &[
+    StatePass::OwnHosts,
+    StatePass::FirstActiveSites,
+    StatePass::Recount,
+    StatePass::StickySalts,
+    StatePass::Disputes,
+];
+
+impl Stage<'_> {
+    fn rows(self) -> &'static [&'static [StatePass]] {
+        match self {
+            Self::Changed { .. } => &[AFTER_CHANGE],
+            Self::Decided { .. } => &[AFTER_DECISION],
+            Self::Upgraded { .. } => &[AFTER_UPGRADE],
+        }
+    }
+}
+
 impl State {
+    /// Runs the passes of a stage.
+    pub(crate) fn settle_stage(&mut self, stage: Stage<'_>) {
+        for pass in stage.rows().iter().copied().flatten() {
+            self.run_state_pass(*pass, stage);
+        }
+    }
+
+    /// Runs a pass, unless the stage has left its inputs unchanged.
+    fn run_state_pass(&mut self, pass: StatePass, stage: Stage<'_>) {
+        let scheduled = Scheduled(());
+        match pass {
+            StatePass::OwnHosts => self.settle_own_hosts(stage),
+            StatePass::KeptAddresses => {
+                self.release_kept_addresses();
+            }
+            StatePass::Addresses => {
+                if self.may_have_other_addresses(stage) {
+                    self.reconcile_addresses();
+                }
+            }
+            StatePass::OfflineRegions => self.update_offline_regions(),
+            StatePass::Unprobed => {
+                // A preview on a node without a quorum keeps the node's own result.
+                if self.lone_voter.is_none() {
+                    self.update_unprobed(None);
+                }
+            }
+            StatePass::LastResort => {
+                if self.lone_voter.is_some() {
+                    self.end_drains_as_last_resort();
+                }
+            }
+            StatePass::ChangedPools => self.settle_changed_pools(stage),
+            StatePass::ChangedVoters => {
+                if let Stage::Changed { before, .. } = stage
+                    && before.voters != self.voters()
+                {
+                    self.settle_changed_voters();
+                }
+            }
+            StatePass::StickySalts => self.settle_sticky_salts(stage),
+            StatePass::DrillSteps => self.advance_drills(),
+            StatePass::DrillAborts => self.evaluate_drills(),
+            StatePass::OuterPools => self.reconcile_outer_pools(),
+            StatePass::FirstActiveSites => self.derive_active_sites(scheduled),
+            StatePass::Recount => {
+                if let Stage::Upgraded { before } = stage
+                    && self.counts_votes_unlike(before)
+                {
+                    self.recount_votes();
+                }
+            }
+            StatePass::Disputes => {
+                for endpoint in Arc::clone(&self.health).votes.keys() {
+                    self.update_dispute(endpoint);
+                }
+            }
+        }
+    }
+
+    fn settle_own_hosts(&mut self, stage: Stage<'_>) {
+        match stage {
+            Stage::Changed { before: BeforeCommand { state: Some(before), .. }, .. } => {
+                self.follow_own_hosts(Scheduled(()), before);
+            }
+            Stage::Upgraded { .. } => self.resolve_own_hosts(),
+            _ => {}
+        }
+    }
+
+    fn may_have_other_addresses(&self, stage: Stage<'_>) -> bool {
+        let Stage::Changed { before, .. } = stage else { return true };
+        before.address_inputs.as_ref().is_some_and(|inputs| inputs.differ_from(self))
+    }
+
+    fn settle_changed_pools(&mut self, stage: Stage<'_>) {
+        if let Stage::Changed { command, before: BeforeCommand { state: Some(before), .. } } = stage
+        {
+            // Any audited command can change the votes that count, or the sites that confirm a failure.
+            self.update_all_held(Scheduled(()));
+            self.settle_settings_of(before, command);
+            self.settle_changed_votes(&before.health);
+        }
+    }
+
+    fn settle_sticky_salts(&mut self, stage: Stage<'_>) {
+        match stage {
+            Stage::Decided { command, config_before } => {
+                self.follow_sticky_chains(Scheduled(()), config_before, command);
+            }
+            Stage::Upgraded { .. } => self.update_sticky_salts(&Arc::clone(&self.config)),
+            _ => {}
+        }
+    }
+
     /// Runs the passes that follow a trigger, for these pools.
     pub(crate) fn settle<'p, P: Borrow<Pool> + 'p>(
         &mut self,
@@ -200,14 +391,6 @@ impl State {
         }
     }
 
-    /// Settles the state after an audited `command` was applied to the state `before`.
-    pub(crate) fn settle_after_command(&mut self, before: &Self, command: &Command) {
-        // Any such command can change the votes that count, or the sites that confirm a failure.
-        self.update_all_held(Scheduled(()));
-        self.settle_settings_of(before, command);
-        self.settle_changed_votes(&before.health);
-    }
-
     /// Settles the pools whose votes differ from those in the table `before`.
     pub(crate) fn settle_changed_votes(&mut self, before: &HealthTable) {
         let config = Arc::clone(&self.config);
@@ -220,7 +403,7 @@ impl State {
 
     /// Settles the pools that depend on all nodes, after a node has gone silent, returned or moved. The nodes confirm
     /// the failures of frozen pools, and the loss of a site's nodes makes a failure during a drain count.
-    pub(crate) fn settle_changed_voters(&mut self) {
+    fn settle_changed_voters(&mut self) {
         let pools: BTreeSet<PoolId> =
             self.brakes.pools.keys().chain(self.active_sites.keys()).cloned().collect();
         self.settle_ids(Trigger::VotesChanged, &pools);

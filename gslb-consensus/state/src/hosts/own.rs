@@ -7,6 +7,7 @@
 //! The results are part of the state, so a DNS update recompiles pools and restarts probes only if it changes one.
 
 use crate::records::ServedZone;
+use crate::schedule::Scheduled;
 use crate::{OldFeature, State};
 use gslb_model::host_name::{CHAIN_MAX, HostName};
 use gslb_model::record::rtype;
@@ -94,7 +95,7 @@ impl State {
     }
 
     /// Updates the host names after a command has changed the state `before`.
-    pub(crate) fn follow_own_hosts(&mut self, before: &Self) {
+    pub(crate) fn follow_own_hosts(&mut self, _: Scheduled, before: &Self) {
         if !Arc::ptr_eq(&before.config, &self.config) {
             return self.release_changed_endpoints(before);
         }

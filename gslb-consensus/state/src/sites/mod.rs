@@ -18,6 +18,7 @@ pub(crate) mod tests;
 pub use paths::{Path, PathState, Paths, SetContinent};
 pub use unprobed::Unprobed;
 pub use uplinks::ReportUplink;
+pub(crate) use voting::Voter;
 pub use voting::{MarkSilent, SiteLossObstacle};
 
 use crate::State;

@@ -10,6 +10,7 @@
 mod chains;
 mod salts;
 
+use crate::schedule::Scheduled;
 use crate::{Command, OldFeature, State};
 use gslb_model::{Config, DnsName};
 use serde::{Deserialize, Serialize};
@@ -48,7 +49,12 @@ impl State {
     }
 
     /// Updates the salts if `command` may have linked sticky names. `before` is the configuration before the command.
-    pub(crate) fn follow_sticky_chains(&mut self, before: &Arc<Config>, command: &Command) {
+    pub(crate) fn follow_sticky_chains(
+        &mut self,
+        _: Scheduled,
+        before: &Arc<Config>,
+        command: &Command,
+    ) {
         let changes_records = matches!(
             command,
             Command::UpdateRecords(_) | Command::PutTransfer(_) | Command::AcceptTransfer(_)

@@ -153,7 +153,7 @@ impl State {
     }
 
     /// Derives the active sites from the regions that await failback, after an upgrade.
-    pub(crate) fn derive_active_sites(&mut self) {
+    pub(crate) fn derive_active_sites(&mut self, _: Scheduled) {
         let config = Arc::clone(&self.config);
 
         // If a standby is already down in a pool that has not failed over, that failure must not return the clients of
