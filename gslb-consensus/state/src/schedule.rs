@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! a command, or the clock --> Trigger --> passes, pool by pool --> active sites of all pools --> remaining passes
-//! a stage of a command, or an upgrade --> Stage --> passes over the whole state, which can report triggers
+//! a command, an upgrade, or a lone node's facts --> Stage --> passes over the whole state, which report triggers
 //! ```
 //!
 //! Code that changes a fact reports a [`Trigger`] to [`State::settle`]. A pass that needs a [`Scheduled`] can be called
@@ -174,6 +174,15 @@ pub(crate) enum Stage<'s> {
     Decided { command: &'s Command, config_before: &'s Arc<Config> },
     /// The state has a new format generation.
     Upgraded { before: &'s State },
+    /// A node has applied its own clock, lookups and uplink to its copy of the state. Its votes follow.
+    OwnInputs,
+    /// A node has applied its own votes to its copy of the state.
+    OwnVotes {
+        /// The node itself, if it receives the votes of no other node.
+        only_prober: Option<u64>,
+        /// Whether the node may not return endpoints to the answers.
+        only_removes: bool,
+    },
 }
 
 /// A recomputation for the whole state.
@@ -233,12 +242,22 @@ const AFTER_UPGRADE: &[StatePass] = &[
     StatePass::Disputes,
 ];
 
+impl StatePass {
+    /// Returns whether the pass can end a drain or a drill.
+    fn ends_planned_work(self) -> bool {
+        matches!(self, Self::LastResort | Self::DrillSteps | Self::DrillAborts)
+    }
+}
+
 impl Stage<'_> {
     fn rows(self) -> &'static [&'static [StatePass]] {
         match self {
             Self::Changed { .. } => &[AFTER_CHANGE],
             Self::Decided { .. } => &[AFTER_DECISION],
             Self::Upgraded { .. } => &[AFTER_UPGRADE],
+            Self::OwnInputs => &[&[StatePass::Addresses, StatePass::OfflineRegions]],
+            // An aborted drill returns its region, so that no expired drain has to give way.
+            Self::OwnVotes { .. } => &[&[StatePass::DrillAborts], AFTER_CHANGE, AFTER_DECISION],
         }
     }
 }
@@ -246,7 +265,11 @@ impl Stage<'_> {
 impl State {
     /// Runs the passes of a stage.
     pub(crate) fn settle_stage(&mut self, stage: Stage<'_>) {
+        let only_removes = matches!(stage, Stage::OwnVotes { only_removes: true, .. });
         for pass in stage.rows().iter().copied().flatten() {
+            if only_removes && pass.ends_planned_work() {
+                continue;
+            }
             self.run_state_pass(*pass, stage);
         }
     }
@@ -264,13 +287,8 @@ impl State {
                     self.reconcile_addresses();
                 }
             }
-            StatePass::OfflineRegions => self.update_offline_regions(),
-            StatePass::Unprobed => {
-                // A preview on a node without a quorum keeps the node's own result.
-                if self.lone_voter.is_none() {
-                    self.update_unprobed(None);
-                }
-            }
+            StatePass::OfflineRegions => self.update_offline_regions(scheduled),
+            StatePass::Unprobed => self.settle_unprobed(stage),
             StatePass::LastResort => {
                 if self.lone_voter.is_some() {
                     self.end_drains_as_last_resort();
@@ -319,13 +337,26 @@ impl State {
         before.address_inputs.as_ref().is_some_and(|inputs| inputs.differ_from(self))
     }
 
+    fn settle_unprobed(&mut self, stage: Stage<'_>) {
+        match stage {
+            Stage::OwnVotes { only_prober, .. } => self.update_unprobed(Scheduled(()), only_prober),
+            // A preview on a node without a quorum keeps the node's own result.
+            _ if self.lone_voter.is_some() => {}
+            _ => self.update_unprobed(Scheduled(()), None),
+        }
+    }
+
     fn settle_changed_pools(&mut self, stage: Stage<'_>) {
-        if let Stage::Changed { command, before: BeforeCommand { state: Some(before), .. } } = stage
-        {
-            // Any audited command can change the votes that count, or the sites that confirm a failure.
-            self.update_all_held(Scheduled(()));
-            self.settle_settings_of(before, command);
-            self.settle_changed_votes(&before.health);
+        match stage {
+            Stage::Changed { command, before: BeforeCommand { state: Some(before), .. } } => {
+                // Any audited command can change the votes that count, or the sites that confirm a failure.
+                self.update_all_held(Scheduled(()));
+                self.settle_settings_of(before, command);
+                self.settle_changed_votes(&before.health);
+            }
+            // The emergency changes were merged with the committed health.
+            Stage::OwnVotes { .. } => self.settle_settings(&Scope::Cluster),
+            _ => {}
         }
     }
 

@@ -2,8 +2,8 @@
 
 use super::{Connectivity, Facts, Failure, LocalChanges, OwnResult, OwnResults};
 use crate::addresses::AddressReport;
-use crate::command::change::Scope;
 use crate::is_nonempty_and_all;
+use crate::schedule::Stage;
 use crate::{Feature, ProbingNode, State, Subject, Vote};
 use gslb_model::EndpointId;
 use std::collections::BTreeSet;
@@ -109,34 +109,26 @@ impl LocalChanges {
                 Arc::make_mut(&mut copy.hosts).extend(hosts);
             }
         }
-        copy.reconcile_addresses();
-        copy.advance_health();
 
         // A node that reaches a reference has a working uplink, whatever it last reported.
         if facts.connectivity == Connectivity::ReachesReference
             && copy.uplinks.get(&facts.node) == Some(&false)
         {
             Arc::make_mut(&mut copy.uplinks).insert(facts.node, true);
-            copy.update_offline_regions();
         }
+        copy.settle_stage(Stage::OwnInputs);
+        copy.advance_health();
 
         // Apply the probe results.
         copy.vote_alone(facts);
-        let receives_no_votes = facts.contact.is_lost && !facts.contact.hears_leader;
-        copy.update_unprobed(receives_no_votes.then_some(facts.node));
-        if copy.release_kept_addresses() {
-            copy.reconcile_addresses();
-        }
-
         if !facts.only_removes {
             copy.record_undone_moves(&facts.moves);
-            copy.evaluate_drills();
-            copy.end_drains_as_last_resort();
         }
-
-        // The emergency changes were merged with the committed health.
-        copy.settle_settings(&Scope::Cluster);
-        copy.reconcile_outer_pools();
+        let receives_no_votes = facts.contact.is_lost && !facts.contact.hears_leader;
+        copy.settle_stage(Stage::OwnVotes {
+            only_prober: receives_no_votes.then_some(facts.node),
+            only_removes: facts.only_removes,
+        });
         copy
     }
 }

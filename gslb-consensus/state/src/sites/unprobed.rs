@@ -1,5 +1,6 @@
 //! Degrades the endpoints of a monitor that has no live node at its `sites`. Such a site has probably failed as a whole.
 
+use crate::schedule::Scheduled;
 use crate::{Degradation, State};
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
@@ -34,7 +35,7 @@ impl State {
     }
 
     /// Finds the monitors without a live node. `only` is set on a node that receives no other node's votes.
-    pub(crate) fn update_unprobed(&mut self, only: Option<u64>) {
+    pub(crate) fn update_unprobed(&mut self, _: Scheduled, only: Option<u64>) {
         let is_live = |node: &u64| {
             only.is_none_or(|it| it == *node)
                 && self

@@ -2,6 +2,7 @@
 
 use super::Site;
 use crate::command::change::{Change, Scope, Sender};
+use crate::schedule::Scheduled;
 use crate::{Generation, Reply, State};
 use gslb_model::RegionId;
 use serde::{Deserialize, Serialize};
@@ -41,7 +42,7 @@ impl State {
             .collect()
     }
 
-    pub(crate) fn update_offline_regions(&mut self) {
+    pub(crate) fn update_offline_regions(&mut self, _: Scheduled) {
         if self.offline_regions.is_empty() && self.uplinks.values().all(|is_up| *is_up) {
             return;
         }
