@@ -25,7 +25,7 @@ const TYPES: [(&str, &str); 11] = [
 ];
 
 /// The fields, variants and commands that no plan draws, with the reason.
-const EXEMPT: [(&str, &str); 15] = [
+const EXEMPT: [(&str, &str); 16] = [
     ("ttl ttl_min records", "They change no address."),
     ("probe", "It only changes the verdicts, which the plans draw."),
     (
