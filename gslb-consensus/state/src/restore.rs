@@ -28,7 +28,7 @@ impl State {
     ///
     /// The log index continues, so that indexes stored in the state keep their order. Desired roles and invites are
     /// dropped. Votes are dropped because their nodes are gone, and the committed health stays unchanged until this
-    /// node has probed. The audit trail continues with a record of the restore.
+    /// node has probed. Elected leaders are forgotten. The audit trail continues with a record of the restore.
     pub fn restored(
         mut self,
         history: u32,
@@ -58,6 +58,7 @@ impl State {
         self.last_node_id = self.last_node_id.max(id);
         Arc::make_mut(&mut self.health).forget_votes();
         self.forget_address_votes();
+        self.forget_leaders(details.at_ms.max(self.time_ms));
         // The change may have been confirmed after the backup, so the restored configuration stays as it was saved.
         for owner in Vec::from_iter(self.pending_rollbacks().map(|(owner, _)| owner.cloned())) {
             self.cancel_rollback(owner.as_ref(), "the cluster was restored from a backup");

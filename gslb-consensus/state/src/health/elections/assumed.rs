@@ -86,8 +86,8 @@ impl State {
 
 #[cfg(test)]
 mod tests {
-    use crate::bench::Bench;
-    use crate::{Generation, State};
+    use crate::bench::{Bench, record};
+    use crate::{Generation, RestoreDetails, State};
 
     const FILE: &str = r#"
 zones = [{ name = "z.example", records = "@ 60 SOA ns.example. h 1 7200 900 86400 60\n@ 60 NS ns.example." }]
@@ -103,6 +103,25 @@ endpoints = [{ id = "f", region = "fra", address = "192.0.2.1" }, { id = "i", re
     fn passing(state: &State) -> Vec<String> {
         let passing = state.passing_as_leader(&state.config.pools["db"]);
         passing.iter().map(|endpoint| endpoint.id.to_string()).collect()
+    }
+
+    #[test]
+    fn restored_pool_has_no_leader_until_a_probe_passes() {
+        let mut bench = Bench::new(Generation::NEWEST, 1, FILE);
+        bench.vote(1, true, &["f"]);
+        assert_eq!(passing(&bench.state), ["f"]);
+
+        bench.now_ms += 3_600_000;
+        let details = RestoreDetails { at_ms: bench.now_ms, ..RestoreDetails::default() };
+        let restored = bench.state.clone().restored(1, 1, record("n1"), details);
+        bench.state = restored.with_starting_sites(&[]);
+        let pool = &bench.state.config.pools["db"];
+        assert!(bench.state.leader(pool).is_none());
+        assert_eq!(bench.state.unclear_leader(pool, bench.now_ms), None);
+
+        bench.vote(1, true, &["i"]);
+        let leader = bench.state.leader(&bench.state.config.pools["db"]);
+        assert_eq!(leader.map(|leader| leader.id.as_str()), Some("i"));
     }
 
     #[test]

@@ -179,6 +179,23 @@ impl State {
         Health { election: election.unwrap_or_default(), ..Health::new(up, since_ms) }
     }
 
+    /// Forgets the leaders of a backup that is restored at `now_ms`, because they may be replicas by now. A leader
+    /// whose probes are paused stays, because no probe could confirm it.
+    pub(crate) fn forget_leaders(&mut self, now_ms: u64) {
+        let has_pause = self.all_probe_pauses().any(|(_, _, pause)| pause.ends_ms > now_ms);
+        let config = Arc::clone(&self.config);
+        for pool in config.pools.values().filter(|pool| pool.expects_one()) {
+            for endpoint in &pool.endpoints {
+                let id = &endpoint.id;
+                if self.lacks_request(id) || (has_pause && self.is_probe_paused(id)) {
+                    continue;
+                }
+                // The time gives the first probes one detection time before the missing leader is an incident.
+                self.set_election(endpoint, Election { since_ms: now_ms, ..Election::default() });
+            }
+        }
+    }
+
     fn clear_election(&mut self, pool: &Pool) {
         for endpoint in &pool.endpoints {
             self.set_election(endpoint, Election::default());
