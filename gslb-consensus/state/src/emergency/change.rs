@@ -7,6 +7,7 @@ use crate::command::{
 };
 use crate::formats::optional;
 use crate::settings::SettingTarget;
+use crate::traffic::AddressSelection;
 use crate::{
     AddressRange, Caller, Command, OverrideKind, OverrideTarget, Proposal, Revision, State,
     WeightKey,
@@ -229,6 +230,12 @@ impl EmergencyChange {
             }
             _ => None,
         }
+    }
+
+    /// Returns the addresses that the change names, or `None` if it has another target.
+    pub(super) fn addresses(&self) -> Option<AddressSelection> {
+        let Action::Addresses { range, pool, app, .. } = &self.action else { return None };
+        Some(AddressSelection { range: *range, pool: pool.clone(), app: app.clone() })
     }
 
     /// Returns the kind of override that the change sets, or `None` if it sets none.

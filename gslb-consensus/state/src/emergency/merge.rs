@@ -255,10 +255,17 @@ impl State {
             }
             (_, EmergencyTarget::Override(target)) => match change.override_kind() {
                 Some(kind) => {
-                    let (reason, owner, rest) =
-                        (change.reason.clone(), author, Override::anonymous(kind));
-                    let new =
-                        Override { reason, owner, since_ms, expires_ms, changed, for_app, ..rest };
+                    let named = change.addresses();
+                    let new = Override {
+                        reason: change.reason.clone(),
+                        owner: author,
+                        since_ms,
+                        expires_ms,
+                        changed,
+                        for_app,
+                        for_addresses: named.and_then(|named| named.recorded_for(kind, self)),
+                        ..Override::anonymous(kind)
+                    };
                     if let Err(Reply::Refused { message, .. }) = self.add_override(target, new) {
                         return Err(Verdict::dropped(DropCause::TooManyOverrides, message));
                     }

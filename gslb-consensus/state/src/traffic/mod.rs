@@ -51,7 +51,9 @@ mod shift_tests;
 #[cfg(test)]
 mod weight_expiry_tests;
 
-pub use by_address::{AddressAction, AddressMatch, AddressRange, OverrideAddresses, SavedOverride};
+pub use by_address::{
+    AddressAction, AddressMatch, AddressRange, AddressSelection, OverrideAddresses, SavedOverride,
+};
 pub use by_app::OverrideApp;
 pub use clear_override::ClearOverride;
 pub use endpoint_state::{EndpointState, StateSource};

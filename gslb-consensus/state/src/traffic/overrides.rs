@@ -1,6 +1,6 @@
 //! Health overrides, each with a reason, an owner and an optional expiry.
 
-use super::{ClearOverride, OverrideAddresses, SetOverride};
+use super::{AddressSelection, ClearOverride, OverrideAddresses, SetOverride};
 use crate::command::change::{NONE, Scope, Sender, or_none};
 use crate::expiry::Expired;
 use crate::formats::optional;
@@ -51,6 +51,9 @@ pub struct Override {
     /// The app, if the override was set for all its pools.
     #[serde(with = "optional")]
     pub for_app: Option<AppId>,
+    /// The addresses that the command named, if the override takes out an address range.
+    #[serde(with = "optional")]
+    pub for_addresses: Option<AddressSelection>,
 }
 
 impl Override {
@@ -66,6 +69,7 @@ impl Override {
             stacked: Vec::new(),
             app: None,
             for_app: None,
+            for_addresses: None,
         }
     }
 

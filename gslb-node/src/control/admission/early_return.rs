@@ -4,6 +4,7 @@
 //!   return, so a short drill would send clients to a region that is still under maintenance.
 //! - `clear` and `force up` end the overrides of all authors.
 //! - A new declared weight ends the runtime weights of its region.
+//! - A new endpoint lacks the drain of the address range in which it lies.
 
 use super::Case;
 use crate::context::finding::Finding;
@@ -33,7 +34,8 @@ pub(super) fn check(case: &mut Case) {
         .iter()
         .find_map(|target| ended_override_of_other_author(before, after, target, author, expect));
     let weights = raised_weights(before, after);
-    for problem in [replaced, foreign, weights].into_iter().flatten() {
+    let added = if case.put().is_some() { added_to_drained_range(before, after) } else { None };
+    for problem in [replaced, foreign, weights, added].into_iter().flatten() {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
 }
@@ -98,6 +100,18 @@ fn raised_weights(before: &State, after: &State) -> Option<String> {
     ))
 }
 
+/// Describes the endpoints that a configuration adds to an address range that is drained or forced down.
+fn added_to_drained_range(before: &State, after: &State) -> Option<String> {
+    let (set, endpoints) = before.missed_by_address_override(after)?;
+    let range = set.for_addresses.as_ref()?.range;
+    let Override { kind, owner, reason, .. } = set;
+    Some(format!(
+        "this sends clients to {}, despite the {kind} of {range} by {owner} ({reason}). Apply the file once the \
+         {kind} has ended",
+        first_and_more(&endpoints)
+    ))
+}
+
 /// Describes the problem if a new override of another kind returns clients to `target` sooner.
 fn early_return(before: &State, after: &State, target: &OverrideTarget) -> Option<String> {
     // The override in force is the one that lasts longest.
@@ -129,7 +143,7 @@ mod tests {
     use super::*;
     use crate::control::live::test_node::{declared, set_weight, traffic_file};
     use OverrideKind::{Drain, ForceDown, ForceUp};
-    use gslb_state::command::{PutConfig, SetOverride};
+    use gslb_state::command::{AddressAction, OverrideAddresses, PutConfig, SetOverride};
     use gslb_state::{Command, Generation};
 
     fn fra() -> OverrideTarget {
@@ -161,6 +175,27 @@ mod tests {
                 let problem = early_return(&before, &after, &fra());
                 assert_eq!(problem.is_some(), is_early, "{author}: {kind} for {minutes} min");
             }
+        }
+    }
+
+    #[test]
+    fn new_endpoint_in_a_drained_prefix_gets_clients() {
+        let state = State { generation: Generation::NEWEST, ..declared(&traffic_file()) };
+        let drain = OverrideAddresses {
+            range: "192.0.2.8/29".parse().unwrap(),
+            pool: None,
+            action: AddressAction::Set { kind: Drain, for_ms: None },
+            reason: "CHG-1".into(),
+            app: None,
+        };
+        let before = state.dry_run_as("ann", Command::OverrideAddresses(drain)).unwrap();
+
+        for (address, is_missed) in [("192.0.2.15", true), ("192.0.2.16", false)] {
+            let config = declared(&traffic_file().replace("192.0.2.21", address)).config;
+            let after = before.dry_run(Command::PutConfig(PutConfig::new(config))).unwrap();
+            let problem = added_to_drained_range(&before, &after).unwrap_or_default();
+            let expected = "web-iad-1, despite the drain of prefix 192.0.2.8/29 by ann (CHG-1)";
+            assert_eq!(problem.contains(expected), is_missed, "{address}: {problem}");
         }
     }
 

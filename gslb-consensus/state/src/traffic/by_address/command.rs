@@ -1,6 +1,7 @@
 //! Sets or clears the overrides of all endpoints within an address range.
 
 use super::range::{AddressMatch, AddressRange};
+use super::selection::AddressSelection;
 use crate::command::change::{Change, Scope, Sender, describe_both};
 use crate::formats::optional;
 use crate::traffic::set_override::check_reason_and_duration;
@@ -86,15 +87,20 @@ impl Change for OverrideAddresses {
 
         let has_changed = match &self.action {
             AddressAction::Set { kind, for_ms } => {
-                let new =
-                    SavedOverride { kind: *kind, reason: self.reason.clone(), for_ms: *for_ms };
-                replace(state, &endpoints, Some(&new), by)?
+                let new = Override {
+                    for_addresses: self.selection().recorded_for(*kind, state),
+                    ..Override::new(*kind, &self.reason, *for_ms, state, by)
+                };
+                replace(state, &endpoints, Some(&new))?
             }
-            AddressAction::Clear => replace(state, &endpoints, None, by)?,
+            AddressAction::Clear => replace(state, &endpoints, None)?,
             AddressAction::Restore(groups) => {
                 let mut has_changed = false;
                 for (saved, endpoints) in groups {
-                    has_changed |= replace(state, endpoints, saved.as_ref(), by)?;
+                    let restored = saved.as_ref().map(|saved| {
+                        Override::new(saved.kind, &saved.reason, saved.for_ms, state, by)
+                    });
+                    has_changed |= replace(state, endpoints, restored.as_ref())?;
                 }
                 has_changed
             }
@@ -144,11 +150,11 @@ impl OverrideAddresses {
 
     /// Returns the endpoints that have an address within the range, whether or not the command covers them.
     pub fn matches<'s>(&self, state: &'s State) -> Vec<AddressMatch<'s>> {
-        let mut matches = state.endpoints_at(self.range, self.pool.as_ref());
-        if let Some(app) = &self.app {
-            matches.retain(|found| state.apps.owner_of_pool(&found.pool.id) == Some(app));
-        }
-        matches
+        self.selection().matches(state)
+    }
+
+    fn selection(&self) -> AddressSelection {
+        AddressSelection { range: self.range, pool: self.pool.clone(), app: self.app.clone() }
     }
 
     /// Returns the physical regions of [`Self::endpoints`].
@@ -293,16 +299,14 @@ fn by_override(state: &State, endpoints: &[EndpointId]) -> BTreeMap<String, Vec<
 fn replace(
     state: &mut State,
     endpoints: &[EndpointId],
-    new: Option<&SavedOverride>,
-    by: Sender<'_>,
+    new: Option<&Override>,
 ) -> Result<bool, Reply> {
-    let new = new.map(|new| Override::new(new.kind, &new.reason, new.for_ms, state, by));
     let config = Arc::clone(&state.config);
 
     let mut has_changed = false;
     for id in endpoints.iter().filter(|id| config.endpoint(id).is_some()) {
         let target = OverrideTarget::Endpoint(id.clone());
-        if let Some(new) = &new {
+        if let Some(new) = new {
             state.add_override(&target, new.clone())?;
             has_changed = true;
         } else {

@@ -1,11 +1,11 @@
 //! Tests for overrides by address.
 
 use super::{AddressAction, AddressRange, OverrideAddresses};
-use crate::bench::{Bench, drain, endpoint, golden, overriding, region, set_override, user};
+use crate::bench::{Bench, drain, endpoint, golden, overriding, read, region, set_override, user};
 use crate::history::RevertTarget;
 use crate::{
     Command, Generation, Grant, LastChange, OverrideKind, Proof, Proposal, RefusalCode, Revert,
-    Revision, Role,
+    Revision, Role, State,
 };
 use gslb_model::limits::OVERRIDES_MAX;
 use gslb_test_traffic::TrafficFile;
@@ -115,6 +115,40 @@ policy = "sorry"
     assert!(is_covered("192.0.0.0/4"), "the range has both endpoints of the name");
     assert!(!is_covered("192.0.2.0/24"), "one endpoint is outside the range");
     assert!(!is_covered("192.0.2.77"), "the fallback does not count");
+}
+
+#[test]
+fn drained_range_misses_only_the_endpoints_that_a_file_adds_to_it() {
+    let added = format!(
+        "{}\n[[pools]]\nid = 'new'\nendpoints = [{{ id = 'n1', region = 'iad', address = '192.0.2.9' }}]\n",
+        traffic_file()
+    );
+    let moved = traffic_file().replace("198.51.100.1", "192.0.2.9");
+    let renamed = traffic_file().replace("\"w2\"", "\"w9\"");
+    let force_up = AddressAction::Set { kind: OverrideKind::ForceUp, for_ms: Some(60_000) };
+    let network = "192.0.2.0/24";
+
+    for (commands, file, expected) in [
+        (vec![at(network, DRAIN)], added.clone(), "n1"),
+        (vec![at(network, DRAIN)], moved, "a3, w3"),
+        (vec![at(network, DRAIN)], renamed.clone(), "w9"),
+        (vec![at(network, DRAIN)], added.replace("192.0.2.9", "192.0.3.9"), ""),
+        (vec![at(network, DRAIN)], traffic_file().replace("192.0.2.2", "192.0.2.3"), ""),
+        (vec![at(network, DRAIN), at("192.0.2.2", AddressAction::Clear)], renamed, ""),
+        (vec![at(network, DRAIN), at(network, AddressAction::Clear)], added.clone(), ""),
+        (vec![in_pool(network, Some("web"), DRAIN)], added.clone(), ""),
+        (vec![at(network, force_up)], added, ""),
+    ] {
+        let mut bench = cluster();
+        for command in commands {
+            bench.done(command);
+        }
+        let before = State::decode(&bench.state.encode()).unwrap();
+        let after = State { config: read(&file), ..before.clone() };
+
+        let missed = before.missed_by_address_override(&after).map(|(_, endpoints)| endpoints);
+        assert_eq!(OverrideAddresses::list(&missed.unwrap_or_default()), expected, "{file}");
+    }
 }
 
 #[test]
