@@ -1,7 +1,7 @@
 //! Determines the addresses that are probed individually, and keeps the stored health in line with them.
 
-use super::verdicts::{AddressHealth, AddressVerdict};
-use crate::{OldFeature, State};
+use super::verdicts::{AddressHealth, AddressVerdict, HostHealth};
+use crate::{Feature, OldFeature, State};
 use gslb_model::{Endpoint, EndpointId, Pool, Target};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -26,6 +26,13 @@ impl State {
     ///
     /// An endpoint qualifies if answers contain the addresses behind its alias, and probes go to the same host name.
     pub fn probed_addresses(&self) -> BTreeMap<EndpointId, Vec<IpAddr>> {
+        let mut found = self.probed_hosts();
+        found.retain(|_, addresses| !addresses.is_empty());
+        found
+    }
+
+    /// Like [`Self::probed_addresses`], but includes the endpoints whose host name has no address.
+    fn probed_hosts(&self) -> BTreeMap<EndpointId, Vec<IpAddr>> {
         let mut found = BTreeMap::new();
         if !self.has(OldFeature::AddressHealth) {
             return found;
@@ -36,7 +43,7 @@ impl State {
         for (_, endpoint) in
             endpoints.filter(|(pool, endpoint)| self.probes_each_address(pool, endpoint))
         {
-            if let Some(addresses) = self.answer_addresses(endpoint).filter(|all| !all.is_empty()) {
+            if let Some(addresses) = self.answer_addresses(endpoint) {
                 found.insert(endpoint.id.clone(), addresses);
             }
         }
@@ -51,18 +58,34 @@ impl State {
             && self.is_probed(pool, endpoint)
     }
 
+    /// Returns whether an endpoint without addresses has to wait for the probes of its next ones. An earlier pass
+    /// proves that the nodes can probe it. With manual failback, the wait would count as a failure and switch the site.
+    fn waits_after_emptying(&self, id: &EndpointId, host: &HostHealth) -> bool {
+        self.has(Feature::EmptiedHosts)
+            && (host.was_emptied || host.has_passing_address())
+            && self.config.endpoint(id).is_some_and(|(pool, _)| !self.has_manual_failback(&pool.id))
+    }
+
     /// Drops the health of addresses that are no longer probed, and adds the new addresses of known host names.
     pub(crate) fn reconcile_addresses(&mut self) {
-        let (probed, mut changed) = (self.probed_addresses(), BTreeSet::new());
+        let (probed, mut changed) = (self.probed_hosts(), BTreeSet::new());
         for (id, known) in Arc::clone(&self.address_health).iter() {
             let is_same_target = self.probed_target(id).as_ref() == Some(&known.target);
-            let Some(addresses) = probed.get(id).filter(|_| is_same_target) else {
+            let tracked = probed.get(id).filter(|addresses| {
+                is_same_target && (!addresses.is_empty() || self.waits_after_emptying(id, known))
+            });
+            let Some(addresses) = tracked else {
                 Arc::make_mut(&mut self.address_health).remove(id);
                 changed.insert(id.clone());
                 continue;
             };
+
             let addresses: BTreeSet<&IpAddr> = addresses.iter().collect();
-            if known.addresses.keys().eq(addresses.iter().copied()) {
+            let was_emptied =
+                (known.was_emptied || addresses.is_empty()) && self.waits_after_emptying(id, known);
+            if was_emptied == known.was_emptied
+                && known.addresses.keys().eq(addresses.iter().copied())
+            {
                 continue;
             }
             // No probe would end the wait during a pause.
@@ -72,6 +95,7 @@ impl State {
             };
             let new = AddressHealth::new(verdict, self.time_ms);
             if let Some(host) = Arc::make_mut(&mut self.address_health).get_mut(id) {
+                host.was_emptied = was_emptied;
                 host.addresses.retain(|address, _| addresses.contains(address));
                 for address in addresses {
                     host.addresses.entry(*address).or_insert_with(|| new.clone());

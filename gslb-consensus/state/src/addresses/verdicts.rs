@@ -17,6 +17,10 @@ pub struct HostHealth {
     /// The host name, port and monitor that the votes refer to.
     pub target: ProbedTarget,
     pub addresses: BTreeMap<IpAddr, AddressHealth>,
+    /// Whether the host name has lost all its addresses, and no address has passed since. Its clients have moved, and
+    /// do not return before an address passes.
+    #[serde(with = "crate::formats::optional")]
+    pub was_emptied: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +36,8 @@ pub struct AddressHealth {
 pub enum AddressVerdict {
     /// The address has no verdict, and stays in the answers.
     Unknown,
-    /// The address is new. It stays out of the answers while another address of its family is up.
+    /// The address is new. It stays out of the answers while another address of its family is up, or while
+    /// [`HostHealth::was_emptied`] is set.
     Waiting,
     Up,
     Down,
@@ -63,12 +68,20 @@ impl AddressHealth {
 }
 
 impl HostHealth {
+    pub(super) fn has_passing_address(&self) -> bool {
+        self.addresses.values().any(|health| health.verdict == AddressVerdict::Up)
+    }
+
     fn exclusions(&self) -> Exclusions {
         let up = self.addresses.iter().filter(|(_, health)| health.verdict == AddressVerdict::Up);
         let families_up: BTreeSet<bool> = up.map(|(address, _)| address.is_ipv4()).collect();
         let exclusion = |(address, health): (&IpAddr, &AddressHealth)| match health.verdict {
-            AddressVerdict::Down if !families_up.is_empty() => Some((*address, Exclusion::Down)),
-            AddressVerdict::Waiting if families_up.contains(&address.is_ipv4()) => {
+            AddressVerdict::Down if self.was_emptied || !families_up.is_empty() => {
+                Some((*address, Exclusion::Down))
+            }
+            AddressVerdict::Waiting
+                if self.was_emptied || families_up.contains(&address.is_ipv4()) =>
+            {
                 Some((*address, Exclusion::Waiting))
             }
             _ => None,
@@ -132,7 +145,8 @@ impl State {
             let host = |id: &EndpointId| {
                 let addresses: BTreeMap<_, _> =
                     probed.get(id)?.iter().map(|it| (*it, unknown.clone())).collect();
-                Some((id.clone(), HostHealth { target: self.probed_target(id)?, addresses }))
+                let target = self.probed_target(id)?;
+                Some((id.clone(), HostHealth { target, addresses, was_emptied: false }))
             };
             let untracked = endpoints.iter().filter(|id| !self.address_health.contains_key(*id));
             untracked.filter_map(host).collect::<Vec<_>>()
@@ -188,6 +202,9 @@ impl State {
             if verdict != health.verdict {
                 (health.verdict, health.since_ms) = (verdict, self.time_ms);
             }
+        }
+        if host.has_passing_address() {
+            host.was_emptied = false;
         }
         host
     }

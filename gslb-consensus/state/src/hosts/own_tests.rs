@@ -184,7 +184,22 @@ fn last_healthy_address_is_kept_for_an_hour() {
     bench.pass(DELETED_ADDRESS_KEPT_MS - 1);
     assert_eq!(served(&bench.state), [IAD]);
     bench.pass(1);
-    assert!(served(&bench.state).is_empty() && bench.state.address_health.is_empty());
+    assert!(served(&bench.state).is_empty());
+    assert!(bench.state.address_health.values().all(|host| host.addresses.is_empty()));
+}
+
+#[test]
+fn address_that_follows_a_deletion_waits_until_it_passes() {
+    for settings in ["monitor = \"m\"", "monitor = \"m\"\nflatten = true"] {
+        let mut bench = dynamic_pool(settings);
+        set(&mut bench, "fra", &[]);
+        set(&mut bench, "fra", &[NEW]);
+        assert_eq!(served(&bench.state), [IAD], "{settings}");
+        vote(&mut bench, "web-0", NEW, false);
+        assert_eq!(served(&bench.state), [IAD], "{settings}");
+        vote(&mut bench, "web-0", NEW, true);
+        assert_eq!(served(&bench.state), [NEW, IAD], "{settings}");
+    }
 }
 
 #[test]

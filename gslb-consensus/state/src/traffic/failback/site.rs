@@ -315,7 +315,7 @@ impl State {
             return address.is_ipv4().then_some(state);
         }
         let Some(host) = self.address_health.get(&endpoint.id) else { return Some(state) };
-        if !host.addresses.keys().any(IpAddr::is_ipv4) {
+        if !host.addresses.is_empty() && !host.addresses.keys().any(IpAddr::is_ipv4) {
             return None;
         }
 
