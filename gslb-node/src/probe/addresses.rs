@@ -1,6 +1,7 @@
 //! Probes one target at the addresses of its host name, falling back from one address to the next as clients do.
 
 use futures::future::{Either, join_all, select};
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -8,14 +9,51 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 use super::check::Prober;
+use super::failure::Evidence;
 use super::observation::Observation;
 use super::target::Target;
 
 /// Maximum number of other addresses that are probed concurrently after one address fails.
 const MAX_FALLBACKS: usize = 3;
 
-/// One prober for each address of a target. The target is up if any address passes.
+/// The probers of a target.
 pub(super) struct Addresses {
+    deciding: Rotation,
+    /// The IPv6 addresses of a target that needs IPv4. They decide only on a node without an IPv4 route.
+    ipv6: Option<Rotation>,
+}
+
+impl Addresses {
+    pub(super) fn new(target: &Target, prober: impl Fn(&Target) -> Prober) -> Self {
+        let Some((name, addresses)) = &target.host else {
+            return Self { deciding: Rotation::new(target, vec![prober(target)]), ipv6: None };
+        };
+        if addresses.is_empty() {
+            let reason = format!("{name} does not exist (NXDOMAIN) or has no addresses");
+            let broken = vec![Prober::broken(target, reason)];
+            return Self { deciding: Rotation::new(target, broken), ipv6: None };
+        }
+
+        let (ipv6, deciding): (Vec<IpAddr>, Vec<IpAddr>) =
+            addresses.iter().partition(|address| target.needs_ipv4 && address.is_ipv6());
+        let [ipv6, deciding] = [ipv6, deciding].map(|group| {
+            let probers = group.into_iter().map(|address| prober(&target.at(address)));
+            Rotation::new(target, probers.collect())
+        });
+        Self { deciding, ipv6: target.needs_ipv4.then_some(ipv6) }
+    }
+
+    pub(super) async fn probe(&self) -> Observation {
+        let observation = self.deciding.probe().await;
+        match &self.ipv6 {
+            Some(ipv6) if observation.evidence == Evidence::NoRoute => ipv6.probe().await,
+            _ => observation,
+        }
+    }
+}
+
+/// One prober for each of several addresses. A probe passes if any address passes.
+struct Rotation {
     probers: Vec<Prober>,
     /// Index of the address to probe first, normally the last one that passed. While it passes, no other address is
     /// probed.
@@ -25,18 +63,8 @@ pub(super) struct Addresses {
     is_failing: AtomicBool,
 }
 
-impl Addresses {
-    pub(super) fn new(target: &Target, prober: impl Fn(&Target) -> Prober) -> Self {
-        let probers = match &target.host {
-            None => vec![prober(target)],
-            Some((name, addresses)) if addresses.is_empty() => {
-                vec![Prober::broken(
-                    target,
-                    format!("{name} does not exist (NXDOMAIN) or has no addresses"),
-                )]
-            }
-            Some((_, addresses)) => addresses.iter().map(|ip| prober(&target.at(*ip))).collect(),
-        };
+impl Rotation {
+    fn new(target: &Target, probers: Vec<Prober>) -> Self {
         Self {
             probers,
             preferred: AtomicUsize::new(0),
@@ -45,7 +73,7 @@ impl Addresses {
         }
     }
 
-    pub(super) async fn probe(&self) -> Observation {
+    async fn probe(&self) -> Observation {
         let preferred = self.preferred.load(Relaxed);
         let (before, from) = self.probers.split_at(preferred.min(self.probers.len()));
         let mut in_order = from.iter().chain(before);
@@ -96,15 +124,47 @@ impl Addresses {
 mod tests {
     use super::*;
     use crate::probe::check::Checker;
+    use crate::probe::failure::Failure;
     use crate::probe::observation::Passed;
     use crate::probe::parse_config;
     use crate::probe::target::targets;
     use futures::FutureExt;
     use gslb_state::State;
     use gslb_test_traffic::TrafficFile;
-    use std::net::IpAddr;
     use std::sync::Arc;
     use std::sync::atomic::{AtomicUsize, Ordering};
+
+    #[tokio::test(start_paused = true)]
+    async fn ipv6_replaces_needed_ipv4_only_without_a_route() {
+        let mut file = TrafficFile::default();
+        file.region("eu");
+        file.monitor("m", "tcp").value("port", 1);
+        file.pool("web").monitor("m");
+        file.endpoint("a", "eu").alias("lb.example.net");
+        let mut state = State { config: parse_config(&file.finish()), ..State::default() };
+        let both = vec!["192.0.2.1".parse().unwrap(), "2001:db8::1".parse().unwrap()];
+        Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), both);
+        let target = targets(&state, &|_, _| true).into_values().next().unwrap();
+        assert!(target.is_dual_stack_alias(&state));
+
+        for (needs_ipv4, evidence, passes) in [
+            (true, Evidence::Refusal, false),
+            (true, Evidence::NoRoute, true),
+            (false, Evidence::Refusal, true),
+        ] {
+            let checker: Checker = Arc::new(move |target| {
+                let result = if target.address.is_ipv6() {
+                    Ok(Passed::with_reason("connected"))
+                } else {
+                    Err(Failure { reason: "failed".to_owned(), evidence })
+                };
+                async move { result }.boxed()
+            });
+            let target = Target { needs_ipv4, ..target.clone() };
+            let addresses = Addresses::new(&target, |target| Prober::simulated(target, &checker));
+            assert_eq!(addresses.probe().await.ok, passes, "{needs_ipv4} {evidence:?}");
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn host_name_is_up_if_any_address_passes() {

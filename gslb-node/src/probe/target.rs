@@ -25,6 +25,9 @@ pub struct Target {
     pub monitor: Arc<Monitor>,
     /// Whether probing is paused. The last verdict is kept during a pause.
     pub is_paused: bool,
+    /// Whether a passing IPv6 address cannot replace the IPv4 addresses of `host`, because clients get a CNAME.
+    #[serde(skip)]
+    pub needs_ipv4: bool,
     /// Not sent to other nodes, whose one-off probes only need the verdict.
     #[serde(skip)]
     pub legacy: LegacyFigures,
@@ -123,10 +126,22 @@ impl Target {
             host,
             monitor,
             is_paused: false,
+            needs_ipv4: false,
             legacy,
             relearned_ms: state.relearned_ms(endpoint),
             purpose,
         })
+    }
+
+    /// Returns whether the probes go to the endpoint's own alias, and that host name has both address families. A
+    /// steered name is omitted, because its own endpoints decide for each family.
+    pub(super) fn is_dual_stack_alias(&self, state: &State) -> bool {
+        let Some((name, addresses)) = &self.host else { return false };
+        let Some((_, endpoint)) = state.config.endpoint(&self.endpoint) else { return false };
+        addresses.iter().any(IpAddr::is_ipv4)
+            && addresses.iter().any(IpAddr::is_ipv6)
+            && state.alias_of(endpoint) == Some(name)
+            && state.steered_target(endpoint).is_none()
     }
 
     /// Returns the target for one address of this target's host name.

@@ -8,7 +8,8 @@
 //!
 //! The endpoint keeps its own health, which decides whether its region is up and is subject to the mass-failure brake.
 //! The health of addresses only selects among the addresses of one endpoint. No address is excluded unless another one
-//! passes its probes, so a broken monitor cannot remove an endpoint past the brake.
+//! passes its probes, so a broken monitor cannot remove an endpoint past the brake. The exception is a host name that
+//! has lost all its addresses, because its clients have already moved.
 
 mod degraded;
 mod probed;
@@ -79,6 +80,18 @@ impl State {
         let Target::Address(address) = &endpoint.target else { return None };
         let exclusion = *self.excluded_addresses.get(&endpoint.id)?.get(address)?;
         (!self.is_forced_up(pool, endpoint)).then_some(exclusion)
+    }
+
+    /// Returns whether all IPv4 addresses behind an endpoint's host name have failed their own probes, and no override
+    /// keeps the endpoint up.
+    pub fn has_lost_ipv4(&self, pool: &Pool, endpoint: &Endpoint) -> bool {
+        let Some(excluded) = self.excluded_addresses.get(&endpoint.id) else { return false };
+        let mut ipv4 = self.current_addresses(endpoint).unwrap_or_default();
+        ipv4.retain(IpAddr::is_ipv4);
+
+        !ipv4.is_empty()
+            && ipv4.iter().all(|address| excluded.get(address) == Some(&Exclusion::Down))
+            && !self.is_forced_up(pool, endpoint)
     }
 
     /// Returns whether an override keeps an endpoint up regardless of its probes.

@@ -25,6 +25,7 @@ pub(super) fn target(address: SocketAddr, check: Check) -> Target {
         host: None,
         monitor: Arc::new(monitor),
         is_paused: false,
+        needs_ipv4: false,
         relearned_ms: None,
         purpose: Default::default(),
         legacy: LegacyFigures::default(),

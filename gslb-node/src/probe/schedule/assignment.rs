@@ -112,6 +112,9 @@ fn tasks(state: &State, targets: impl Iterator<Item = Target>) -> BTreeMap<TaskI
     for mut target in targets {
         target.is_paused = state.is_probe_paused(&target.endpoint);
         let (endpoint, monitor) = target.id();
+        target.needs_ipv4 = !addresses.contains_key(&endpoint)
+            && !target.monitor.invert
+            && target.is_dual_stack_alias(state);
         for address in addresses.get(&endpoint).into_iter().flatten() {
             tasks.insert((Subject::at(&endpoint, *address), monitor.clone()), target.at(*address));
         }

@@ -44,7 +44,8 @@ impl CheckKey {
     }
 
     fn properties(&self) -> impl Eq {
-        let Target { endpoint, address, host, monitor, is_paused, legacy, .. } = &self.target;
+        let Target { endpoint, address, host, monitor, is_paused, needs_ipv4, legacy, .. } =
+            &self.target;
         let Monitor { check, invert, interval_ms, timeout_ms, recheck_ms, allow, .. } = &**monitor;
         let sender = (*check == Check::Push).then_some(endpoint);
         (
@@ -52,6 +53,7 @@ impl CheckKey {
             host,
             sender,
             is_paused,
+            needs_ipv4,
             legacy,
             matches!(check, Check::Balancer(_)) && monitor.degrade.declares_auto(),
             check,

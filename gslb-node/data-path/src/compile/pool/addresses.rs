@@ -105,12 +105,13 @@ pub(in crate::compile) fn resolved_families<'p>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::compile::changed_pools;
     use crate::compile::pending_change::with_zones_of;
     use crate::compile::pool_view::{Kind, PoolView};
+    use crate::compile::{Group, changed_pools};
     use crate::steer::Basis;
     use crate::tests::{self, explained, with_override};
     use geo::PlaceTable;
+    use gslb_model::DnsName;
     use gslb_state::addresses::Exclusion;
     use gslb_state::command::SetGeneration;
     use gslb_state::{Command, Generation, OverrideKind};
@@ -249,6 +250,33 @@ mod tests {
     fn dead_family_is_served_by_other_regions() {
         let serving = view(&with_down(&["2001:db8::1"])).serving(Kind::V6).unwrap();
         assert_eq!(serving.healthy.iter().collect::<Vec<_>>(), [1]);
+    }
+
+    #[test]
+    fn cname_is_down_only_while_all_its_ipv4_addresses_are() {
+        let mut file = TrafficFile::default();
+        file.region("fra");
+        file.region("iad");
+        file.monitor("m", "tcp").port(80);
+        file.pool("lb").monitor("m");
+        file.endpoint("f1", "fra").alias("lb.example.net");
+        file.endpoint("i1", "iad").alias("other.example.net");
+        file.name("g.example", "lb");
+        file.name("www.g.example", "lb");
+        let healthy = State { generation: Generation::NEWEST, ..tests::state(&file.finish()) };
+        let www: DnsName = "www.g.example".parse().unwrap();
+
+        for (down, expected) in [
+            (&ALL[..3], EndpointState::Sick),
+            (&ALL[..2], EndpointState::Up),
+            (&ALL[3..], EndpointState::Up),
+        ] {
+            let state = with_host(&healthy, &ALL, down);
+            let group = Group::all_of(state.config.names.get(&www).unwrap(), false).next().unwrap();
+            let lineup = group.lineup(&state).unwrap();
+            let view = &lineup.pools[0].source.view;
+            assert_eq!(view.states, [expected, EndpointState::Up], "{down:?}");
+        }
     }
 
     #[test]

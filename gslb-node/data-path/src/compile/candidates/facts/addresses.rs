@@ -5,7 +5,7 @@ use super::endpoint::avoidance;
 use crate::compile::candidates::evaluation::Evaluation;
 use crate::compile::pool::rulings::Grade;
 use gslb_model::{Endpoint, Target};
-use gslb_state::{Degradation, EndpointState, State};
+use gslb_state::{Degradation, EndpointState, State, StateSource};
 use std::net::IpAddr;
 
 impl<'s> Evaluation<'s, '_> {
@@ -42,7 +42,7 @@ impl<'s> Evaluation<'s, '_> {
             found.extend(addresses.into_iter().map(|address| own.at(address)));
         } else {
             // The client gets a CNAME to an external host name.
-            return vec![self.with_path(own)];
+            return vec![self.with_path(own.with_lost_ipv4(state))];
         }
 
         for facts in &mut found {
@@ -86,6 +86,16 @@ impl<'s> Evaluation<'s, '_> {
 impl Facts<'_> {
     pub(super) fn at(self, address: IpAddr) -> Self {
         Self { address: Some(address), ..self }
+    }
+
+    /// Marks a CNAME as down if all IPv4 addresses behind it have failed. Addresses have their own probes if another
+    /// name of the pool returns them.
+    fn with_lost_ipv4(self, state: &State) -> Self {
+        if self.grade.state != EndpointState::Up || !state.has_lost_ipv4(self.pool, self.entry) {
+            return self;
+        }
+        let cause = Some(StateSource::Probes);
+        Self { grade: Grade { state: EndpointState::Sick, cause, ..self.grade }, ..self }
     }
 
     /// Marks the candidate as down if the probes of its single address exclude it from the answers.

@@ -26,6 +26,7 @@ fn is_in_doubt(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
     is_impaired
         || state.fails_with_reply(&endpoint.id)
         || state.steered_target(endpoint).is_some()
+        || state.has_lost_ipv4(pool, endpoint)
         || state.degraded_addresses.contains_key(&endpoint.id)
         || unconfirmed_failure(state, pool, endpoint, false).is_some()
         || state.is_held_back(&pool.id, &endpoint.region)
