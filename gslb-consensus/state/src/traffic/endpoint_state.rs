@@ -317,7 +317,7 @@ impl State {
 
     /// Returns an endpoint's state by its overrides, its committed health and its host name. Ignores drills, weights,
     /// uplinks and the steered name behind an alias.
-    pub(crate) fn state_without_drill(
+    pub fn state_without_drill(
         &self,
         pool: &Pool,
         endpoint: &Endpoint,

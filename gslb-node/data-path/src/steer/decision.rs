@@ -18,6 +18,8 @@ use std::sync::Arc;
 pub struct Serving {
     /// The regions that are up and have a healthy endpoint of the family.
     pub healthy: RegionSet,
+    /// The part of `healthy` that is turned off for the family. Empty if the status of the regions shows that.
+    pub turned_off: RegionSet,
     /// The regions that are not up, but have a working endpoint of the family.
     pub short: RegionSet,
     /// The regions that are up and have an endpoint of the family, in any state.
@@ -50,6 +52,12 @@ impl Serving {
             (self.present, &self.down_status),
         ];
         levels.into_iter().find(|(regions, _)| !regions.intersection(allowed).is_empty())
+    }
+
+    /// Removes the regions that are turned off from the `allowed` ones, unless no healthy region would remain.
+    fn without_turned_off(&self, allowed: RegionSet) -> RegionSet {
+        let others = allowed.without(self.turned_off);
+        if others.intersection(self.healthy).is_empty() { allowed } else { others }
     }
 
     /// Like `among`, for a client that may get every region.
@@ -93,19 +101,19 @@ impl<'s> Steering<'s> {
             explored: None,
             explored_percent: 0,
         };
-        if let Some(serving) = self.serving
-            && let Some(lead) = &serving.lead
-            && let Some(regions) = lead.regions(serving.healthy, decision.tiers.regions())
-        {
-            decision.tiers.retain(regions);
-            if !self.stages.is_some_and(Stages::is_manual) {
-                decision.avoided = lead.avoided;
+        if let Some(serving) = self.serving {
+            let allowed = serving.without_turned_off(decision.tiers.regions());
+            if let Some(lead) = &serving.lead
+                && let Some(regions) = lead.regions(serving.healthy, allowed)
+            {
+                decision.tiers.retain(regions);
+                if !self.stages.is_some_and(Stages::is_manual) {
+                    decision.avoided = lead.avoided;
+                }
+            } else if let Some((regions, status)) = serving.among(allowed, self.status) {
+                decision.tiers.retain(regions.intersection(allowed));
+                decision.status = status;
             }
-        } else if let Some(serving) = self.serving
-            && let Some((regions, status)) = serving.among(decision.tiers.regions(), self.status)
-        {
-            decision.tiers.retain(regions);
-            decision.status = status;
         }
         if let Some(policy) = self.policy {
             decision.explore(policy, ranks);

@@ -154,7 +154,8 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             Some(first) if has_manual_failback => state.single_site(first.pool),
             _ => None,
         };
-        if single_site.is_none() && !self.needs_candidates(pools) {
+        let last_resorts = facts::needed_by_fences(state, pools, policy);
+        if single_site.is_none() && last_resorts.is_empty() && !self.needs_candidates(pools) {
             return Vec::new();
         }
 
@@ -169,6 +170,9 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             let site = if used.role == Role::Regular { single_site } else { None };
             for own in self.endpoints(used, policy) {
                 match site {
+                    None if last_resorts.contains(&own.entry.id) => {
+                        eligible.extend(self.addresses(own.as_last_resort(), flattens));
+                    }
                     None => eligible.extend(self.addresses(own, flattens)),
                     Some(site) if *site == own.entry.region => {
                         eligible.extend(self.addresses(own.at_single_site(state), flattens));

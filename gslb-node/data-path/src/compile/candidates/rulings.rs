@@ -9,7 +9,7 @@ use gslb_model::limits::ALIAS_ADDRESSES_MAX;
 use gslb_model::{Pool, Target};
 use gslb_state::sites::PathState;
 use gslb_state::{Dial, EndpointState, StateSource};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Returns the rulings for one pool of a name. `candidates` has those of all its pools, and the candidates of one
@@ -29,16 +29,52 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
         if !first.is_nested && whole.cause.is_none() {
             whole.state = first.entry_state;
         }
-        let addresses = if is_resolved {
-            grades_of_addresses(behind, first.is_nested)
-        } else {
-            BTreeMap::new()
-        };
-        let weights = if is_resolved { weights_of_addresses(behind) } else { BTreeMap::new() };
         let nesting = nesting(behind, is_resolved);
-        rulings.insert(first.entry.id.clone(), Ruling { whole, addresses, weights, nesting });
+        let mut ruling =
+            Ruling { whole, addresses: BTreeMap::new(), weights: BTreeMap::new(), nesting };
+        if is_resolved {
+            ruling.addresses = grades_of_addresses(behind, first.is_nested);
+            ruling.weights = weights_of_addresses(behind);
+            move_within_canaries(behind, &mut ruling);
+        }
+        rulings.insert(first.entry.id.clone(), ruling);
     }
     Rulings(rulings)
+}
+
+/// Gives the weight of each avoided address in a nested canary pool to the healthy addresses of that pool. These are no
+/// refuge for the whole alias, so its region would otherwise serve them beside the avoided address.
+fn move_within_canaries(behind: &[Candidate<'_>], ruling: &mut Ruling) {
+    for avoided in behind.iter().filter(|candidate| candidate.avoidance() == Avoidance::Full) {
+        let Some(address) = avoided.facts().address else { continue };
+        let mut heirs = BTreeSet::new();
+        for other in behind.iter().filter(|other| replaces_in_canary(other, avoided)) {
+            heirs.extend(other.facts().address);
+        }
+        heirs.retain(|heir| ruling.addresses.contains_key(heir));
+        if heirs.is_empty() || heirs.contains(&address) {
+            continue;
+        }
+
+        ruling.addresses.remove(&address);
+        let freed = ruling.weights.remove(&address).unwrap_or(AddressWeight::FULL);
+        let part = freed.get() / heirs.len() as f64;
+        for heir in heirs {
+            let weight = ruling.weights.entry(heir).or_insert(AddressWeight::FULL);
+            *weight = AddressWeight::new(weight.get() + part);
+        }
+    }
+}
+
+/// Returns whether a candidate takes clients only within its canary pool, and can take those of `avoided`.
+fn replaces_in_canary(candidate: &Candidate<'_>, avoided: &Candidate<'_>) -> bool {
+    let facts = candidate.facts();
+    !facts.grade.is_refuge
+        && facts.home.pool == avoided.facts().home.pool
+        && facts.is_ipv6() == avoided.facts().is_ipv6()
+        && avoided.is_available()
+        && candidate.can_take_over()
+        && can_gain_degraded_clients(candidate)
 }
 
 /// Returns where the clients of an endpoint arrive, from the candidates `behind` it.
@@ -119,8 +155,7 @@ fn weights_of_addresses(behind: &[Candidate<'_>]) -> BTreeMap<IpAddr, AddressWei
     weights
 }
 
-/// Returns the grade of a candidate in the form that the view of a pool needs. Only a healthy, monitored candidate that
-/// may gain clients is a refuge.
+/// Returns the grade of a candidate in the form that the view of a pool needs.
 fn final_grade(candidate: &Candidate<'_>) -> Grade {
     let grade = candidate.grade();
 
@@ -130,11 +165,15 @@ fn final_grade(candidate: &Candidate<'_>) -> Grade {
         || candidate.treatment.is_first_of_failed;
     let state = if is_reserve { EndpointState::Sick } else { grade.state };
 
+    let is_refuge = grade.is_refuge && can_gain_degraded_clients(candidate);
+    Grade { state, is_reserve, is_refuge, service: service(candidate), ..grade }
+}
+
+/// Returns whether a candidate is healthy and monitored, and may gain clients.
+fn can_gain_degraded_clients(candidate: &Candidate<'_>) -> bool {
     let is_healthy =
         candidate.works() && candidate.facts().check.is_some() && candidate.counts_as_healthy();
-    let can_gain_clients = !candidate.must_not_gain_clients() && grade.dial != Dial::ZERO;
-    let is_refuge = grade.is_refuge && is_healthy && can_gain_clients;
-    Grade { state, is_reserve, is_refuge, service: service(candidate), ..grade }
+    is_healthy && !candidate.must_not_gain_clients() && candidate.grade().dial != Dial::ZERO
 }
 
 /// Returns the service that clients get from a candidate if the name gives it to them.

@@ -188,6 +188,47 @@ pub(in crate::compile) fn encode_all_regions(
     Ok(rows.answers.bodies.finish())
 }
 
+/// The ID and the weight with which a target competes for sticky clients. Targets with the same ID count once.
+struct StickyKey<'v> {
+    target: &'v Target,
+    id: String,
+    weight: f64,
+}
+
+/// Returns the keys of a region's `served` entries, followed by those of its entries `on_trial`.
+fn sticky_keys<'v>(
+    view: &PoolView,
+    region: usize,
+    served: &[&'v Endpoint],
+    on_trial: &[&'v Endpoint],
+) -> Vec<StickyKey<'v>> {
+    let is_weighted = served.iter().any(|entry| entry.weight > 0);
+    let mut keys = Vec::new();
+    for entry in served {
+        let weight = if is_weighted { entry.weight.into() } else { 1.0 };
+        keys.push(StickyKey { target: &entry.target, id: entry.id.to_string(), weight });
+    }
+    if on_trial.is_empty() {
+        return keys;
+    }
+
+    let endpoints = keys.chunk_by(|one, other| one.id == other.id);
+    let served_weight: f64 = endpoints.filter_map(|keys| Some(keys.first()?.weight)).sum();
+    let share = view.trial_share(&[region]);
+    let trial_weight = served_weight * share / (1.0 - share);
+
+    let parts = view.weights_of(on_trial);
+    let whole: f64 = parts.iter().copied().map(f64::from).sum();
+    for (entry, part) in on_trial.iter().zip(parts) {
+        // An address that shares its ID with other addresses of its alias would have no weight of its own.
+        let siblings = served.iter().chain(on_trial).filter(|other| other.id == entry.id);
+        let id = if siblings.count() > 1 { entry.target.to_string() } else { entry.id.to_string() };
+        let weight = trial_weight * f64::from(part) / whole;
+        keys.push(StickyKey { target: &entry.target, id, weight });
+    }
+    keys
+}
+
 /// The answers of one region, each with its share in units of 1/[`SHARE_SCALE`].
 pub(in crate::compile) type RegionAnswers = Vec<(Answers, u32)>;
 
@@ -331,19 +372,13 @@ impl<'v> Rows<'v> {
             // The region keeps its sticky clients. Its answers have no AAAA records, so the clients get NODATA.
             return self.endpoints((region, basis), Kind::V4);
         }
-        let is_weighted = served.iter().any(|endpoint| endpoint.weight > 0);
-        let weight = |endpoint: &Endpoint| if is_weighted { endpoint.weight.into() } else { 1.0 };
-        let mut weighted = Vec::from_iter(served.iter().map(|it| (*it, weight(it))));
         let on_trial = self.view.trial_endpoints(region, basis, kind);
-        let (sum, share) =
-            (weighted.iter().map(|it| it.1).sum::<f64>(), self.view.trial_share(&[region]));
-        let each = sum * share / (1.0 - share) / on_trial.len() as f64;
-        weighted.extend(on_trial.iter().map(|endpoint| (*endpoint, each)));
+        let keys = sticky_keys(self.view, region, &served, &on_trial);
         let address_weights =
             [self.view.weights_of(&served), self.view.weights_of(&on_trial)].concat();
-        let to_candidate = |((endpoint, weight), address_weight): ((&Endpoint, f64), u16)| {
+        let to_candidate = |(key, address_weight): (StickyKey<'_>, u16)| {
             let (bodies, ttl) = (&mut self.answers.bodies, self.answers.ttl);
-            let answers = match &endpoint.target {
+            let answers = match key.target {
                 Target::Alias(target) => {
                     Answers::Alias(bodies.add(rtype::CNAME, ttl, &[target.wire()])?)
                 }
@@ -356,17 +391,9 @@ impl<'v> Rows<'v> {
                     Answers::Addresses { a: None, aaaa }
                 }
             };
-            // The addresses of one alias have equal scores, so its addresses on trial would never win with their ID.
-            let is_beside_served =
-                on_trial.contains(&endpoint) && served.iter().any(|other| other.id == endpoint.id);
-            let candidate = if is_beside_served {
-                Candidate::new(&endpoint.target.to_string(), weight, answers)
-            } else {
-                Candidate::new(endpoint.id.as_str(), weight, answers)
-            };
-            Ok(candidate.at(&endpoint.target, address_weight))
+            Ok(Candidate::new(&key.id, key.weight, answers).at(key.target, address_weight))
         };
-        weighted.into_iter().zip(address_weights).map(to_candidate).collect()
+        keys.into_iter().zip(address_weights).map(to_candidate).collect()
     }
 
     /// Returns the answers that combine the endpoints of all regions of a choice. There is one answer with all

@@ -28,7 +28,9 @@ pub(super) fn address_states(
     resolved: &Pool,
 ) -> Vec<EndpointState> {
     let address_state = |(entry, whole)| match (whole, state.exclusion(pool, entry)) {
-        (EndpointState::Up, Some(_)) => EndpointState::Sick,
+        (EndpointState::Up, Some(_)) if !rulings.grade(entry).overrules_probes => {
+            EndpointState::Sick
+        }
         // If a drained endpoint has to be served, its failed addresses are the last choice.
         (EndpointState::Drained, Some(_)) => EndpointState::ForcedDown,
         _ => whole,

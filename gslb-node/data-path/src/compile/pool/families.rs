@@ -113,8 +113,10 @@ impl PoolView {
         let healthy = RegionSet::filter(&regions, |(region, best)| {
             region.up && *best == Some(EndpointState::Up)
         });
+        let turned_off = self.turned_off_in_family(healthy, kind);
         let serving = Serving {
             healthy,
+            turned_off,
             short: passing.without(healthy),
             up: RegionSet::filter(&regions, |(region, best)| region.up && best.is_some()),
             present: RegionSet::filter(&regions, |(_, best)| best.is_some()),
@@ -122,8 +124,33 @@ impl PoolView {
             avoided,
             lead: None,
         };
-        let is_restricted = !is_same && !serving.present.is_empty();
+        let is_restricted = (!is_same || !turned_off.is_empty()) && !serving.present.is_empty();
         (serving, is_restricted)
+    }
+
+    /// Returns the `healthy` regions that are only a last resort in one family. Returns none if their status shows that.
+    fn turned_off_in_family(&self, healthy: RegionSet, kind: Kind) -> RegionSet {
+        let in_both = RegionSet::filter(&self.status, |region| region.is_turned_off);
+        let in_family: RegionSet =
+            healthy.iter().filter(|region| self.is_last_resort(*region, kind)).collect();
+        if in_family.without(in_both).is_empty() {
+            return RegionSet::default();
+        }
+        in_family.union(in_both.intersection(healthy))
+    }
+
+    /// Returns whether all working endpoints of one family in a region have the dial 0. The region itself has one dial
+    /// for both families. AAAA queries that follow IPv4 use only that dial.
+    fn is_last_resort(&self, region: usize, kind: Kind) -> bool {
+        let follows_ipv4 = kind == Kind::V6 && self.keeps_families_together();
+        if self.rulings.0.is_empty() || self.is_single_site || follows_ipv4 {
+            return false;
+        }
+        self.endpoints_in(region)
+            .filter(|(endpoint, state)| {
+                *state == EndpointState::Up && kind.matches(&endpoint.target)
+            })
+            .all(|(endpoint, _)| self.rulings.grade(endpoint).dial == Dial::ZERO)
     }
 
     /// Returns the avoidance of a region in one family, and whether the region is a refuge.
@@ -167,9 +194,11 @@ impl PoolView {
             (Some(_), _) => return Offer::new(Preference::Drained),
             (None, _) => return Offer::new(Preference::Absent),
         };
+        if region.dial == Dial::ZERO || self.is_last_resort(at, kind) {
+            return Offer::new(Preference::RuntimeWeight0);
+        }
         let (avoidance, is_refuge) = self.avoidance(at, kind);
         let preference = match avoidance {
-            _ if region.dial == Dial::ZERO => return Offer::new(Preference::RuntimeWeight0),
             Avoidance::None => Preference::Healthy,
             Avoidance::Trial | Avoidance::Full => Preference::Degraded,
         };

@@ -35,6 +35,8 @@ pub(crate) struct Grade {
     /// Whether the endpoint counts as failed, but precedes other failures. Either it is a nested name that is down but
     /// still returns working addresses such as its fallback, or it replies while every check fails.
     pub(crate) is_reserve: bool,
+    /// Whether `force up` in a nested name overrules the probes that its alias sends to this address.
+    pub(crate) overrules_probes: bool,
     /// The share of its traffic that the endpoint keeps in per mille, and its traffic dial.
     pub(crate) kept: u16,
     pub(crate) dial: Dial,
@@ -48,6 +50,7 @@ impl Grade {
         avoidance: Avoidance::None,
         is_refuge: true,
         is_reserve: false,
+        overrules_probes: false,
         kept: WHOLE,
         dial: Dial::WHOLE,
         service: Service::Healthy,

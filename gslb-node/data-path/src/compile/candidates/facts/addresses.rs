@@ -102,6 +102,7 @@ impl Facts<'_> {
     fn with_failed_address(self, state: &State) -> Self {
         let Some(address) = self.address else { return self };
         if self.grade.state != EndpointState::Up
+            || self.grade.overrules_probes
             || !state.excluded_addresses.contains_key(&self.entry.id)
         {
             return self;

@@ -7,9 +7,11 @@
 
 mod addresses;
 mod endpoint;
+mod fenced_drill;
 mod nested;
 
 pub(super) use endpoint::{endpoints, needs_judging};
+pub(super) use fenced_drill::needed_by_fences;
 
 use super::Cause;
 use crate::compile::pool::rulings::{AddressWeight, Grade};

@@ -242,6 +242,8 @@ impl Facts<'_> {
             cause: (is_alias_up && !self.can_take_over()).then_some(StateSource::SteeredName),
             avoidance: self.grade.avoidance.max(alias.grade.avoidance),
             is_reserve: self.role != Role::Regular,
+            overrules_probes: is_overruled,
+            dial: self.grade.dial.min(alias.grade.dial),
             ..self.grade
         };
         Self {
