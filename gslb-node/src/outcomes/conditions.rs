@@ -27,6 +27,9 @@ pub(crate) struct Condition {
     /// The harm that the answers do not show: a missing leader, or failing requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) harm: Option<Effect>,
+    /// Whether clients get the fallback only because a drill tests it, which is no harm.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_drilling_fallback: bool,
     /// The regions that some client gets. For an alias to a steered name, these are the regions of that name.
     pub(crate) regions: BTreeSet<RegionId>,
     pub(crate) pools: BTreeSet<PoolId>,
@@ -128,6 +131,10 @@ impl Evidence<'_> {
         names: impl IntoIterator<Item = &'n DnsName>,
     ) -> Conditions {
         let mut all = answer_conditions(self.state, self.checks, names);
+        for name in self.names_drilling_fallback(&all) {
+            all.entry(name).and_modify(|condition| condition.is_drilling_fallback = true);
+        }
+
         let mut harmed = Vec::new();
         for (name, condition) in &all {
             let nested = condition.nested.iter().filter_map(|inner| all.get(inner));
@@ -142,6 +149,28 @@ impl Evidence<'_> {
             all.entry(name).and_modify(|condition| condition.harm = Some(harm));
         }
         all
+    }
+
+    /// Returns the names that answer with a fallback, and would have no problem without the running drills.
+    fn names_drilling_fallback(&self, conditions: &Conditions) -> Vec<DnsName> {
+        let mut names = Vec::new();
+        for (name, condition) in conditions {
+            if condition.state == AnswerState::Fallback {
+                names.push(name.clone());
+            }
+        }
+        if names.is_empty() || self.state.drills.running.is_empty() {
+            return Vec::new();
+        }
+
+        let without_drills = with_only(self.state, &names).derive(|state| {
+            let mut ended = State { memo: Memo::default(), ..State::clone(state) };
+            Arc::make_mut(&mut ended.drills).running.clear();
+            ended
+        });
+        let usual = answer_conditions(&without_drills, self.checks, &names);
+        names.retain(|name| usual.get(name).is_some_and(|usual| usual.state == AnswerState::Ok));
+        names
     }
 
     /// Computes the conditions of all names that may be harmed, or have a failure.
@@ -249,7 +278,9 @@ pub(crate) fn outer_names(
 impl Condition {
     /// Returns the worst thing that happens to the clients of the name.
     pub(crate) fn effect(&self) -> Effect {
-        Effect::of_answer(&self.state).min(self.harm.unwrap_or(Effect::Served))
+        let of_answer =
+            if self.is_drilling_fallback { Effect::Served } else { Effect::of_answer(&self.state) };
+        of_answer.min(self.harm.unwrap_or(Effect::Served))
     }
 
     /// Returns the condition of a name before any of its groups is added.

@@ -156,3 +156,74 @@ pools = [{ id = "a", monitor = "http", endpoints = [
 policies = [{ id = "p", filters = [{ kind = "failover", order = ["fra", "iad"] }] }]
 names = [{ name = "www.z.example", policy = "p", pool = "a" }]
 "#;
+
+const FENCED: &str = r#"
+pools = [{ id = "a", endpoints = [
+    { id = "e1", region = "iad", address = "192.0.2.1" },
+    { id = "e2", region = "ams", address = "192.0.2.2" },
+] }]
+names = [{ name = "www.z.example", policy = "p", pool = "a" }]
+[[policies]]
+id = "p"
+filters = [{ kind = "fence", rules = [{ continent = "EU", regions = ["fra", "ams", "europe"] }] }]
+all_down = "nodata"
+"#;
+
+#[test]
+fn drill_of_the_only_region_in_a_fence_opens_no_incident() {
+    assert_eq!(diagnose(FENCED, &["drill site=ams"]).0, [""; 0]);
+    assert_eq!(diagnose(FENCED, &["drain site=ams"]).0.len(), 1);
+}
+
+const FALLBACK_POOL: &str = r#"
+pools = [
+    { id = "a", endpoints = [{ id = "e1", region = "ams", address = "192.0.2.1" }, { id = "e2", region = "ams", address = "2001:db8::2" }] },
+    { id = "spare", monitor = "http", endpoints = [
+        { id = "e3", region = "sin", address = "192.0.2.3" },
+        { id = "e4", region = "sin", address = "2001:db8::4" },
+    ] },
+    { id = "b", monitor = "http", endpoints = [{ id = "e5", region = "iad", address = "192.0.2.5" }] },
+    { id = "top", endpoints = [
+        { id = "top-eu", region = "europe", alias = "eu.z.example" },
+        { id = "top-us", region = "overseas", alias = "us.z.example" },
+    ] },
+]
+policies = [{ id = "p", all_down = "fallback", fallback_pool = "spare" }]
+names = [
+    { name = "eu.z.example", policy = "p", pool = "a" },
+    { name = "us.z.example", pool = "b" },
+    { name = "www.z.example", pool = "top" },
+]
+"#;
+
+#[test]
+fn drill_that_tests_a_fallback_pool_opens_no_incident() {
+    for (change, is_harm) in [("drill site=ams", false), ("drain site=ams", true)] {
+        let state = played(FALLBACK_POOL, &[change, "flaky site=iad"]).served();
+        let (incidents, _) = Fuzzing::diagnose(&state, None);
+        let has_harm = incidents.iter().any(|incident| incident.harms_clients());
+        assert_eq!(has_harm, is_harm, "{change}: {incidents:?}");
+    }
+}
+
+const MONITORED_ALIAS: &str = r#"
+pools = [
+    { id = "a", monitor = "http", endpoints = [
+        { id = "e1", region = "sin", address = "192.0.2.1" },
+        { id = "e2", region = "fra", address = "192.0.2.2" },
+    ] },
+    { id = "top", monitor = "http", endpoints = [{ id = "top-1", region = "europe", alias = "n0.z.example" }] },
+]
+names = [{ name = "n0.z.example", pool = "a" }, { name = "www.z.example", pool = "top" }]
+"#;
+
+#[test]
+fn undo_that_also_changes_other_names_is_suggested_as_a_preview() {
+    let events = ["rename-names", "refusing site=sin", "refusing site=fra"];
+    let (_, messages) = diagnose(MONITORED_ALIAS, &events);
+    let warning = messages.iter().find(|text| text.starts_with("answers got worse")).unwrap();
+    assert!(
+        warning.contains("also covers other pools") && warning.ends_with(" --plan"),
+        "{warning}"
+    );
+}

@@ -7,7 +7,7 @@ use crate::{Revision, State};
 use gslb_model::limits::SUSPECT_MS;
 use gslb_model::record::rtype;
 use gslb_model::{Config, DnsName, Monitor, Pool, PoolId, differing};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::once;
 use std::sync::Arc;
 
@@ -58,18 +58,40 @@ pub(super) struct Switch {
 pub(super) struct RecentChange {
     changes: Changes,
     pub(super) switches: Vec<Switch>,
+    /// The pools whose clients the change concerns.
+    pools: BTreeSet<PoolId>,
     /// The zones that became secondary zones, and whose names were answered before.
     pub(super) secondary_zones: Vec<DnsName>,
 }
 
 impl RecentChange {
     fn new(changes: Changes, old: &Config, new: &Config) -> Self {
-        Self {
-            changes,
-            switches: switches(old, new),
-            secondary_zones: new_secondary_zones(old, new),
+        let switches = switches(old, new);
+        let pools = concerned_pools(old, new, &switches);
+        Self { changes, switches, pools, secondary_zones: new_secondary_zones(old, new) }
+    }
+}
+
+/// Returns the destinations of `switches`, and the pools of the other names that are new, removed or changed.
+fn concerned_pools(old: &Config, new: &Config, switches: &[Switch]) -> BTreeSet<PoolId> {
+    let mut names = BTreeSet::from_iter(differing(&old.names, &new.names));
+    let policies = differing(&old.policies, &new.policies);
+    for (name, steered) in new.names.iter() {
+        if steered.policy.as_ref().is_some_and(|id| policies.contains(&id)) {
+            names.insert(name);
         }
     }
+    for name in switches.iter().flat_map(|switch| &switch.names) {
+        names.remove(name);
+    }
+
+    let mut pools: BTreeSet<PoolId> = switches.iter().map(|switch| switch.after.clone()).collect();
+    for name in names {
+        if let Some(steered) = new.names.get(name).or_else(|| old.names.get(name)) {
+            pools.extend(steered.pool_ids().cloned());
+        }
+    }
+    pools
 }
 
 /// Returns a switch for each pool whose definition or checks have changed, and for each pair of pools between which
@@ -143,6 +165,11 @@ impl RecentChanges {
         self.0.get(&revision)
     }
 
+    /// Returns the pools whose clients a recent configuration concerns, or `None` for any other revision.
+    pub fn pools_of(&self, revision: Revision) -> Option<&BTreeSet<PoolId>> {
+        Some(&self.get(revision)?.pools)
+    }
+
     /// Adds the changes that are new in `state`, and drops the changes that are no longer recent.
     pub(super) fn update(&mut self, state: &State, now_ms: u64) {
         self.0.retain(|revision, _| {
@@ -161,6 +188,7 @@ impl RecentChanges {
                 let change = RecentChange {
                     changes: record.changes,
                     switches: Vec::new(),
+                    pools: BTreeSet::new(),
                     secondary_zones: Vec::new(),
                 };
                 self.0.insert(applied.revision, change);

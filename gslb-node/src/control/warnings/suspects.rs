@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(crate) struct Suspects {
     list: Vec<Suspect>,
-    /// The pools that each drain or forced state among the suspects covers.
+    /// The pools that each suspect covers.
     covered: BTreeMap<Revision, BTreeSet<PoolId>>,
     now_ms: u64,
 }
@@ -31,11 +31,16 @@ impl Suspects {
         drop_standbys(&mut list, state);
         add_overrides(&mut list, answers, now_ms);
 
-        let covered = if list.is_empty() { BTreeMap::new() } else { covered_pools(state) };
+        let mut covered = if list.is_empty() { BTreeMap::new() } else { covered_pools(state) };
+        for Suspect { revision, .. } in &list {
+            if let Some(pools) = cache.pools_of(*revision) {
+                covered.entry(*revision).or_default().extend(pools.iter().cloned());
+            }
+        }
         Self { list, covered, now_ms }
     }
 
-    /// Returns whether the undo of a drain would also move the clients of pools without a symptom.
+    /// Returns whether the undo of a change would also move the clients of pools without a symptom.
     fn reaches_further(&self, suspect: &Suspect) -> bool {
         let ailing = BTreeSet::from_iter(suspect.symptoms.iter().filter_map(Symptom::pool));
         self.covered
@@ -52,10 +57,13 @@ impl Suspects {
     /// Returns a warning about a change, with the way back as its advice.
     fn warning(&self, suspect: &Suspect, problem: String) -> Finding {
         let advice = match suspect.way_back {
-            _ if self.reaches_further(suspect) => {
+            RevertTarget::Undo(_) if self.reaches_further(suspect) => {
                 "That change also covers other pools. To preview its undo"
             }
             RevertTarget::Undo(_) => "To undo that change",
+            RevertTarget::At(_) if self.reaches_further(suspect) => {
+                "Later changes touched the same objects. To preview the undo of that change and all later ones"
+            }
             RevertTarget::At(_) => {
                 "Later changes touched the same objects. To undo that change and all later ones"
             }

@@ -128,7 +128,7 @@ impl PoolView {
         (serving, is_restricted)
     }
 
-    /// Returns the `healthy` regions that are only a last resort in one family. Returns none if their status shows that.
+    /// Returns the `healthy` regions that are only a last resort in one family. Returns none if `status` shows that.
     fn turned_off_in_family(&self, healthy: RegionSet, kind: Kind) -> RegionSet {
         let in_both = RegionSet::filter(&self.status, |region| region.is_turned_off);
         let in_family: RegionSet =
