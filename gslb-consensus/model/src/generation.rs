@@ -64,6 +64,16 @@ pub enum Feature {
     FormerAdmins,
     /// The choice of a side keeps the roles that the other side has lowered.
     LoweredRoles,
+    /// The webhooks share the space for waiting messages.
+    SharedOutboxes,
+    /// A failover that a node has made without a quorum names the new site of the names with `single_site`.
+    FailoverDestinations,
+    /// A split diverts the clients of a name with manual failback, but does not switch its active site.
+    DivertingSplits,
+    /// A drain or `force down` of an address range records that range.
+    RecordedRanges,
+    /// A host name that has lost all its addresses stays out of the answers until a new address passes its probes.
+    EmptiedHosts,
     /// A node without a quorum stores and sends its true health, together with the safeguards that hold names.
     HeldNames,
 }

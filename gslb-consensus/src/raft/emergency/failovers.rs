@@ -20,7 +20,7 @@ use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt as _};
 use gslb_state::served::LocalChanges;
 use gslb_state::traffic::{LocalFailover, RecordFailovers};
-use gslb_state::{Command, Revision, State, Subject, decode_message, encode_message};
+use gslb_state::{Command, Feature, Revision, State, Subject, decode_message, encode_message};
 use reqwest::Method;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -53,6 +53,11 @@ enum Stored {
         own: Vec<LocalFailover>,
         changes: Vec<u8>,
     },
+    /// The failovers can have a destination, and the changes can have safeguards.
+    V3 {
+        own: Vec<LocalFailover>,
+        changes: Vec<u8>,
+    },
 }
 
 impl Stored {
@@ -60,7 +65,9 @@ impl Stored {
         match self {
             Self::Empty => LocalChanges::default(),
             Self::V1 { verdicts, .. } => LocalChanges::from_verdicts(state, verdicts.clone()),
-            Self::V2 { changes, .. } => decode_message(changes).unwrap_or_default(),
+            Self::V2 { changes, .. } | Self::V3 { changes, .. } => {
+                decode_message(changes).unwrap_or_default()
+            }
         }
     }
 
@@ -71,8 +78,11 @@ impl Stored {
         if reserved_file::overwrite(path, &json).is_ok() {
             return Ok(());
         }
-        let Self::V2 { own, .. } = self else { return Err(error) };
-        let only_failovers = Self::V2 { own: own.clone(), changes: Vec::new() };
+        let mut only_failovers = self.clone();
+        let (Self::V2 { changes, .. } | Self::V3 { changes, .. }) = &mut only_failovers else {
+            return Err(error);
+        };
+        changes.clear();
         reserved_file::overwrite(path, &serde_json::to_vec(&only_failovers)?).or(Err(error))
     }
 }
@@ -114,7 +124,11 @@ impl Memory {
     pub(super) fn load(data_dir: &Path) -> Self {
         let path = data_dir.join(FILE);
         match std::fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)) {
-            Ok(ref saved @ (Stored::V1 { ref own, .. } | Stored::V2 { ref own, .. })) => {
+            Ok(
+                ref saved @ (Stored::V1 { ref own, .. }
+                | Stored::V2 { ref own, .. }
+                | Stored::V3 { ref own, .. }),
+            ) => {
                 return Self {
                     own: own.clone(),
                     local: Arc::new(saved.changes(&State::default())),
@@ -135,7 +149,10 @@ impl Memory {
     /// Returns the stored changes together with the failovers, for observers that connect before the first build.
     pub(super) fn for_feed(&self) -> Arc<LocalChanges> {
         let mut changes = LocalChanges::clone(&self.local);
-        self.own.iter().for_each(|failover| changes.add_failover(failover));
+        for failover in &self.own {
+            changes.add_failover(failover);
+            changes.add_destination(failover);
+        }
         Arc::new(changes)
     }
 
@@ -146,7 +163,14 @@ impl Memory {
         if self.own.is_empty() && self.local.is_empty() {
             return Stored::Empty;
         }
-        Stored::V2 { own: self.own.clone(), changes: encode_message(&self.local.for_storage(base)) }
+
+        let own = self.own.clone();
+        let changes = encode_message(&self.local.for_storage(base));
+        if base.has(Feature::HeldNames) {
+            Stored::V3 { own, changes }
+        } else {
+            Stored::V2 { own, changes }
+        }
     }
 
     /// Returns whether the node's own verdicts still keep the region out. The majority may be about to agree.
@@ -171,7 +195,7 @@ impl Cluster {
     pub fn set_local_changes(&self, changes: Arc<LocalChanges>, hears_leader: bool) {
         self.core.change_failovers(|memory| {
             if !hears_leader {
-                changes.update_failovers(&mut memory.own);
+                changes.update_failovers(&self.state(), &mut memory.own);
             }
             (memory.local, memory.is_loaded) = (changes, false);
         });
@@ -357,11 +381,8 @@ impl Exchange<'_> {
         core.change_failovers(|memory| memory.overruled.clone_from(&overruled));
         overruled.retain(|failover| !core.failovers().still_fails(&state, failover));
         let served = kept.iter().filter(|it| self.was_served_by_others(&state, it));
-        overruled.extend(served.map(|it| LocalFailover {
-            at_ms: now_ms,
-            is_return: true,
-            ..it.clone()
-        }));
+        overruled
+            .extend(served.map(|failover| LocalFailover::new_return(failover.key.clone(), now_ms)));
         self.record(kept, overruled).await;
     }
 
@@ -454,7 +475,7 @@ impl Exchange<'_> {
     }
 
     /// Returns whether a node outside the site of `origin` has had a quorum since before the failover, and the
-    /// region is still healthy.
+    /// region is still healthy or that quorum has chosen another successor.
     fn is_overruled(&self, state: &State, origin: u64, failover: &LocalFailover) -> bool {
         // A report from before the failover does not show that its sender kept the quorum.
         let age =
@@ -474,11 +495,34 @@ impl Exchange<'_> {
         let is_forced = pools.iter().any(|it| {
             state.is_single_site(&it.id) && view.state.site(it, &failover.key.1).has_failed()
         });
-        regions.map(|it| it.healthy).min() > Some(0)
-            && !is_forced
+        let is_healthy = regions.map(|region| region.healthy).min() > Some(0) && !is_forced;
+        (is_healthy || state.has_chosen_again(failover))
             && peers.chain([own]).any(|(id, since_ms)| {
                 state.site_of(id) != state.site_of(origin)
                     && since_ms.is_some_and(|since_ms| since_ms < failover.at_ms)
             })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use gslb_state::Generation;
+
+    #[test]
+    fn observer_restarts_with_the_failovers_of_its_upstream_node() {
+        let left = LocalFailover::new(("db".parse().unwrap(), "fra".parse().unwrap()), 7);
+        let failover = LocalFailover { destination: "sin".parse().ok(), ..left };
+        let upstream = Memory { own: vec![failover], ..Memory::default() };
+        let local = Arc::new(upstream.for_feed().for_observers());
+        assert!(!local.is_empty());
+
+        let dir = tempfile::tempdir().unwrap();
+        let observer = Memory { local, ..Memory::default() };
+        observer
+            .stored(&State { generation: Generation::NEWEST, ..State::default() })
+            .write(&dir.path().join(FILE), 0)
+            .unwrap();
+        assert_eq!(Memory::load(dir.path()).local, observer.local);
     }
 }

@@ -177,7 +177,8 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             Some(first) if has_manual_failback => state.single_site(first.pool),
             _ => None,
         };
-        if single_site.is_none() && !self.needs_candidates(pools) {
+        let last_resorts = facts::needed_by_fences(state, pools, policy);
+        if single_site.is_none() && last_resorts.is_empty() && !self.needs_candidates(pools) {
             return Vec::new();
         }
 
@@ -192,6 +193,10 @@ impl<'s, 'v> Evaluation<'s, 'v> {
             let site = if used.role == Role::Regular { single_site } else { None };
             for own in self.endpoints(used, policy) {
                 match site {
+                    None if last_resorts.contains(&own.entry.id) => {
+                        eligible
+                            .extend(self.addresses(self.as_held(own.as_last_resort()), flattens));
+                    }
                     None => eligible.extend(self.addresses(self.as_held(own), flattens)),
                     Some(site) if *site == own.entry.region => {
                         let own = self.as_held(own.at_single_site(state));

@@ -6,7 +6,7 @@ use crate::compile::candidates::evaluation::Evaluation;
 use crate::compile::pool::rulings::Grade;
 use gslb_model::{Endpoint, Target};
 use gslb_state::served::CommittedHealth;
-use gslb_state::{Degradation, EndpointState, State};
+use gslb_state::{Degradation, EndpointState, State, StateSource};
 use std::net::IpAddr;
 
 impl<'s> Evaluation<'s, '_> {
@@ -43,7 +43,8 @@ impl<'s> Evaluation<'s, '_> {
             found.extend(addresses.into_iter().map(|address| own.at(address)));
         } else {
             // The client gets a CNAME to an external host name.
-            return vec![self.with_path(own)];
+            let is_held = self.holds.health_of(&entry.id).is_some();
+            return vec![self.with_path(own.with_lost_ipv4(state, is_held))];
         }
 
         for facts in &mut found {
@@ -90,11 +91,25 @@ impl Facts<'_> {
         Self { address: Some(address), ..self }
     }
 
+    /// Marks a CNAME as down if all IPv4 addresses behind it have failed. Addresses have their own probes if another
+    /// name of the pool returns them.
+    fn with_lost_ipv4(self, state: &State, is_held: bool) -> Self {
+        if self.grade.state != EndpointState::Up || !state.has_lost_ipv4(self.pool, self.entry) {
+            return self;
+        }
+        if is_held {
+            return Self { unconfirmed: Some(UnconfirmedFailure::HeldByName), ..self };
+        }
+        let cause = Some(StateSource::Probes);
+        Self { grade: Grade { state: EndpointState::Sick, cause, ..self.grade }, ..self }
+    }
+
     /// Marks the candidate as down if the probes of its single address exclude it from the answers. A held name
     /// keeps an address that its `committed` health includes.
     fn with_failed_address(self, state: &State, committed: Option<&CommittedHealth>) -> Self {
         let Some(address) = self.address else { return self };
         if self.grade.state != EndpointState::Up
+            || self.grade.overrules_probes
             || !state.excluded_addresses.contains_key(&self.entry.id)
         {
             return self;
@@ -105,7 +120,8 @@ impl Facts<'_> {
             return self;
         }
         if committed.is_some_and(|health| !health.excluded_addresses.contains(&address)) {
-            return Self { unconfirmed: Some(UnconfirmedFailure::HeldByName), ..self };
+            let grade = Grade { overrules_probes: true, ..self.grade };
+            return Self { unconfirmed: Some(UnconfirmedFailure::HeldByName), grade, ..self };
         }
         Self { grade: Grade { state: EndpointState::Sick, ..self.grade }, ..self }
     }

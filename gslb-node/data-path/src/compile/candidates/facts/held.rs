@@ -57,11 +57,10 @@ impl Facts<'_> {
         }
 
         let role = if self.role == Role::BelowMinHealthy { Role::Regular } else { self.role };
-        let grade = Grade { has_committed_health: true, ..self.grade };
         let id = &self.entry.id;
         let has_failed = !state.health.is_up(id) || state.held.contains_key(id);
         if !has_failed || self.hides_failure {
-            return Self { role, grade, ..self };
+            return Self { role, ..self };
         }
 
         let degradation = committed.degradation;
@@ -75,7 +74,7 @@ impl Facts<'_> {
             degraded,
             severity: degradation.map(Degradation::severity),
             role,
-            grade: Grade { state: EndpointState::Up, avoidance: degraded, ..grade },
+            grade: Grade { state: EndpointState::Up, avoidance: degraded, ..self.grade },
             ..self
         }
     }

@@ -7,10 +7,12 @@
 
 mod addresses;
 mod endpoint;
+mod fenced_drill;
 mod held;
 mod nested;
 
 pub(super) use endpoint::{endpoints, needs_judging};
+pub(super) use fenced_drill::needed_by_fences;
 pub(super) use held::ActiveHolds;
 
 use super::Cause;
