@@ -16,7 +16,7 @@ pub(super) const SKEW_MS_MAX: u64 = 5_000;
 pub(super) type Changes = BTreeMap<EmergencyId, Arc<EmergencyChange>>;
 
 /// The emergency changes that a node holds, including those that were settled recently. A new snapshot is published when
-/// a change is added or removed, and when a held or committed change expires.
+/// a change is added or removed, and when a held or committed change or a force-up expires.
 #[derive(Debug, Default)]
 pub struct HeldChanges {
     pub(super) changes: Changes,
@@ -54,7 +54,7 @@ impl HeldChanges {
         if self.is_empty()
             && self.failovers.is_empty()
             && self.local.is_empty()
-            && committed.next_emergency_expiry().is_none()
+            && committed.next_local_expiry().is_none()
         {
             return build();
         }

@@ -73,7 +73,7 @@ impl Core {
         let mut states = self.view.watch_state();
         loop {
             let committed_tick = async {
-                if states.wait_for(|state| state.next_emergency_expiry().is_some()).await.is_err() {
+                if states.wait_for(|state| state.next_local_expiry().is_some()).await.is_err() {
                     pending::<()>().await;
                 }
                 sleep(TICK).await;

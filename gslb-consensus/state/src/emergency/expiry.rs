@@ -1,13 +1,14 @@
-//! Ends the settings that emergency changes have made.
+//! Ends the settings that expire without a leader: those of emergency changes, and each `force up`.
 //!
 //! Only a leader expires a committed setting. A committed emergency change must also end on time during a second loss of
-//! the quorum, so the history of its target records the expiry, and the overlay ends the setting.
+//! the quorum, so the history of its target records the expiry, and the overlay ends the setting. The overlay also ends
+//! a `force up`, which would otherwise keep clients at a failed endpoint for as long as the quorum is lost.
 
 use super::{EmergencyId, EmergencyTarget};
 use crate::traffic::PreviousWeight;
-use crate::{Revision, RuntimeWeight, State, WeightKey};
+use crate::{OverrideKind, OverrideTarget, Revision, RuntimeWeight, State, WeightKey};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// The end of a setting that an emergency change has made. Observers receive it, unlike the expiry of a weight.
@@ -36,38 +37,54 @@ impl SettingExpiry {
 }
 
 impl State {
-    /// Returns the first expiry of a setting that an emergency change has made, in ms since 1970.
-    pub fn next_emergency_expiry(&self) -> Option<u64> {
-        self.emergency_expiries().map(|(_, at_ms)| at_ms).min()
+    /// Returns the first of the [expiries that need no leader](Self::local_expiries), in ms since 1970.
+    pub fn next_local_expiry(&self) -> Option<u64> {
+        self.local_expiries().min()
     }
 
-    pub(super) fn emergency_expiries(&self) -> impl Iterator<Item = (&EmergencyTarget, u64)> {
+    /// Iterates over the expiries that each node applies by its own clock, in ms since 1970.
+    pub(super) fn local_expiries(&self) -> impl Iterator<Item = u64> {
+        let force_ups = self.force_up_expiries().map(|(_, at_ms)| at_ms);
+        self.emergency_expiries().map(|(_, at_ms)| at_ms).chain(force_ups)
+    }
+
+    fn force_up_expiries(&self) -> impl Iterator<Item = (&OverrideTarget, u64)> {
+        // A force-up is always alone on its target.
+        let force_ups =
+            self.overrides.iter().filter(|(_, entry)| entry.kind == OverrideKind::ForceUp);
+        force_ups.filter_map(|(target, entry)| Some((target, entry.expires_ms?)))
+    }
+
+    fn emergency_expiries(&self) -> impl Iterator<Item = (&EmergencyTarget, u64)> {
         self.emergencies.targets.iter().filter_map(|(target, history)| {
             let expiry = history.expiry.filter(|it| target.set_at(self) == Some(it.set_at))?;
             Some((target, expiry.at_ms))
         })
     }
 
-    /// Ends the settings of emergency changes that have expired at `now_ms`, in the order of their expiries. The
-    /// settings of the changes in `running` stay.
-    pub(super) fn expire_emergency_settings(
-        &mut self,
-        now_ms: u64,
-        running: &BTreeSet<EmergencyId>,
-    ) {
-        let is_running = |target: &EmergencyTarget| {
+    /// Ends the force-ups and the settings of emergency changes that have expired at `now_ms`, in the order of their
+    /// expiries. The settings of the changes in `running` stay.
+    pub(super) fn expire_locally(&mut self, now_ms: u64, running: &BTreeSet<EmergencyId>) {
+        let mut expiries = BTreeMap::new();
+        for (target, at_ms) in self.force_up_expiries() {
+            expiries.insert(EmergencyTarget::Override(target.clone()), at_ms);
+        }
+        for (target, at_ms) in self.emergency_expiries() {
             let id = self.emergencies.targets.get(target).and_then(|history| history.emergency);
-            id.is_some_and(|id| running.contains(&id))
-        };
-        let due = self
-            .emergency_expiries()
-            .filter(|(target, at_ms)| *at_ms <= now_ms && !is_running(target));
-        let mut due: Vec<(u64, EmergencyTarget)> =
-            due.map(|(target, at_ms)| (at_ms, target.clone())).collect();
-        due.sort();
-        for same_time in due.chunk_by(|a, b| a.0 == b.0) {
-            let targets: Vec<_> = same_time.iter().map(|(_, target)| target.clone()).collect();
-            let at_ms = same_time.first().map_or(now_ms, |(at_ms, _)| *at_ms);
+            if id.is_some_and(|id| running.contains(&id)) {
+                expiries.remove(target);
+            } else {
+                expiries.insert(target.clone(), at_ms);
+            }
+        }
+
+        let mut due: BTreeMap<u64, Vec<EmergencyTarget>> = BTreeMap::new();
+        for (target, at_ms) in expiries {
+            if at_ms <= now_ms {
+                due.entry(at_ms).or_default().push(target);
+            }
+        }
+        for (at_ms, targets) in due {
             self.end_settings(&targets, at_ms, now_ms);
         }
     }

@@ -32,7 +32,7 @@ pub struct EmergencyView {
     /// The uncommitted changes, in the order of their IDs.
     pub changes: Vec<PendingChange>,
     /// Whether `state` can differ from the committed state, because of `changes`, a failover without a quorum, or the
-    /// expiry of a committed emergency change.
+    /// expiry of a force-up or a committed emergency change.
     pub is_overlaid: bool,
     /// The pools whose active site `changes` may switch.
     undecided: Vec<PoolId>,
@@ -41,8 +41,8 @@ pub struct EmergencyView {
 }
 
 impl EmergencyView {
-    /// Ends the expired emergency changes in `committed`, and applies the unsettled `changes` in the order of their IDs,
-    /// as the leader will commit them.
+    /// Ends the expired force-ups and emergency changes in `committed`, and applies the unsettled `changes` in the order
+    /// of their IDs, as the leader will commit them.
     pub fn new<'c>(
         committed: &Arc<State>,
         changes: impl IntoIterator<Item = &'c Arc<EmergencyChange>>,
@@ -56,11 +56,11 @@ impl EmergencyView {
         changes.retain(|change| committed.emergencies.outcome(change.id).is_none());
         changes.sort_by_key(|change| change.id);
         changes.dedup_by_key(|change| change.id);
-        if changes.is_empty() && committed.next_emergency_expiry().is_none_or(|at| at > now_ms) {
+        if changes.is_empty() && committed.next_local_expiry().is_none_or(|at| at > now_ms) {
             return Self::of(Arc::clone(committed));
         }
         let mut state = State::clone(committed);
-        state.expire_emergency_settings(now_ms, &running);
+        state.expire_locally(now_ms, &running);
         let verdicts: Vec<Verdict> = changes
             .iter()
             .map(|change| {
@@ -193,7 +193,7 @@ impl EmergencyView {
     /// Returns the first time after `now_ms` at which a change expires or a slow start advances, in ms since 1970.
     pub fn next_update_ms(&self, now_ms: u64) -> Option<u64> {
         let expiries = self.changes.iter().filter_map(|pending| pending.change.expires_ms());
-        let expiries = expiries.chain(self.state.emergency_expiries().map(|(_, at_ms)| at_ms));
+        let expiries = expiries.chain(self.state.local_expiries());
         let steps = self.state.slow_starts.values().filter(|_| self.is_overlaid);
         let steps = steps.flat_map(|start| &start.ahead).map(|step| step.at_ms);
         expiries.chain(steps).filter(|at_ms| *at_ms > now_ms).min()

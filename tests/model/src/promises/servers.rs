@@ -8,7 +8,7 @@ use gslb_model::{
     AllDown, Endpoint, Fallback, MonitorId, Policy, Pool, RegionId, SteeredName, Target,
 };
 use gslb_state::PoolWeights;
-use gslb_state::{OverrideKind, OverrideTarget, State};
+use gslb_state::{Override, OverrideKind, OverrideTarget, State};
 use std::net::IpAddr;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -265,14 +265,13 @@ impl<'w> Truth<'w> {
             slow_start,
             state.error_share(&pool.id, region).map(|it| it.kept),
         ];
-        let has = |kind| overrides.iter().any(|it| it.kind == kind);
         let server = |address| Server {
             path: vec![step],
             mode: self.client.mode(world, address),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
-            is_forced_up: has(OverrideKind::ForceUp)
+            is_forced_up: has_force_up(&overrides, now_ms)
                 && (lasts.is_none() || (step.name.single_site && !step.is_fallback)),
-            is_forced_down: has(OverrideKind::ForceDown),
+            is_forced_down: overrides.iter().any(|entry| entry.kind == OverrideKind::ForceDown),
             is_drained: lasts == Some(true),
             has_expired_drain: lasts == Some(false),
             is_paused: world
@@ -289,6 +288,13 @@ impl<'w> Truth<'w> {
         };
         world.listed_servers(endpoint).into_iter().map(server).collect()
     }
+}
+
+/// Returns whether one of the overrides is a force-up with time left. It ends on time even without a quorum.
+fn has_force_up(overrides: &[&Override], now_ms: u64) -> bool {
+    overrides.iter().any(|entry| {
+        entry.kind == OverrideKind::ForceUp && entry.expires_ms.is_none_or(|at_ms| at_ms > now_ms)
+    })
 }
 
 /// Like `in_region`, but for a name with `single_site`. Drains apply only if the active site can do without the servers.

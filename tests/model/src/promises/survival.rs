@@ -6,7 +6,7 @@ use super::run::{Answers, Run, Violation, require};
 use super::servers::{Client, Server, Truth};
 use super::world::World;
 use gslb_model::DnsName;
-use gslb_state::State;
+use gslb_state::{OverrideKind, State};
 
 impl Truth<'_> {
     /// Returns the safeguard of an isolated node that may change the answers from these `servers`.
@@ -62,6 +62,7 @@ impl Run {
         let mut expiries = state
             .overrides
             .values()
+            .filter(|entry| entry.kind != OverrideKind::ForceUp)
             .map(|it| it.expires_ms)
             .chain(state.splits.values().flatten().map(|split| split.expires_ms))
             .chain(state.shifts.values().flatten().map(|it| it.expires_ms));

@@ -1,4 +1,4 @@
-//! Tests for the expiry of committed emergency changes during a second loss of the quorum.
+//! Tests for the expiry of committed settings without a quorum.
 
 use super::*;
 use crate::bench;
@@ -34,11 +34,27 @@ fn committed_changes_expire_without_a_leader_as_they_do_with_one() {
         assert_eq!(view.state.slow_starts, majority.state.slow_starts);
         assert_eq!(view.next_update_ms(expires_ms), Some(expires_ms + 1_000));
     }
-    assert_eq!(majority.state.next_emergency_expiry(), None);
+    assert_eq!(majority.state.next_local_expiry(), None);
 }
 
 #[test]
-fn ordinary_change_does_not_expire_without_a_leader() {
+fn ordinary_force_up_expires_without_a_leader() {
+    let mut majority = majority();
+    majority.done(set_override(region("fra"), OverrideKind::ForceUp, HOUR_MS));
+    let expires_ms = majority.state.overrides[&region("fra")].expires_ms.unwrap();
+    majority.done(set_override(region("iad"), OverrideKind::ForceUp, None));
+
+    for view in views(&majority, expires_ms - 1) {
+        assert!(!view.is_overlaid);
+        assert_eq!(view.next_update_ms(expires_ms - 1), Some(expires_ms));
+    }
+    for view in views(&majority, expires_ms) {
+        assert_eq!(overrides(&view.served), ["force up region iad"]);
+    }
+}
+
+#[test]
+fn ordinary_drain_does_not_expire_without_a_leader() {
     let mut majority = majority();
     let change = CutOff::new(&majority, 3).submit(drain("fra"));
     commit(&mut majority, &change);
