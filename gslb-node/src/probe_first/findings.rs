@@ -7,7 +7,7 @@ use super::names::Source;
 use super::round::{Probed, Round, Votes};
 use gslb_api::{ProbeResult, ProbeSummary};
 use gslb_model::text::abbreviated_list;
-use gslb_model::{DnsName, Endpoint, EndpointId, PoolId};
+use gslb_model::{DnsName, Endpoint, EndpointId, PoolId, Target};
 use gslb_state::health::{FirstProbes, FirstVerdict};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +25,8 @@ pub(crate) struct Findings {
     pub(crate) violation: Option<String>,
     /// Describes the working regions that would be left with only failing endpoints, if there are any.
     pub(crate) lost_regions: Option<String>,
+    /// The targets of the changed endpoints that were not probed. A preview without `--probe` lists all of them.
+    pub(crate) unprobed: BTreeSet<Target>,
 }
 
 impl Findings {
@@ -79,7 +81,10 @@ impl Findings {
                 "this leaves a working region with only endpoints that fail their probes: {lost}"
             )
         });
-        Self { first_probes, report: Some(report), violation: describe(&failing), lost_regions }
+        let endpoints = plan.unsampled.iter().filter(|subject| !subject.is_fallback);
+        let unprobed = endpoints.map(|subject| subject.endpoint.target.clone()).collect();
+        let violation = describe(&failing);
+        Self { first_probes, report: Some(report), violation, lost_regions, unprobed }
     }
 }
 

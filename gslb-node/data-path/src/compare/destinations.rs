@@ -21,7 +21,7 @@ use std::net::IpAddr;
 
 const FAMILIES: [Kind; 2] = [Kind::V4, Kind::V6];
 /// Smallest growth of a share that is not a rounding error.
-const GROWTH_MIN: f64 = 1e-4;
+pub(super) const GROWTH_MIN: f64 = 1e-4;
 
 /// The end of a client's chain of CNAMEs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -193,12 +193,8 @@ fn grown_dead_ends<'s>(
     [before, after]: [&mut Resolver<'s>; 2],
     [old, new]: &[Start<'s>; 2],
 ) -> Vec<Destination> {
-    let (outlooks, mut clients) = (after.outlooks(new), vec![SampleClient::default()]);
-    for outlook in outlooks.iter().flat_map(Outlook::with_nested) {
-        let regions = outlook.sources().flat_map(|it| &it.view.regions);
-        clients
-            .extend(regions.flat_map(|region| SampleClient::of_region(outlook, region)).flatten());
-    }
+    let outlooks = after.outlooks(new);
+    let clients = sample_clients(outlooks.iter());
     let mut ends = after.dead_ends(new, &outlooks, &clients);
     if !ends.is_empty() {
         let outlooks = before.outlooks(old);
@@ -206,6 +202,19 @@ fn grown_dead_ends<'s>(
         ends.retain(|end, share| *share > known.get(end).unwrap_or(&0.0) + GROWTH_MIN);
     }
     ends.into_keys().collect()
+}
+
+/// Returns a client without a location, and sample clients of all regions of the outlooks.
+pub(super) fn sample_clients<'o>(
+    outlooks: impl Iterator<Item = &'o Outlook>,
+) -> Vec<SampleClient<'o>> {
+    let mut clients = vec![SampleClient::default()];
+    for outlook in outlooks.flat_map(Outlook::with_nested) {
+        for region in outlook.sources().flat_map(|source| &source.view.regions) {
+            clients.extend(SampleClient::of_region(outlook, region).into_iter().flatten());
+        }
+    }
+    clients
 }
 
 /// Returns whether the probes of an endpoint go to another host than its address.
@@ -253,7 +262,7 @@ fn failing_addresses(states @ [_, new]: [&State; 2]) -> BTreeSet<IpAddr> {
 
 /// The kind of a name, after following its static CNAME records.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Start<'s> {
+pub(super) enum Start<'s> {
     Steered(Vec<Group<'s>>),
     Fixed(Vec<Destination>),
 }
@@ -267,7 +276,7 @@ impl Start<'_> {
     }
 }
 
-struct Resolver<'s> {
+pub(super) struct Resolver<'s> {
     view: View<'s>,
     outlooks: Outlooks<'s>,
     checks: Checks,
@@ -277,7 +286,7 @@ struct Resolver<'s> {
 }
 
 impl<'s> Resolver<'s> {
-    fn new(state: &'s State, failing: &'s BTreeSet<IpAddr>) -> Self {
+    pub(super) fn new(state: &'s State, failing: &'s BTreeSet<IpAddr>) -> Self {
         let checks = Checks::from_state(state);
         let is_all_well = failing.is_empty()
             && !checks.have_failures()
@@ -291,7 +300,7 @@ impl<'s> Resolver<'s> {
         }
     }
 
-    fn start(&self, name: &DnsName) -> Start<'s> {
+    pub(super) fn start(&self, name: &DnsName) -> Start<'s> {
         let state = self.view.state;
         Start::Fixed(match host_name(state, name) {
             HostName::Steered(steered) => {
@@ -349,7 +358,7 @@ impl<'s> Resolver<'s> {
         }
     }
 
-    fn outlooks(&mut self, start: &Start<'s>) -> Vec<Outlook> {
+    pub(super) fn outlooks(&mut self, start: &Start<'s>) -> Vec<Outlook> {
         let Start::Steered(groups) = start else { return Vec::new() };
         groups.iter().filter_map(|group| self.outlooks.create(*group)).collect()
     }
@@ -371,6 +380,18 @@ impl<'s> Resolver<'s> {
         outlooks: &[Outlook],
         clients: &[SampleClient<'_>],
     ) -> FinalShares {
+        let mut shares = self.all_shares(start, outlooks, clients);
+        shares.retain(|end, _| end.is_dead_end());
+        shares
+    }
+
+    /// Returns the shares of all destinations, summed over both address families.
+    pub(super) fn all_shares(
+        &self,
+        start: &Start<'s>,
+        outlooks: &[Outlook],
+        clients: &[SampleClient<'_>],
+    ) -> FinalShares {
         let (mut shares, each) =
             (FinalShares::new(), 1.0 / (outlooks.len() * clients.len()) as f64);
         FAMILIES.into_iter().for_each(|family| start.fixed_shares(family, 1.0, &mut shares));
@@ -383,7 +404,6 @@ impl<'s> Resolver<'s> {
                     .for_each(|family| self.follow(outlook, class, family, *part, &mut shares));
             }
         }
-        shares.retain(|end, _| end.is_dead_end());
         shares
     }
 

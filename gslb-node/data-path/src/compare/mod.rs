@@ -13,6 +13,7 @@
 //! from one of the cluster's zones into another, as a resolver does. Names outside these zones are assumed to work.
 //!
 //! `destinations` adds health and steering, and finds the clients that a change sends to an address that fails.
+//! `known_failures` finds those of these moves for which an apply is refused.
 
 mod affected;
 mod answers;
@@ -21,6 +22,7 @@ mod data;
 mod destinations;
 mod fences;
 mod judge;
+mod known_failures;
 mod losses;
 mod name_servers;
 mod pointers;
@@ -36,6 +38,7 @@ mod tests;
 pub use broken::broken_targets;
 pub use data::is_private;
 pub use destinations::{Destination, FinalShares, final_shares, has_dangling_alias, new_dead_ends};
+pub use known_failures::moves_to_known_failures;
 pub use losses::{has_records, still_lost};
 pub use name_servers::Host;
 pub use report::ZoneUsage;

@@ -1,17 +1,57 @@
-//! Refuses a drain, weight or similar change that moves the clients of a name in use to a CNAME without an address.
-//!
-//! A standby can keep such a target unnoticed, because it has no clients. `answers` covers applies and records.
+//! Refuses a change that moves the clients of a name in use to a destination that is known not to work.
 
 use super::Case;
 use crate::capacity::loads::moves_clients;
 use crate::context::Result;
 use crate::control::changes::Changes;
 use crate::control::changes::harm::describe_dead_end;
-use gslb_data_path::compare::{Destination, has_dangling_alias, new_dead_ends};
+use gslb_data_path::compare::{
+    Destination, has_dangling_alias, moves_to_known_failures, new_dead_ends,
+};
 use gslb_state::safety::{Risk, Rule};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
+    check_failing_servers(changes, case).await?;
+    check_dangling_aliases(changes, case).await
+}
+
+/// Checks whether an apply moves clients to a server that already fails its health check. This needs no probes, so it
+/// also applies with `--no-probe`.
+async fn check_failing_servers(changes: &Changes, case: &mut Case) -> Result<()> {
+    let is_waived = case.is_revert()
+        || case.accepts(Risk::FailingEndpoints)
+        || case.before.rule(&Rule::ProbeFirst).is_none();
+    if is_waived || case.put().is_none() || case.has_finding(Risk::FailingEndpoints) {
+        return Ok(());
+    }
+    let Some([before, after]) = case.settled() else { return Ok(()) };
+
+    let unprobed = case.unprobed.clone();
+    let found = case.compute(move || moves_to_known_failures(&before, &after, &unprobed)).await?;
+    if found.is_empty() {
+        return Ok(());
+    }
+
+    let tally = case.demand(changes).await.tally;
+    let rates = case.compute(move || tally.query_rates()).await?;
+    let mut names_by_server = BTreeMap::<_, BTreeSet<_>>::new();
+    for (name, servers) in found.into_iter().filter(|(name, _)| rates.name_rate(name) > 0.0) {
+        for server in servers {
+            names_by_server.entry(server).or_default().insert(name.clone());
+        }
+    }
+    for (server, names) in names_by_server {
+        let end = Destination::Failing(server);
+        let problem = format!("with this change, {}", describe_dead_end(&end, &names));
+        case.flag_by_rule(&Rule::ProbeFirst, Risk::FailingEndpoints, problem, "");
+    }
+    Ok(())
+}
+
+/// Checks whether a drain, weight or similar change moves clients to a CNAME without an address. A standby can keep
+/// such a target unnoticed, because it has no clients. `answers` covers applies and records.
+async fn check_dangling_aliases(changes: &Changes, case: &mut Case) -> Result<()> {
     // Without a refusal, the reply has a warning.
     let is_waived = case.is_revert()
         || case.is_emergency
@@ -47,7 +87,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
 
 #[cfg(test)]
 mod live {
-    use crate::control::live::test_node::{TestNode, text};
+    use crate::control::live::test_node::{TestNode, text, traffic_file};
     use gslb_test_traffic::TrafficFile;
     use serde_json::json;
 
@@ -83,5 +123,25 @@ mod live {
             node.accepting("lost-answers", "POST", "/v1/weights", &weight(50)).await;
         assert!(status == 200 && text(&reply["harm"]).contains(expected), "{reply}");
         node.request_ok("POST", "/v1/weights", &weight(80)).await;
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn apply_that_serves_a_failing_address_needs_acceptance() {
+        let node = TestNode::start().await;
+        let monitored = traffic_file().replace("id = \"web\"", "id = \"web\"\nmonitor = \"m\"")
+            + "[[monitors]]\nid = \"m\"\nkind = \"push\"\n";
+        node.request_ok("PUT", "/v1/config", &monitored).await;
+        node.report_down(&["web-fra-1"]).await;
+
+        let expected = "clients of www.g.example get 192.0.2.11, which fails its health check";
+        for path in ["/v1/config", "/v1/config?no_probe=true"] {
+            let refused = (409, "safety_rule");
+            let message = node.request_refused("PUT", path, &traffic_file(), refused).await;
+            assert!(message.contains(expected), "{message}");
+        }
+
+        let (status, reply) =
+            node.accepting("failing-endpoints", "PUT", "/v1/config", &traffic_file()).await;
+        assert_eq!(status, 200, "{reply}");
     }
 }

@@ -49,6 +49,10 @@ impl Case {
         }
     }
 
+    pub(super) fn has_finding(&self, risk: Risk) -> bool {
+        self.findings.iter().any(|finding| finding.risk == Some(risk))
+    }
+
     fn is_limited_to_apps(&self) -> bool {
         self.operator.principal.grant.is_limited_to_apps()
     }

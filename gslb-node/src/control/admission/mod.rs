@@ -39,11 +39,13 @@ use findings::Objection;
 use gslb_api::{ConfigApplied, ConfigParams, Consistency, ErrorCode};
 use gslb_consensus::raft::Acceptance;
 use gslb_data_path::outlook::with_own_lineups;
+use gslb_model::Target;
 use gslb_state::command::PutConfig;
 use gslb_state::safety::Risk;
 use gslb_state::safety::Violation;
 use gslb_state::{Command, Proposal, RefusalCode, Revision, Role, ServedState, State};
 use gslb_state::{Reply, Sender};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
@@ -128,6 +130,8 @@ pub(crate) struct Case {
     pub(crate) regrouped: Option<Demand>,
     /// The note on the part of a file's effect that the demand cannot show.
     pub(crate) unjudged: Option<String>,
+    /// The targets of changed endpoints whose first probes are still to come.
+    unprobed: BTreeSet<Target>,
     findings: Vec<Objection>,
     opened: Instant,
 }
@@ -167,6 +171,7 @@ impl Case {
             is_new_rollout: false,
             regrouped: None,
             unjudged: None,
+            unprobed: BTreeSet::new(),
             findings,
             opened: Instant::now(),
         }

@@ -68,6 +68,7 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     let lines = Vec::from_iter(found.report.iter().flat_map(ProbeSummary::result_lines));
     case.add_notes(lines.iter().map(Finding::reply));
     case.report.probes = found.report;
+    case.unprobed = found.unprobed;
     if let Some(problem) = found.violation {
         let details = format!("{problem}; nothing was changed\n  {}", lines.join("\n  "));
         case.flag_by_rule(&Rule::ProbeFirst, Risk::FailingEndpoints, problem, &details);
