@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! serving set, cookies -> server (gslb-serve) -> counters -> answer_rates, metrics, warnings, xdp
-//!                                            `-> sampled queries -> sampler -> capacity, signing order
+//!                                            `-> sampled queries -> sampler -> capacity, signing order, used_names
 //!                                                                      `-> servfail -> node reports -> cluster_servfail
 //! ```
 
@@ -15,5 +15,6 @@ pub(crate) mod sampled_answers;
 pub(crate) mod sampler;
 pub(crate) mod server;
 mod servfail;
+pub(crate) mod used_names;
 pub(crate) mod warnings;
 pub(crate) mod xdp;

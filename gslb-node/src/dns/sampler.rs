@@ -17,7 +17,7 @@ use super::server::Dns;
 use crate::probe::{Suspects, with_suspects};
 use gslb_clock as clock;
 use gslb_data_path::answer::Counters;
-use gslb_data_path::demand::{QuestionCounts, SAMPLE_MAX, Sample, WINDOW_S};
+use gslb_data_path::demand::{QuestionCounts, SAMPLE_MAX, Sample, UsedQuestion, WINDOW_S};
 
 /// Interval at which the workers' samples are collected.
 const COLLECT_INTERVAL: Duration = Duration::from_secs(1);
@@ -54,6 +54,11 @@ impl Sampler {
     /// quiet node reports every query that it has answered. This call blocks.
     pub(crate) fn questions(&self) -> QuestionCounts {
         self.collect_questions().clone()
+    }
+
+    /// Replaces the counts with the questions that were in use before a restart.
+    pub(super) fn restore_questions(&self, questions: BTreeSet<UsedQuestion>) {
+        *self.questions.lock() = QuestionCounts::restored(questions);
     }
 
     /// Returns the present time, and the answers that were sampled from `start` until then. The answers are `None` if

@@ -28,6 +28,7 @@ use crate::context::reads::Reads;
 use crate::control::{Control, ControlSlot};
 use crate::dns::sampler::Sampler;
 use crate::dns::server::Dns;
+use crate::dns::used_names::UsedNames;
 use crate::dnssec::signatures::Signatures;
 use crate::fallback::Fallback;
 use crate::features::Features;
@@ -58,6 +59,9 @@ const FRESH_QUORUM_AGE_MS: u64 = 1_000;
 /// Maximum time that a deferred task waits for the DNS listeners to open.
 const DEFERRAL_MAX: Duration = Duration::from_secs(5);
 
+/// Maximum time that a shutdown waits until the names in use are stored.
+const STORE_TIMEOUT: Duration = Duration::from_secs(1);
+
 pub struct RunningNode {
     config: Arc<NodeConfig>,
     features: Arc<Features>,
@@ -69,6 +73,8 @@ pub struct RunningNode {
     listeners: JoinSet<()>,
     /// Whether the node must not answer, although it may have a state. See [`removal`].
     is_barred: watch::Sender<bool>,
+    /// `None` on a witness, which answers no queries.
+    used_names: Option<UsedNames>,
 }
 
 #[derive(Default)]
@@ -178,6 +184,7 @@ impl RunningNode {
             tasks: Tasks::default(),
             listeners: JoinSet::new(),
             is_barred: watch::Sender::new(true),
+            used_names: None,
         }
     }
 
@@ -247,6 +254,10 @@ impl RunningNode {
     }
 
     fn start_demand(&mut self, sampler: Sampler) {
+        let used_names = UsedNames::restore(&self.config.data, sampler.clone());
+        self.tasks.spawn(used_names.clone().run());
+        self.used_names = Some(used_names);
+
         let dns = Arc::clone(&self.features.dns);
         self.tasks.spawn(Arc::clone(&dns).sample_answer_rates());
         let counts = Arc::clone(&self.features.drill_counts);
@@ -315,6 +326,10 @@ impl RunningNode {
         self.cluster().serving_reporter().set_closed(true);
         if let Some(anycast) = self.features.anycast.announcer.get() {
             anycast.leave().await;
+        }
+        // The latest questions are in the rings of the DNS threads, so store them first.
+        if let Some(used_names) = &self.used_names {
+            let _ = timeout(STORE_TIMEOUT, used_names.store()).await;
         }
         let dns = Arc::clone(&self.features.dns);
         if spawn_blocking(move || dns.close()).await.is_err() {

@@ -67,7 +67,7 @@ pub use name_shares::{RegionShares, final_name_shares, measured_name_shares};
 pub use possible_answers::{PossibleAnswers, possible_answers};
 pub use projector::Projector;
 pub use query_rates::QueryRates;
-pub use question_counts::{QuestionCounts, SERVFAIL_WINDOW_S};
+pub use question_counts::{QuestionCounts, SERVFAIL_WINDOW_S, UsedQuestion};
 pub use regrouping::{Regrouping, UnseenChanges};
 pub use sample::{SAMPLE_MAX, Sample, WINDOW_S};
 pub use sampled_query::{ClientPrefix, SampledQuery, SampledQuestion};

@@ -9,7 +9,8 @@ use crate::compile::names::{Origin, Owner};
 use crate::compile::{Published, Steered};
 use crate::wire::code::rcode;
 use crate::wire::name;
-use std::collections::HashMap;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeSet, HashMap};
 
 /// Maximum number of existing names that are counted.
 const NAMES_MAX: usize = 65_536;
@@ -19,6 +20,8 @@ const COVERED_NAMES_MAX: usize = 16_384;
 const TYPES_MAX: usize = 16;
 /// Maximum number of a covered name's ancestors for whose wildcards a query is counted.
 const ANCESTORS_MAX: usize = 4;
+/// Maximum number of questions that stay in use after a restart. A member reports no more to the other nodes.
+const RESTORED_MAX: usize = 32_768;
 /// The time constant of the moving average, in seconds.
 const AVERAGE_S: f64 = 60.0;
 /// Minimum period over which the first queries for a name are averaged, in seconds.
@@ -33,7 +36,23 @@ pub struct QuestionCounts {
     /// The query names that a wildcard, DNAME record, zone cut or failed zone covers, and the wildcards below their
     /// ancestors. These counts show which new records would hide answers in use.
     covered: Table,
+    /// The questions that were in use when the node stopped. Each counts as one query at the start.
+    restored: BTreeSet<UsedQuestion>,
     now_s: u64,
+}
+
+/// A name and type with recent queries. Nodes store this type.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct UsedQuestion {
+    /// The statistics key of the name.
+    pub name: u64,
+    pub qtype: u16,
+}
+
+impl From<&QuestionRate> for UsedQuestion {
+    fn from(rate: &QuestionRate) -> Self {
+        Self { name: rate.name, qtype: rate.qtype }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,12 +74,25 @@ struct Count {
 }
 
 impl QuestionCounts {
+    /// Returns the counts of a node that has just started, and that was queried for these questions before.
+    pub fn restored(questions: BTreeSet<UsedQuestion>) -> Self {
+        Self { restored: questions, ..Self::default() }
+    }
+
+    /// Returns the questions to restore after a restart.
+    pub fn in_use(&self) -> BTreeSet<UsedQuestion> {
+        self.rates(RESTORED_MAX).iter().map(UsedQuestion::from).collect()
+    }
+
     /// Adds the questions that were sampled since the last call. `now_s` is the time since counting started.
     pub fn add(&mut self, now_s: u64, published: &Published, questions: &[SampledQuestion]) {
         // Expiry visits every name, so it runs only once per minute. Readers skip the expired counts.
         if now_s / 60 > self.now_s / 60 {
             self.existing.expire(now_s);
             self.covered.expire(now_s);
+        }
+        if now_s >= WINDOW_S {
+            self.restored.clear();
         }
         self.now_s = now_s;
         for question in questions {
@@ -101,11 +133,20 @@ impl QuestionCounts {
     }
 
     /// Returns at most `lines_max` rates, for the busiest names. A name is listed with all its types or not at all.
-    /// Covered names get at least a quarter of the lines if they need as many.
+    /// Covered names get at least a quarter of the lines if they need as many. Restored questions get the rest.
     pub(super) fn rates(&self, lines_max: usize) -> Vec<QuestionRate> {
         let covered = self.covered.busiest(lines_max / 4, self.now_s);
         let mut rates = self.existing.busiest(lines_max - covered.len(), self.now_s);
         rates.extend(self.covered.busiest(lines_max - rates.len(), self.now_s));
+        if self.restored.is_empty() {
+            return rates;
+        }
+
+        let counted: BTreeSet<UsedQuestion> = rates.iter().map(UsedQuestion::from).collect();
+        let room = lines_max - rates.len();
+        for &UsedQuestion { name, qtype } in self.restored.difference(&counted).take(room) {
+            rates.push(QuestionRate { name, qtype, rcode: None, queries: 1.0 / WINDOW_S as f32 });
+        }
         rates
     }
 }
@@ -253,6 +294,29 @@ mod tests {
         assert!((rate(&rates(&counts, 100), "near.g", A) - 100_000.0).abs() < 100.0);
         counts.add(1_000 + WINDOW_S, &published, &[]);
         assert_eq!(rates(&counts, 100).rate(&name, MX), 0.0);
+    }
+
+    #[test]
+    fn question_stays_in_use_for_one_window_after_a_restart() {
+        let (mut counts, published) = (QuestionCounts::default(), published());
+        counts.add(1_000, &published, &[question("near.g", MX, 1)]);
+        let name = "near.g.example".parse().unwrap();
+
+        let mut counts = QuestionCounts::restored(counts.in_use());
+        counts.add(WINDOW_S - 1, &published, &[]);
+        assert!(rates(&counts, 100).rate(&name, MX) > 0.0);
+        assert_eq!(rates(&counts, 100).rate(&name, A), 0.0);
+
+        counts.add(WINDOW_S, &published, &[]);
+        assert_eq!(counts.in_use(), BTreeSet::new());
+    }
+
+    #[test]
+    fn restart_restores_a_limited_number_of_questions() {
+        for count in [RESTORED_MAX, RESTORED_MAX + 1] {
+            let questions = (0..count as u64).map(|name| UsedQuestion { name, qtype: A });
+            assert_eq!(QuestionCounts::restored(questions.collect()).in_use().len(), RESTORED_MAX);
+        }
     }
 
     #[test]
