@@ -171,7 +171,8 @@ fn explain_and_undo_work_during_fallback() {
     let small = cluster.write("small.toml", traffic::file(&[]));
     let refused = operator.attempt("apply -f", &[&small]);
     assert!(refused.code == 1 && refused.err.contains("max-removal"), "{refused:?}");
-    operator.run("undo --wait", &[]);
+    let history = operator.json("history");
+    operator.run("undo --wait", &[history["applied"][0]["revision"].as_str().unwrap()]);
     operator.until("a clean status", "status", |status| !status.to_string().contains("died twice"));
 }
 

@@ -61,7 +61,7 @@ impl ApplyDetails {
         self.losses.apply(state, by.name);
 
         if let Some(exported) = self.exported {
-            state.record_export(exported);
+            state.record_export(self.app.as_ref(), by.name, exported);
         }
 
         Ok(())

@@ -16,6 +16,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+/// Maximum number of exports in [`AppliedConfig::matched_by`].
+const MATCHED_MAX: usize = 8;
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppliedConfig {
     pub revision: Revision,
@@ -39,6 +42,17 @@ pub struct AppliedConfig {
     /// The revision from which the applied file was exported. Recorded from format generation 21 on.
     #[serde(with = "optional")]
     pub exported: Option<Revision>,
+    /// The exports that were applied without changes while this configuration was the newest of its owner, oldest first.
+    /// Recorded from format generation 21 on.
+    #[serde(with = "optional")]
+    pub matched_by: VecDeque<AppliedExport>,
+}
+
+/// An exported file, and the user who applied it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AppliedExport {
+    pub actor: String,
+    pub exported: Revision,
 }
 
 impl AppliedConfig {
@@ -211,6 +225,7 @@ impl State {
             app: owner.cloned(),
             is_adoption: owner != put.app() || moves_objects,
             exported: None,
+            matched_by: VecDeque::new(),
         };
         self.note_replaced(&before.config, &reverse.changes);
 
@@ -228,14 +243,26 @@ impl State {
         }
     }
 
-    /// Records the export from which the configuration that was just applied came. An apply that changed nothing has
-    /// no entry.
-    pub(crate) fn record_export(&mut self, exported: Revision) {
+    /// Records the export from which the file that was just applied came. An apply that changed nothing has no entry,
+    /// so the entry that its file matched records it.
+    pub(crate) fn record_export(&mut self, owner: Option<&AppId>, actor: &str, exported: Revision) {
         let revision = self.revision();
-        if let Some(newest) = Arc::make_mut(&mut self.applied).entries.back_mut()
-            && newest.revision == revision
-        {
+        let entries = &mut Arc::make_mut(&mut self.applied).entries;
+        let Some(newest) = entries.iter_mut().rfind(|entry| entry.app.as_ref() == owner) else {
+            return;
+        };
+        if newest.revision == revision {
             Arc::make_mut(newest).exported = Some(exported);
+            return;
+        }
+
+        let export = AppliedExport { actor: actor.to_owned(), exported };
+        if !newest.matched_by.contains(&export) {
+            let matched_by = &mut Arc::make_mut(newest).matched_by;
+            if matched_by.len() == MATCHED_MAX {
+                matched_by.pop_front();
+            }
+            matched_by.push_back(export);
         }
     }
 
@@ -327,9 +354,22 @@ mod tests {
             app: None,
             is_adoption: false,
             exported: None,
+            matched_by: VecDeque::new(),
         };
         history.push(applied, None);
         (history.iter().map(|entry| entry.revision.index).collect(), history.since.index)
+    }
+
+    #[test]
+    fn entry_keeps_the_newest_exports_that_matched_it() {
+        let mut state = State { index: 99, ..State::default() };
+        push(Arc::make_mut(&mut state.applied), 1, 0);
+        for index in [0].into_iter().chain(0..=MATCHED_MAX as u64) {
+            state.record_export(None, "ci", Revision { history: 0, index });
+            let matched = &state.applied.entries[0].matched_by;
+            assert_eq!(matched.len(), MATCHED_MAX.min(index as usize + 1));
+            assert_eq!(matched.back().unwrap().exported.index, index);
+        }
     }
 
     #[test]

@@ -31,7 +31,7 @@ mod suspect_tests;
 #[cfg(test)]
 mod tests;
 
-pub use applied::{AppliedConfig, AppliedConfigs};
+pub use applied::{AppliedConfig, AppliedConfigs, AppliedExport};
 pub use inverse::{Inverse, Inverses};
 pub use recent::RecentChanges;
 pub(crate) use reverse_delta::ReverseDelta;

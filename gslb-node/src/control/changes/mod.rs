@@ -34,6 +34,7 @@ pub(crate) mod summaries;
 mod weights_and_overrides;
 
 use crate::context::{Context, Principal};
+use crate::control::config::plain_undo::FailedApplies;
 use crate::features::Features;
 use gslb_model::document::parts::PartChecksums;
 use parking_lot::Mutex;
@@ -50,6 +51,7 @@ pub(crate) struct Changes {
     /// Cached checksums of the parts into which the configuration is split. API clients compare the checksums to find
     /// the parts of a large configuration that differ.
     pub(super) sums: Mutex<PartChecksums>,
+    pub(super) failed_applies: FailedApplies,
 }
 
 /// The lock guards that a caller holds while its request processes a whole configuration.
@@ -63,6 +65,7 @@ impl Changes {
             summaries: summaries::Summaries::default(),
             large_request_lock: Arc::default(),
             sums: Mutex::default(),
+            failed_applies: FailedApplies::default(),
         }
     }
 

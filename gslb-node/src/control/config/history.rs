@@ -102,7 +102,7 @@ pub(crate) async fn undo(
 ) -> Result<Json<ConfigApplied>> {
     let state = latest_state(&changes.context).await;
     let to = if target == "newest" {
-        let newest = newest_apply(&state, &operator, &params)?;
+        let newest = newest_apply(&changes, &state, &operator, &params)?;
         // Set `expect`, so that the undo fails if another configuration is applied in the meantime.
         params.expect.get_or_insert_with(|| state.config_index.to_string());
         newest
@@ -126,7 +126,12 @@ pub(crate) async fn undo(
 }
 
 /// Returns the apply that an undo without a revision reverts. Fails if the caller may mean another change.
-fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Result<Revision> {
+fn newest_apply(
+    changes: &Changes,
+    state: &State,
+    operator: &Operator,
+    params: &ConfigParams,
+) -> Result<Revision> {
     let own = State { applied: Arc::new(history_of(state, params.app.as_ref())?), ..state.clone() };
     if let Some((problem, older)) = bare_undo_refusal(&own) {
         let choice = older.map(|revision| ("the older apply too".to_owned(), revision));
@@ -146,7 +151,7 @@ fn newest_apply(state: &State, operator: &Operator, params: &ConfigParams) -> Re
     if grant.role < Role::Operator || (params.app.is_none() && grant.is_limited_to_apps()) {
         return Ok(newest.revision);
     }
-    match plain_undo::refusal(state, newest, &operator.principal.name) {
+    match plain_undo::refusal(state, newest, &operator.principal.name, &changes.failed_applies) {
         Some(refusal) => Err(refusal),
         None => Ok(newest.revision),
     }

@@ -16,7 +16,7 @@ pub(crate) mod history;
 mod movement;
 mod notes;
 pub(super) mod old_meaning;
-mod plain_undo;
+pub(super) mod plain_undo;
 mod replace;
 pub(crate) mod revision;
 mod rollback;

@@ -1,11 +1,35 @@
 //! Refuses an undo without a revision if the caller may mean another change than the newest apply: a later change of
-//! traffic, or the caller's own apply.
+//! traffic, the caller's own apply, or an apply that failed.
 
 use crate::context::ApiError;
 use gslb_api::{ErrorCode, SafetyFinding};
 use gslb_model::AppId;
-use gslb_state::history::{AppliedConfig, RevertTarget};
+use gslb_state::history::{AppliedConfig, AppliedConfigs, RevertTarget};
 use gslb_state::{Revision, State};
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+
+/// For each app and the main file, the last apply whose author has since sent this node a file that failed. The log does
+/// not record such a failure, and a script that rolls back after it would revert a good change.
+#[derive(Default)]
+pub(crate) struct FailedApplies(Mutex<BTreeMap<Option<AppId>, Revision>>);
+
+impl FailedApplies {
+    /// Records a failed apply. `history` is from before the attempt, because an apply that timed out may be committed.
+    pub(super) fn record(&self, history: &AppliedConfigs, app: Option<&AppId>, actor: &str) {
+        if let Some(newest) = history.of(app).newest_in_effect()
+            && newest.actor == actor
+        {
+            let mut preceding = self.0.lock();
+            preceding.retain(|_, revision| history.at(*revision).is_some());
+            preceding.insert(app.cloned(), newest.revision);
+        }
+    }
+
+    fn has_one_after(&self, applied: &AppliedConfig) -> bool {
+        self.0.lock().get(&applied.app) == Some(&applied.revision)
+    }
+}
 
 /// A change that moves traffic.
 struct TrafficChange<'s> {
@@ -16,20 +40,32 @@ struct TrafficChange<'s> {
     can_be_undone: bool,
 }
 
+impl TrafficChange<'_> {
+    /// Returns whether `actor` may mean this change with an undo whose newest apply is `target`.
+    fn may_be_meant(&self, state: &State, target: &AppliedConfig, actor: &str) -> bool {
+        match (&target.app, &self.app) {
+            (Some(app), Some(other)) => app == other,
+            (Some(app), None) => reaches_app(state, self.revision, app),
+            // The changes of apps do not concern the main file, unless their author may have forgotten `--app`.
+            (None, Some(_)) => self.actor == actor,
+            (None, None) => true,
+        }
+    }
+}
+
 /// Returns the refusal, or `None` if `actor` can only mean the apply `target`.
-pub(super) fn refusal(state: &State, target: &AppliedConfig, actor: &str) -> Option<ApiError> {
-    let is_related = |change: &TrafficChange<'_>| match (&target.app, &change.app) {
-        (Some(app), Some(other)) => app == other,
-        (Some(app), None) => reaches_app(state, change.revision, app),
-        // The changes of apps do not concern the main file, unless their author may have forgotten `--app`.
-        (None, Some(_)) => change.actor == actor,
-        (None, None) => true,
-    };
-    let later = traffic_changes_after(state, target).into_iter().filter(is_related);
+pub(super) fn refusal(
+    state: &State,
+    target: &AppliedConfig,
+    actor: &str,
+    failed_applies: &FailedApplies,
+) -> Option<ApiError> {
+    let mut later = traffic_changes_after(state, target);
+    later.retain(|change| change.may_be_meant(state, target, actor));
     let apply = format!("{} ({})", target.revision, target.summary());
 
     let mut choices = Vec::new();
-    let problem = match later.max_by_key(|change| change.revision) {
+    let problem = match later.into_iter().max_by_key(|change| change.revision) {
         Some(TrafficChange { revision, actor, summary, app, can_be_undone }) => {
             // An undo with `--app` refuses the revision of a change that is not confined to the app.
             if can_be_undone && (target.app.is_none() || app == target.app) {
@@ -42,8 +78,12 @@ pub(super) fn refusal(state: &State, target: &AppliedConfig, actor: &str) -> Opt
         None if target.actor != actor => {
             format!("the newest apply {apply} is by {}, not by you", target.actor)
         }
+        None if failed_applies.has_one_after(target) => {
+            format!("your last apply failed, so the newest apply is the earlier {apply}")
+        }
         None => return None,
     };
+
     if target.actor == actor {
         choices.push(("the apply".to_owned(), target.revision));
     } else {
@@ -83,10 +123,17 @@ fn own_apply<'s>(
     actor: &str,
 ) -> Option<&'s AppliedConfig> {
     state.applied.iter().rfind(|applied| {
-        let is_undo = matches!(applied.past, Some(RevertTarget::Undo(_)));
-        let is_undone = state.applied.undone_by(applied.revision).is_some();
-        applied.actor == actor && applied.app == target.app && !(is_undo || is_undone)
+        applied.actor == actor && applied.app == target.app && is_in_effect(state, applied)
     })
+}
+
+/// Returns whether an entry is not an undo, and has not been undone.
+fn is_in_effect(state: &State, applied: &AppliedConfig) -> bool {
+    !is_undo(applied) && state.applied.undone_by(applied.revision).is_none()
+}
+
+fn is_undo(applied: &AppliedConfig) -> bool {
+    matches!(applied.past, Some(RevertTarget::Undo(_)))
 }
 
 /// Returns whether a change that is confined to no app can move the clients of `app`. The history does not record the
@@ -128,16 +175,14 @@ fn traffic_changes_after<'s>(state: &'s State, target: &AppliedConfig) -> Vec<Tr
 
     // A job that repeats its undo must not revert one more apply. Another owner's apply counts while it is in effect.
     for applied in state.applied.iter().filter(|applied| applied.revision > target.revision) {
-        let is_undo = matches!(applied.past, Some(RevertTarget::Undo(_)));
-        let is_undone = state.applied.undone_by(applied.revision).is_some();
-        if applied.app == target.app || !(is_undo || is_undone) {
+        if applied.app == target.app || is_in_effect(state, applied) {
             let command = applied.past.map_or_else(|| "apply".to_owned(), |past| past.to_string());
             changes.push(TrafficChange {
                 revision: applied.revision,
                 actor: &applied.actor,
                 summary: format!("{command} ({})", applied.summary()),
                 app: applied.app.clone(),
-                can_be_undone: !is_undone,
+                can_be_undone: state.applied.undone_by(applied.revision).is_none(),
             });
         }
     }

@@ -50,9 +50,27 @@ pub(super) enum Source {
     Revert(RevertTarget),
 }
 
-/// Commits or previews a change. A configuration replaces only the one that it was checked against, so the change
-/// starts again if its owner or the main file is changed first. Changes to other apps do not matter.
+/// Commits or previews a change.
 pub(super) async fn replace(
+    changes: &Changes,
+    operator: Operator,
+    source: Source,
+    params: &ConfigParams,
+) -> Result<Json<ConfigApplied>> {
+    let is_apply = matches!(source, Source::File(_)) && !(params.dry_run || params.plan);
+    let actor = operator.principal.name.clone();
+    let history = Arc::clone(&changes.context.cluster.state().applied);
+
+    let result = replace_newest(changes, operator, source, params).await;
+    if is_apply && result.is_err() {
+        changes.failed_applies.record(&history, params.app.as_ref(), &actor);
+    }
+    result
+}
+
+/// Replaces only the configuration that the change was checked against. The change therefore starts again if its owner
+/// or the main file is changed first. Changes to other apps do not matter.
+async fn replace_newest(
     changes: &Changes,
     mut operator: Operator,
     source: Source,

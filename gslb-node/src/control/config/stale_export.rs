@@ -31,6 +31,19 @@ struct Upload<'u> {
     is_one_zone: bool,
 }
 
+impl Upload<'_> {
+    /// Returns whether an apply came from the same user and export.
+    fn has_made(&self, applied: &AppliedConfig) -> bool {
+        applied.actor == self.actor && applied.exported == Some(self.exported)
+    }
+
+    /// Returns whether the same user has applied the same export without changes after `applied`.
+    fn has_matched(&self, applied: &AppliedConfig) -> bool {
+        let mut exports = applied.matched_by.iter();
+        exports.any(|export| export.actor == self.actor && export.exported == self.exported)
+    }
+}
+
 /// Returns the export that the history records for an apply with this header, if any.
 pub(super) fn recorded_export(state: &State, header: Option<&str>) -> Option<Revision> {
     if !state.has(Feature::RecordedExports) {
@@ -105,11 +118,12 @@ fn reverted_changes(
     if !reaches_back(view, actor, exported) {
         return Err(UnknownHistory);
     }
-    let is_same_export = |own: &AppliedConfig| own.actor == actor && own.exported == Some(exported);
-    let last_apply = view.applied.iter().rfind(|own| is_same_export(own)).map(|own| own.revision);
+    let last_apply = view.applied.iter().rfind(|own| upload.has_made(own)).map(|own| own.revision);
     // The last apply of one zone may have been that of another zone.
     let base = last_apply.filter(|_| !is_one_zone).unwrap_or(exported);
-    let last_run = last_apply.max(last_empty_apply(view, upload));
+    // At its last run, the file had all earlier changes.
+    let last_match = view.applied.iter().rfind(|applied| upload.has_matched(applied));
+    let last_run = last_apply.max(last_match.map(|applied| applied.revision));
 
     let by_path: BTreeMap<&str, &ObjectChange> =
         changes.iter().map(|change| (change.path.as_str(), change)).collect();
@@ -127,7 +141,7 @@ fn reverted_changes(
         if applied.revision <= base || is_own_without_export {
             continue;
         }
-        let may_be_copied = author != actor && last_run > Some(applied.revision);
+        let may_be_copied = author != actor && last_run >= Some(applied.revision);
 
         let from = replaced.map_or(view.applied.since(), |replaced| replaced.revision);
         let before = view.config_at(from).map_err(|_| UnknownHistory)?;
@@ -136,7 +150,7 @@ fn reverted_changes(
             let Some(change) = by_path.get(later.path.as_str()) else { continue };
             let is_lost =
                 if may_be_copied { restores(change, &later) } else { reverts(change, &later) };
-            if is_same_export(applied) {
+            if upload.has_made(applied) {
                 reverted.remove(&later.path);
             } else if is_lost {
                 reverted.insert(later.path.clone(), taken_back(later.path, applied));
@@ -144,17 +158,6 @@ fn reverted_changes(
         }
     }
     Ok(reverted.into_values().collect())
-}
-
-/// Returns the caller's last apply that changed nothing, so that its file had all earlier changes. Only the audit trail
-/// records such an apply, and without its export, so the file may have been another one.
-fn last_empty_apply(view: &State, upload: &Upload<'_>) -> Option<Revision> {
-    let entry = view.audit.entries.iter().rfind(|entry| {
-        let is_empty_apply =
-            entry.change.starts_with("apply") && entry.change.contains(": no changes");
-        is_empty_apply && entry.actor == upload.actor && entry.app.as_ref() == upload.app
-    })?;
-    Some(entry.revision())
 }
 
 fn taken_back(path: String, applied: &AppliedConfig) -> TakenBack {

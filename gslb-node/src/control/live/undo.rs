@@ -206,6 +206,24 @@ async fn undo_of_another_users_apply_needs_a_revision() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn undo_after_an_own_refused_apply_needs_a_revision() {
+    const NEWEST: &str = "/v1/history/newest/undo";
+    let node = TestNode::with_traffic().await;
+    let good = revision(&node, "/v1/config", &traffic_file().replace("2.21", "2.22")).await;
+    node.request_refused("PUT", "/v1/config", OTHER, (409, "safety_rule")).await;
+    let message = node.request_refused("POST", NEWEST, "", (409, "conflict")).await;
+    assert!(message.starts_with("your last apply failed"), "{message}");
+    assert!(message.ends_with(&format!("pass its revision {good}")), "{message}");
+
+    // Neither an earlier failure, a preview nor another user's failure makes an undo ambiguous.
+    revision(&node, "/v1/config", &traffic_file().replace("2.21", "2.23")).await;
+    node.request_ok("PUT", "/v1/config?dry_run=true", OTHER).await;
+    let bo = Some(Peer::Admin("bo".to_owned()));
+    assert_eq!(node.request_as(bo, &[], "PUT", "/v1/config", OTHER).await.0, 409);
+    node.request_ok("POST", NEWEST, "").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn export_may_change_a_hotfix_once_it_was_applied_with_it() {
     let node = TestNode::start().await;
     let file = |host: u8| {
