@@ -49,20 +49,8 @@ pub(super) async fn check(case: &mut Case, switching: BTreeSet<DnsName>) -> Resu
     let Some([old, new]) = case.settled() else { return Ok(()) };
     let undone_ms = undone_newest_apply(case);
 
-    let find = move || {
-        let change = Change::new(&old, &new);
-        let mut found = Vec::new();
-        for (name, database) in change.writer_names() {
-            if !switching.contains(&name)
-                && let Some(to) = change.wrong_destination(&name, database)
-                && undone_ms.is_none_or(|at_ms| change.is_unsafe_undo(&name, database, &to, at_ms))
-            {
-                found.push(format!("{} to {to}", without_dot(&name)));
-            }
-        }
-        found
-    };
-    let found = case.compute(find).await?;
+    let found =
+        case.compute(move || Change::new(&old, &new).wrong_moves(&switching, undone_ms)).await?;
     if !found.is_empty() {
         let problem = format!("this sends the writers of {}", first_and_more(found.iter()));
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, "");
@@ -82,6 +70,21 @@ struct Change<'s> {
 impl<'s> Change<'s> {
     fn new(old: &'s State, new: &'s State) -> Self {
         Self { old, new, current_servers: OnceCell::new(), earlier_servers: OnceCell::new() }
+    }
+
+    /// Describes the names whose writers would go to a wrong place. `undone_ms` is the time of the apply that the change
+    /// undoes, if that apply is the newest.
+    fn wrong_moves(&self, switching: &BTreeSet<DnsName>, undone_ms: Option<u64>) -> Vec<String> {
+        let mut found = Vec::new();
+        for (name, database) in self.writer_names() {
+            if !switching.contains(&name)
+                && let Some(to) = self.wrong_destination(&name, database)
+                && undone_ms.is_none_or(|at_ms| self.is_unsafe_undo(&name, database, &to, at_ms))
+            {
+                found.push(format!("{} to {to}", without_dot(&name)));
+            }
+        }
+        found
     }
 
     /// Returns the names of writers that the change may affect, each with its database in the old configuration.
@@ -112,11 +115,22 @@ impl<'s> Change<'s> {
                 && let Some(database) =
                     old.config.names.get(&target).filter(|name| name.single_site)
                 && new.host_name(&alias) != HostName::Steered(target)
+                && !self.moves_to_added_name(&alias, database)
             {
                 names.insert(alias, &**database);
             }
         }
         names
+    }
+
+    /// Returns whether an alias moves to a name without `single_site` that the change adds beside the `database`. A
+    /// CNAME does not show whether its clients write, but a name that was declared for them is no mix-up of names.
+    fn moves_to_added_name(&self, alias: &DnsName, database: &SteeredName) -> bool {
+        let HostName::Steered(target) = self.new.host_name(alias) else { return false };
+        let names = &self.new.config.names;
+        !self.old.config.names.contains_key(&target)
+            && names.get(&target).is_some_and(|added| !added.single_site)
+            && names.get(&database.name).is_some_and(|kept| kept.single_site)
     }
 
     /// Returns the owners of the static and dynamic CNAME records that the change removes or replaces.
@@ -174,16 +188,21 @@ impl<'s> Change<'s> {
     fn regions_in_any_pool(&self, server: &Target) -> Option<&BTreeSet<RegionId>> {
         let current =
             self.current_servers.get_or_init(|| regions_in_config(self.old, &self.old.config));
-        let earlier = || self.earlier_servers.get_or_init(|| earlier_servers(self.old)).get(server);
-        current.get(server).or_else(earlier)
+        if let Some(regions) = current.get(server) {
+            return Some(regions);
+        }
+        self.earlier_servers.get_or_init(|| earlier_servers(self.old)).get(server)
     }
 
     /// Returns the pool that a name gets, if only names without `single_site` have used that pool so far.
     fn pool_of_other_names(&self, name: &DnsName) -> Option<PoolId> {
         let HostName::Steered(target) = self.new.host_name(name) else { return None };
         let pool = &self.new.config.names.get(&target)?.pool;
-        let is_used = || self.old.config.names.values().any(|other| other.pool == *pool);
-        (!self.old.is_single_site(pool) && is_used()).then(|| pool.clone())
+        if self.old.is_single_site(pool) {
+            return None;
+        }
+        let is_used = self.old.config.names.values().any(|other| other.pool == *pool);
+        is_used.then(|| pool.clone())
     }
 
     /// Returns whether a finding also applies to the undo of the newest apply, which was made at `applied_ms`.
@@ -229,8 +248,8 @@ fn possible_endpoints<'s>(state: &'s State, name: &DnsName) -> Vec<&'s Endpoint>
     for pool in state.config.pools_of(steered) {
         match &active {
             Some(sites) => {
-                let is_active = |endpoint: &&Endpoint| sites.contains(&&endpoint.region);
-                endpoints.extend(pool.endpoints.iter().filter(is_active));
+                let all = pool.endpoints.iter();
+                endpoints.extend(all.filter(|endpoint| sites.contains(&&endpoint.region)));
             }
             // The probes find the server that accepts writes.
             None if pool.expects_one() => {}

@@ -160,6 +160,19 @@ async fn writers_get_another_site_through_records_only_if_accepted() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn cname_moves_freely_to_a_name_that_is_added_beside_the_database() {
+    let node = start().await;
+    node.request_ok("PUT", "/v1/config", &with_record(&file(), "reports 60 CNAME db")).await;
+
+    let readers = "[[names]]\nname = \"ro.g.example\"\npool = \"sql\"\npolicy = \"back\"\n\
+        [[policies]]\nid = \"back\"\nfilters = [{ kind = \"failover\", order = [\"iad\", \"fra\"] }]\n";
+    for (base, is_refused) in [(file(), false), (without_names(), true)] {
+        let text = with_record(&(base + readers), "reports 60 CNAME ro");
+        assert_eq!(needs_acceptance(&node, &text).await, is_refused, "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn writers_get_the_pool_of_other_names_only_if_accepted() {
     let node = start().await;
     let spare = database("unused", "monitor = \"m\"", [Some(41), Some(42)]);
