@@ -86,7 +86,7 @@ impl Plan {
         let mut subjects = changed_endpoints(&before, &next, &touched);
         subjects.extend(fallback_subjects(&next, &fallbacks));
         let in_use: BTreeSet<&PoolId> =
-            dependents.iter().flat_map(|it| it.new.pools(&put.config)).collect();
+            dependents.iter().flat_map(|dependent| dependent.new.pools(&put.config)).collect();
         for subject in &mut subjects {
             match mode {
                 // A slow endpoint must not delay a change that cannot break a working name.
@@ -149,46 +149,57 @@ impl Plan {
     /// Describes the regions that work now in a pool in use, and whose changed endpoints leave none that does. A pool
     /// with `expect = "one"` never counts, because its standbys do not pass.
     pub(super) fn lost_regions(&self, observed: &Observed) -> Vec<String> {
-        let (before, config) = (&self.before, &self.next.config);
-        // A new or renamed pool is compared with the removed pools that its names used before.
-        let mut in_use: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-        for names in &self.dependents {
-            for id in names.new.pools(config) {
-                let is_known = before.config.pools.contains_key(id);
-                let olds = names
-                    .old
-                    .pools(&before.config)
-                    .filter(|old| !is_known && !config.pools.contains_key(*old));
-                in_use.entry(id).or_default().extend(olds.chain([id]));
-            }
-        }
         let mut lost = Vec::new();
-        for (id, olds) in in_use {
-            let Some(pool) = config.pools.get(id) else { continue };
-            let olds = || olds.iter().filter_map(|id| before.config.pools.get(*id));
-            if pool.expects_one() || olds().any(|old| old.expects_one()) {
+        for (id, old_ids) in self.predecessors_of_pools_in_use() {
+            let Some(pool) = self.next.config.pools.get(id) else { continue };
+            let old_pools: Vec<_> =
+                old_ids.into_iter().filter_map(|id| self.before.config.pools.get(id)).collect();
+            if pool.expects_one() || old_pools.iter().any(|old| old.expects_one()) {
                 continue;
             }
-            for region in pool
-                .regions()
-                .into_iter()
-                .filter(|it| olds().any(|old| is_known_to_work(before, old, it)))
-            {
-                let mut endpoints = pool.endpoints.iter().filter(|it| it.region == *region);
-                let is_changed =
-                    endpoints.clone().any(|it| observed.endpoints.contains_key(&it.id));
-                let fails = |id| {
-                    observed
-                        .endpoints
-                        .get(id)
-                        .map_or(!before.health.is_up(id), |it| *it == Service::Failing)
-                };
-                if is_changed && endpoints.all(|it| fails(&it.id)) {
+
+            for region in pool.regions() {
+                if old_pools.iter().any(|old| is_known_to_work(&self.before, old, region))
+                    && self.fails_after_change(observed, pool, region)
+                {
                     lost.push(format!("{region} in pool {}", pool.id));
                 }
             }
         }
         lost
+    }
+
+    /// Returns the pools that working names use after the change, each with the pools to compare it with: itself and,
+    /// if it is new or renamed, the removed pools that its names used before.
+    fn predecessors_of_pools_in_use(&self) -> BTreeMap<&PoolId, BTreeSet<&PoolId>> {
+        let old_config = &self.before.config;
+        let new_config = &self.next.config;
+
+        let mut in_use: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for dependent in &self.dependents {
+            for id in dependent.new.pools(new_config) {
+                let predecessors = in_use.entry(id).or_default();
+                predecessors.insert(id);
+                if !old_config.pools.contains_key(id) {
+                    let used = dependent.old.pools(old_config);
+                    predecessors.extend(used.filter(|old| !new_config.pools.contains_key(*old)));
+                }
+            }
+        }
+        in_use
+    }
+
+    /// Returns whether a region of a pool has a changed endpoint, and only endpoints that fail.
+    fn fails_after_change(&self, observed: &Observed, pool: &Pool, region: &RegionId) -> bool {
+        let mut is_changed = false;
+        for endpoint in pool.endpoints.iter().filter(|endpoint| endpoint.region == *region) {
+            match observed.endpoints.get(&endpoint.id) {
+                Some(Service::Failing) => is_changed = true,
+                None if !self.before.health.is_up(&endpoint.id) => {}
+                _ => return false,
+            }
+        }
+        is_changed
     }
 
     /// Returns brief probes of the current endpoints of the failing names that have no verdicts yet.
@@ -197,9 +208,9 @@ impl Plan {
             failing.iter().filter_map(|name| name.unproven_pool.as_ref()).collect();
         let mut subjects = Vec::new();
         for pool in pools.into_iter().filter_map(|id| self.before.config.pools.get(id)) {
-            let endpoints = pool.endpoints.iter();
-            subjects
-                .extend(endpoints.filter_map(|it| Subject::for_endpoint(&self.before, pool, it)));
+            for endpoint in &pool.endpoints {
+                subjects.extend(Subject::for_endpoint(&self.before, pool, endpoint));
+            }
         }
         subjects.iter_mut().for_each(|subject| subject.job.is_brief = true);
         sample::split(subjects).0
@@ -208,12 +219,16 @@ impl Plan {
 
 /// Returns whether a region of a pool is up, and not only because its endpoints have no verdicts yet.
 fn is_known_to_work(state: &State, pool: &Pool, region: &RegionId) -> bool {
-    let passes = |endpoint: &Endpoint| match state.health.agreed.get(&endpoint.id) {
+    let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
+    state.site(pool, region).is_up() && endpoints.any(|endpoint| is_proven(state, pool, endpoint))
+}
+
+/// Returns whether an endpoint has passed its probes, or gets none.
+fn is_proven(state: &State, pool: &Pool, endpoint: &Endpoint) -> bool {
+    match state.health.agreed.get(&endpoint.id) {
         Some(health) => health.up,
         None => !state.is_probed(pool, endpoint) || state.is_probe_paused(&endpoint.id),
-    };
-    let mut endpoints = pool.endpoints.iter().filter(|endpoint| endpoint.region == *region);
-    state.site(pool, region).is_up() && endpoints.any(passes)
+    }
 }
 
 fn unresolved_endpoints(
@@ -268,8 +283,9 @@ impl ProbeFirst {
             run_low_priority(FAILED, judge).await?;
         // Right after an apply, only a probe of the current endpoints shows whether a name works.
         let current = self.run_round(&plan.before, caller, unproven, turn).await?;
-        let passed = current.probed.iter().filter(|it| it.verdict(&plan.before) == Some(true));
-        let proven: BTreeSet<&PoolId> = passed.map(|it| &it.subject.pool).collect();
+        let passed =
+            current.probed.iter().filter(|probed| probed.verdict(&plan.before) == Some(true));
+        let proven: BTreeSet<&PoolId> = passed.map(|probed| &probed.subject.pool).collect();
         failing.retain(|name| name.unproven_pool.as_ref().is_none_or(|pool| proven.contains(pool)));
         Ok(Findings::new(&plan, round, &observed, failing))
     }

@@ -1,7 +1,8 @@
-//! Finds what monitors send in exports, and in audit texts from before format generation 21.
+//! Searches text for the values of a monitor that can be passwords: `send`, a query string and secret headers.
 //!
-//! The hash chain keeps those audit texts unchanged. Such a text joins the lines of the canonical form, and may be cut
-//! anywhere, so it cannot be parsed as TOML.
+//! The text is an exported traffic file, or an audit record from before format generation 21. Such a record cannot be
+//! edited without breaking the hash chain, so it is shortened when it is shown. It has the lines of the traffic file
+//! joined into one, and may be truncated anywhere, so it cannot be parsed as TOML.
 
 use super::hidden::{HIDDEN, is_secret};
 

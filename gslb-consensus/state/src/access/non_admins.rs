@@ -19,7 +19,8 @@ impl UserHash {
 }
 
 impl State {
-    /// Returns the users who were removed, or have a lower role than admin, for the feed.
+    /// Returns the hashed names of the users who were removed, or whose role is below admin. A member computes them
+    /// from its users, and an observer forwards the hashes that it has received.
     pub(crate) fn non_admins(&self) -> BTreeSet<UserHash> {
         let mut hashes = self.access.received_non_admins.clone();
         if !self.has(Feature::FormerAdmins) {

@@ -72,7 +72,8 @@ pub struct Access {
     pub users: BTreeMap<String, User>,
     /// Unexpired tokens by name.
     pub tokens: BTreeMap<String, Token>,
-    /// The users who are not admins, as an observer has received them. Always empty on a member.
+    /// The hashed names whose admin certificates an observer refuses. They arrive in the feed, because an observer has
+    /// no `users`. Always empty on a member.
     #[serde(skip)]
     pub(crate) received_non_admins: BTreeSet<UserHash>,
 }

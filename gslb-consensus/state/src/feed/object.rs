@@ -127,7 +127,8 @@ pub enum Object {
     Split(PoolId, PoolWeights),
     /// Requires feed version 12.
     CnameTarget(DnsName, Existence),
-    /// A user who was removed, or has a lower role than admin. Requires feed version 12.
+    /// The hashed name of a user who was removed, or whose role is below admin. Observers refuse an admin certificate
+    /// with this name. Requires feed version 12.
     NonAdmin(UserHash),
 }
 

@@ -5,11 +5,10 @@
 use super::removal::removal;
 use super::{Case, alarm};
 use crate::context::finding::Finding;
-use crate::context::text::first_and_more;
+use crate::context::text::{first_and_more, without_dot};
 use crate::context::{Result, now_ms};
 use crate::control::changes::Changes;
 use crate::control::changes::ended_splits::lost_splits;
-use crate::control::status::affected_names::format_names;
 use crate::members::name_servers::NodeHosts;
 use gslb_api::{AnswerChanges, ProbeSummary, Removal, ServingPart};
 use gslb_data_path::compare::{
@@ -165,14 +164,14 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
     };
     let undone =
         before.applied.iter().find(|applied| *past == RevertTarget::Undo(applied.revision));
-    let is_recent = undone.is_some_and(|it| now_ms(before) < it.at_ms + RECENT_APPLY_MS);
+    let is_recent = undone.is_some_and(|applied| now_ms(before) < applied.at_ms + RECENT_APPLY_MS);
     // The node never served a configuration that crashed it.
     let is_unserved = changes.context.pending.borrow().failed.contains(&ServingPart::Configuration);
     // One undo too many must not remove the last zone, or a whole app.
     let keeps_app = case
         .proposal
         .app()
-        .is_none_or(|app| ownership.as_ref().is_some_and(|it| it.owners.has(app)));
+        .is_none_or(|app| ownership.as_ref().is_some_and(|ownership| ownership.owners.has(app)));
     (is_recent && !config.zones.is_empty() && keeps_app)
         || is_unserved
         || before.rule(&Rule::MaxRemoval).is_none()
@@ -180,31 +179,18 @@ fn is_free_revert(changes: &Changes, case: &Case) -> bool {
 
 /// Finds the drains, splits and failovers that a configuration would end. Returns the names that it would switch.
 pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<BTreeSet<DnsName>> {
-    let Some([before, after]) = case.affects_all_names().then(|| case.settled()).flatten() else {
+    if !case.affects_all_names() {
         return Ok(BTreeSet::new());
-    };
-    let find = move || (lost_settings(&before, &after), lost_splits(&before, &after));
-    let (LostSettings { returning, mut switching, stale, mut unpinned }, splits) =
-        case.compute(find).await?;
-    if let Some(applied_ms) = undone_newest_apply(case) {
-        // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
-        let (state, names) = (&case.before, &case.before.config.names);
-        switching.retain(|name, _| {
-            let restored = case.put().and_then(|put| put.config.names.get(name));
-            restored.is_some_and(|it| it.single_site)
-                || names.get(name).is_some_and(|it| state.has_switched_since(it, applied_ms))
-        });
     }
-    // With `expect = "one"`, all clients of a name still get the same server.
-    if let Some(PutConfig { config, .. }) = case.put() {
-        unpinned.retain(|name| {
-            let pool = config.names.get(name).and_then(|steered| config.pools.get(&steered.pool));
-            pool.is_none_or(|pool| !pool.expects_one())
-        });
-    }
-    let plain = |name: &DnsName| format_names(&[name]);
-    if !returning.is_empty() {
-        let targets = returning.iter().map(|(target, name)| format!("{target} of {}", plain(name)));
+    let Some([before, after]) = case.settled() else { return Ok(BTreeSet::new()) };
+    let (mut lost, ended_splits) = case
+        .compute(move || (lost_settings(&before, &after), lost_splits(&before, &after)))
+        .await?;
+    drop_harmless_losses(case, &mut lost);
+
+    if !lost.returning.is_empty() {
+        let returning = lost.returning.iter();
+        let targets = returning.map(|(target, name)| format!("{target} of {}", without_dot(name)));
         let targets = first_and_more(targets);
         let problem = format!(
             "this returns clients to {targets}: a drain, drill or weight does not follow an endpoint to a new ID, \
@@ -212,38 +198,71 @@ pub(super) async fn check_runtime_settings(case: &mut Case) -> Result<BTreeSet<D
         );
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
-    if let Some(problem) = splits {
+    if let Some(problem) = ended_splits {
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::EndsDrain, problem, "");
     }
-    if !unpinned.is_empty() {
-        let names = first_and_more(unpinned.iter().map(plain));
+
+    if !lost.unpinned.is_empty() {
+        let names = first_and_more(lost.unpinned.iter().map(without_dot));
         let problem =
             format!("this removes single_site, so clients could get another site: {names}");
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, "");
     }
-    if !switching.is_empty() {
-        let describe = |(name, to)| match stale.contains(name) {
-            true => {
-                format!("{} to {to} (which awaits failback and may have stale data)", plain(name))
-            }
-            false => format!("{} to {to}", plain(name)),
-        };
-        let (first, others) = switching.iter().partition::<Vec<_>, _>(|it| stale.contains(it.0));
-        let names = first_and_more(first.into_iter().chain(others).map(describe));
-        let problem = format!("this switches the active site despite manual failback: {names}");
+    if !lost.switching.is_empty() {
+        let problem = describe_switches(&lost);
         let probes = case.report.probes.iter().flat_map(ProbeSummary::result_lines);
         let details = probes.fold(problem.clone(), |text, line| text + "\n  " + &line);
         case.flag_by_rule(&Rule::ProtectAnswers, Risk::SwitchesSite, problem, &details);
     }
-    Ok(switching.into_keys().collect())
+    Ok(lost.switching.into_keys().collect())
+}
+
+/// Removes the switches and the removals of `single_site` that need no acceptance.
+fn drop_harmless_losses(case: &Case, lost: &mut LostSettings) {
+    let Some(PutConfig { config, .. }) = case.put() else { return };
+
+    // Without a failover or failback since the apply, the undo only reverses the switch that the apply made.
+    if let Some(applied_ms) = undone_newest_apply(case) {
+        let state = &case.before;
+        lost.switching.retain(|name, _| {
+            let current = state.config.names.get(name);
+            config.names.get(name).is_some_and(|restored| restored.single_site)
+                || current.is_some_and(|steered| state.has_switched_since(steered, applied_ms))
+        });
+    }
+
+    // With `expect = "one"`, all clients of a name still get the same server.
+    lost.unpinned.retain(|name| {
+        let pool = config.names.get(name).and_then(|steered| config.pools.get(&steered.pool));
+        pool.is_none_or(|pool| !pool.expects_one())
+    });
+}
+
+/// Describes the names that switch their site, starting with those whose new site may have stale data.
+fn describe_switches(lost: &LostSettings) -> String {
+    let mut to_stale_sites = Vec::new();
+    let mut others = Vec::new();
+    for (name, site) in &lost.switching {
+        let switch = format!("{} to {site}", without_dot(name));
+        if lost.stale.contains(name) {
+            to_stale_sites.push(switch + " (which awaits failback and may have stale data)");
+        } else {
+            others.push(switch);
+        }
+    }
+
+    let names = first_and_more(to_stale_sites.into_iter().chain(others));
+    format!("this switches the active site despite manual failback: {names}")
 }
 
 /// Returns the time of the apply that a change undoes, or `None` unless that apply is the newest of its owner.
 pub(super) fn undone_newest_apply(case: &Case) -> Option<u64> {
     let put = case.put()?;
+    let Some(RevertTarget::Undo(revision)) = put.past else { return None };
+
     let history = case.before.applied.of(put.app());
     let mut newest = history.newest_in_effect().into_iter().chain(history.iter().next_back());
-    newest.find(|it| put.past == Some(RevertTarget::Undo(it.revision))).map(|it| it.at_ms)
+    newest.find(|applied| applied.revision == revision).map(|applied| applied.at_ms)
 }
 
 /// Describes the nodes that NS records no longer name. Returns `None` if there are none.

@@ -39,8 +39,9 @@ pub(super) async fn check(zones: &Zones, update: &UpdateRecords) -> Result<(), R
     }
 
     let demand = zones.capacity.responsive_demand_within(DEMAND_AGE_MAX).await;
-    let find_losses = move || comparison.with_rates(&demand.tally.query_rates()).losses_in_use();
-    let losses = spawn_blocking(find_losses).await.map_err(failed)?;
+    let losses =
+        spawn_blocking(move || comparison.with_rates(&demand.tally.query_rates()).losses_in_use());
+    let losses = losses.await.map_err(failed)?;
     if losses.is_empty() {
         return Ok(());
     }
@@ -73,24 +74,26 @@ fn leaves_only_other_records(state: &State, update: &UpdateRecords, name: &DnsNa
     let Some(stored) = state.dynamic_records.get(&(update.zone.clone(), name.clone())) else {
         return false;
     };
-    let has_address = |records: &[(u16, &[u8])]| {
-        records.iter().any(|record| matches!(record.0, rtype::A | rtype::AAAA | rtype::CNAME))
-    };
-    let mut records: Vec<_> = stored.iter().map(|record| (record.rtype, record.rdata)).collect();
-    if !has_address(&records) {
+    if !stored.iter().any(|record| gives_address(record.rtype)) {
         return false;
     }
 
+    let mut records: Vec<_> = stored.iter().map(|record| (record.rtype, record.rdata)).collect();
     for edit in update.edits.iter().filter(|edit| edit.name() == name) {
         match edit {
             Edit::Add { rtype, data, .. } => records.push((*rtype, data)),
             Edit::Remove { rtype, data, .. } => records.retain(|(own_type, own_data)| {
-                rtype.is_some_and(|it| it != *own_type)
-                    || data.as_ref().is_some_and(|it| it != own_data)
+                let matches_type = rtype.is_none_or(|removed| removed == *own_type);
+                let matches_data = data.as_ref().is_none_or(|removed| removed == own_data);
+                !(matches_type && matches_data)
             }),
         }
     }
-    !records.is_empty() && !has_address(&records)
+    !records.is_empty() && !records.iter().any(|(record_type, _)| gives_address(*record_type))
+}
+
+fn gives_address(record_type: u16) -> bool {
+    matches!(record_type, rtype::A | rtype::AAAA | rtype::CNAME)
 }
 
 fn compare(before: Arc<State>, update: UpdateRecords) -> Comparison {
