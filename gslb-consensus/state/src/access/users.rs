@@ -26,7 +26,7 @@ pub enum Role {
     Operator,
     /// May also change nodes, users and tokens.
     Admin,
-    /// May report measured RTTs but read nothing. Requires format generation 14.
+    /// May report measured RTTs and heartbeats, but read nothing. Requires format generation 14.
     Reporter,
 }
 
