@@ -1,7 +1,7 @@
 //! Stores the names and types that this node is queried for, so that they stay in use after a restart of all nodes.
 //!
-//! The file has hashes of the names, and no times or rates. It therefore changes only when a name comes into use or goes
-//! out of use, and the time in which the node was stopped does not count as time without queries.
+//! The file has hashes of the names, and no times or rates. It therefore changes only when a name comes into use or
+//! goes out of use, and the time in which the node was stopped does not count as time without queries.
 
 use super::sampler::Sampler;
 use gslb_data_path::demand::UsedQuestion;

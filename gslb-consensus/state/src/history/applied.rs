@@ -42,8 +42,8 @@ pub struct AppliedConfig {
     /// The revision from which the applied file was exported. Recorded from format generation 21 on.
     #[serde(with = "optional")]
     pub exported: Option<Revision>,
-    /// The exports that were applied without changes while this configuration was the newest of its owner, oldest first.
-    /// Recorded from format generation 21 on.
+    /// The exports that were applied without changes while this configuration was the newest of its owner, oldest
+    /// first. Recorded from format generation 21 on.
     #[serde(with = "optional")]
     pub matched_by: VecDeque<AppliedExport>,
 }

@@ -72,8 +72,8 @@ impl<'s> Change<'s> {
         Self { old, new, current_servers: OnceCell::new(), earlier_servers: OnceCell::new() }
     }
 
-    /// Describes the names whose writers would go to a wrong place. `undone_ms` is the time of the apply that the change
-    /// undoes, if that apply is the newest.
+    /// Describes the names whose writers would go to a wrong place. `undone_ms` is the time of the apply that the
+    /// change undoes, if that apply is the newest.
     fn wrong_moves(&self, switching: &BTreeSet<DnsName>, undone_ms: Option<u64>) -> Vec<String> {
         let mut found = Vec::new();
         for (name, database) in self.writer_names() {

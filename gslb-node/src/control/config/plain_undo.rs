@@ -9,8 +9,8 @@ use gslb_state::{Revision, State};
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 
-/// For each app and the main file, the last apply whose author has since sent this node a file that failed. The log does
-/// not record such a failure, and a script that rolls back after it would revert a good change.
+/// For each app and the main file, the last apply whose author has since sent this node a file that failed. The log
+/// does not record such a failure, and a script that rolls back after it would revert a good change.
 #[derive(Default)]
 pub(crate) struct FailedApplies(Mutex<BTreeMap<Option<AppId>, Revision>>);
 
