@@ -11,8 +11,8 @@ use crate::context::text::first_and_more;
 use crate::control::admission::Case;
 use crate::rollback::is_automatic_rollback;
 use gslb_api::{ChangeKind, ObjectChange, TakenBack};
+use gslb_model::Config;
 use gslb_model::text::sanitize;
-use gslb_model::{AppId, Config};
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Feature, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,6 @@ struct UnknownHistory;
 /// The origin of a file that is being applied.
 struct Upload<'u> {
     actor: &'u str,
-    app: Option<&'u AppId>,
     exported: Revision,
     /// Whether the file has only one zone. The files of several zones can be cut from one export.
     is_one_zone: bool,
@@ -69,7 +68,7 @@ pub(super) async fn check(case: &mut Case) -> Result<()> {
             return Ok(Vec::new());
         }
         let exported = exported.map_err(|_| UnknownHistory)?;
-        let upload = Upload { actor: &actor, app: app.as_ref(), exported, is_one_zone };
+        let upload = Upload { actor: &actor, exported, is_one_zone };
         reverted_changes(&state.view_of(app.as_ref()), &upload, &changes)
     };
     let problem = match run_low_priority("cannot compare the configurations", work).await? {
@@ -280,7 +279,7 @@ mod tests {
         exported: Revision,
         next: &Config,
     ) -> Result<Vec<String>, UnknownHistory> {
-        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: false };
+        let upload = Upload { actor: "ci", exported, is_one_zone: false };
         let reverted = reverted_changes(state, &upload, &diff(&state.config, next))?;
         Ok(reverted.into_iter().map(|change| change.actor).collect())
     }
@@ -336,7 +335,7 @@ mod tests {
     #[test]
     fn file_of_one_zone_is_stale_until_it_changes_that_zone() {
         let (state, exported) = first_apply();
-        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: true };
+        let upload = Upload { actor: "ci", exported, is_one_zone: true };
         let count = |state: &State, next: &Config| {
             reverted_changes(state, &upload, &diff(&state.config, next)).unwrap().len()
         };
