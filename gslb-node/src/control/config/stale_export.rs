@@ -11,8 +11,8 @@ use crate::context::text::first_and_more;
 use crate::control::admission::Case;
 use crate::rollback::is_automatic_rollback;
 use gslb_api::{ChangeKind, ObjectChange, TakenBack};
+use gslb_model::Config;
 use gslb_model::text::sanitize;
-use gslb_model::{AppId, Config};
 use gslb_state::history::AppliedConfig;
 use gslb_state::{Feature, Revision, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,10 +25,22 @@ struct UnknownHistory;
 /// The origin of a file that is being applied.
 struct Upload<'u> {
     actor: &'u str,
-    app: Option<&'u AppId>,
     exported: Revision,
     /// Whether the file has only one zone. The files of several zones can be cut from one export.
     is_one_zone: bool,
+}
+
+impl Upload<'_> {
+    /// Returns whether an apply came from the same user and export.
+    fn has_made(&self, applied: &AppliedConfig) -> bool {
+        applied.actor == self.actor && applied.exported == Some(self.exported)
+    }
+
+    /// Returns whether the same user has applied the same export without changes after `applied`.
+    fn has_matched(&self, applied: &AppliedConfig) -> bool {
+        let mut exports = applied.matched_by.iter();
+        exports.any(|export| export.actor == self.actor && export.exported == self.exported)
+    }
 }
 
 /// Returns the export that the history records for an apply with this header, if any.
@@ -56,7 +68,7 @@ pub(super) async fn check(case: &mut Case) -> Result<()> {
             return Ok(Vec::new());
         }
         let exported = exported.map_err(|_| UnknownHistory)?;
-        let upload = Upload { actor: &actor, app: app.as_ref(), exported, is_one_zone };
+        let upload = Upload { actor: &actor, exported, is_one_zone };
         reverted_changes(&state.view_of(app.as_ref()), &upload, &changes)
     };
     let problem = match run_low_priority("cannot compare the configurations", work).await? {
@@ -105,11 +117,12 @@ fn reverted_changes(
     if !reaches_back(view, actor, exported) {
         return Err(UnknownHistory);
     }
-    let is_same_export = |own: &AppliedConfig| own.actor == actor && own.exported == Some(exported);
-    let last_apply = view.applied.iter().rfind(|own| is_same_export(own)).map(|own| own.revision);
+    let last_apply = view.applied.iter().rfind(|own| upload.has_made(own)).map(|own| own.revision);
     // The last apply of one zone may have been that of another zone.
     let base = last_apply.filter(|_| !is_one_zone).unwrap_or(exported);
-    let last_run = last_apply.max(last_empty_apply(view, upload));
+    // At its last run, the file had all earlier changes.
+    let last_match = view.applied.iter().rfind(|applied| upload.has_matched(applied));
+    let last_run = last_apply.max(last_match.map(|applied| applied.revision));
 
     let by_path: BTreeMap<&str, &ObjectChange> =
         changes.iter().map(|change| (change.path.as_str(), change)).collect();
@@ -127,7 +140,7 @@ fn reverted_changes(
         if applied.revision <= base || is_own_without_export {
             continue;
         }
-        let may_be_copied = author != actor && last_run > Some(applied.revision);
+        let may_be_copied = author != actor && last_run >= Some(applied.revision);
 
         let from = replaced.map_or(view.applied.since(), |replaced| replaced.revision);
         let before = view.config_at(from).map_err(|_| UnknownHistory)?;
@@ -136,7 +149,7 @@ fn reverted_changes(
             let Some(change) = by_path.get(later.path.as_str()) else { continue };
             let is_lost =
                 if may_be_copied { restores(change, &later) } else { reverts(change, &later) };
-            if is_same_export(applied) {
+            if upload.has_made(applied) {
                 reverted.remove(&later.path);
             } else if is_lost {
                 reverted.insert(later.path.clone(), taken_back(later.path, applied));
@@ -144,17 +157,6 @@ fn reverted_changes(
         }
     }
     Ok(reverted.into_values().collect())
-}
-
-/// Returns the caller's last apply that changed nothing, so that its file had all earlier changes. Only the audit trail
-/// records such an apply, and without its export, so the file may have been another one.
-fn last_empty_apply(view: &State, upload: &Upload<'_>) -> Option<Revision> {
-    let entry = view.audit.entries.iter().rfind(|entry| {
-        let is_empty_apply =
-            entry.change.starts_with("apply") && entry.change.contains(": no changes");
-        is_empty_apply && entry.actor == upload.actor && entry.app.as_ref() == upload.app
-    })?;
-    Some(entry.revision())
 }
 
 fn taken_back(path: String, applied: &AppliedConfig) -> TakenBack {
@@ -277,7 +279,7 @@ mod tests {
         exported: Revision,
         next: &Config,
     ) -> Result<Vec<String>, UnknownHistory> {
-        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: false };
+        let upload = Upload { actor: "ci", exported, is_one_zone: false };
         let reverted = reverted_changes(state, &upload, &diff(&state.config, next))?;
         Ok(reverted.into_iter().map(|change| change.actor).collect())
     }
@@ -333,7 +335,7 @@ mod tests {
     #[test]
     fn file_of_one_zone_is_stale_until_it_changes_that_zone() {
         let (state, exported) = first_apply();
-        let upload = Upload { actor: "ci", app: None, exported, is_one_zone: true };
+        let upload = Upload { actor: "ci", exported, is_one_zone: true };
         let count = |state: &State, next: &Config| {
             reverted_changes(state, &upload, &diff(&state.config, next)).unwrap().len()
         };

@@ -4,7 +4,7 @@ use super::judge::{Exception, Promise};
 use super::plan::{Event, Mode};
 use super::run::{Answers, Run, Violation, require};
 use super::world::World;
-use gslb_state::State;
+use gslb_state::{OverrideKind, State};
 
 impl World {
     /// Returns the exception that applies to all answers while the node's own network is broken.
@@ -45,6 +45,7 @@ impl Run {
         let mut expiries = state
             .overrides
             .values()
+            .filter(|entry| entry.kind != OverrideKind::ForceUp)
             .map(|it| it.expires_ms)
             .chain(state.splits.values().flatten().map(|split| split.expires_ms))
             .chain(state.shifts.values().flatten().map(|it| it.expires_ms));

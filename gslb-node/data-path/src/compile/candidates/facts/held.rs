@@ -96,7 +96,8 @@ impl Facts<'_> {
     pub(super) fn for_outer_name(self, outer: &ActiveHolds<'_>) -> Self {
         let is_held = self.unconfirmed == Some(UnconfirmedFailure::HeldByName);
         if is_held && outer.health_of(&self.origin.id).is_none() {
-            return Self { unconfirmed: Some(UnconfirmedFailure::LastResort), ..self };
+            let grade = Grade { overrules_probes: true, ..self.grade };
+            return Self { unconfirmed: Some(UnconfirmedFailure::LastResort), grade, ..self };
         }
         self
     }

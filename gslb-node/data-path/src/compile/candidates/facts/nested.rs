@@ -224,8 +224,9 @@ impl Facts<'_> {
     /// endpoint that is forced up under the same monitor. A drain in the inner name counts only as a failure.
     pub(super) fn behind(self, alias: &Self) -> Self {
         // The probes of the alias do not reach the fallback of the inner name. With the same monitor, they only repeat a
-        // failure that an operator has overruled with `force up`.
-        let is_overruled = self.hides_failure && self.check == alias.check;
+        // failure that an operator has overruled with `force up`. They also repeat a failure that the inner name holds.
+        let is_held = self.grade.overrules_probes && self.unconfirmed.is_some();
+        let is_overruled = (self.hides_failure && self.check == alias.check) || is_held;
         let ignores_probes = (self.role == Role::Fallback || is_overruled)
             && alias.entry_state <= EndpointState::Sick;
         let alias_state = if ignores_probes { EndpointState::Up } else { alias.entry_state };
