@@ -65,6 +65,13 @@ fn known_failures_still_fail() {
     assert!(errors.is_empty(), "{}", errors.join("\n"));
 }
 
+#[test]
+fn examples_pass_the_checks_of_status() {
+    let examples = tree::root().join("tests/properties/status/examples.txt");
+    let errors = check_file(&examples, check_status);
+    assert!(errors.is_empty(), "{}", errors.join("\n"));
+}
+
 mod long {
     use super::*;
 
