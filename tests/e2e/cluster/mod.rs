@@ -8,6 +8,7 @@ mod backups;
 mod backups_with_geoip;
 mod certificates;
 mod downgrade;
+mod held_names;
 mod joining;
 mod lost_volumes;
 mod members;
