@@ -8,6 +8,7 @@
 //! `survival` compares a node without a quorum with a cluster that has one.
 //! `previews` compares the previewed share of each address with the answers after a change.
 //! `single_site` turns the names into databases, and follows their active sites.
+//! `bystanders` compares the other names with and without the manual failback of one name.
 //! `edits` changes the file of such databases for a while.
 //! `elections` has pools whose servers elect a leader.
 //! `teams` makes the service an app, and adds limited callers, applies and undos.
@@ -16,6 +17,8 @@
 //! `coverage` fails if a steering field or command is never drawn.
 
 mod active_site;
+#[cfg(test)]
+mod bystanders;
 mod causes;
 pub mod coverage;
 pub mod edits;
@@ -108,13 +111,19 @@ fn assert_no_violations(mut violations: BTreeMap<u64, Violation>, further: Furth
     let lines = String::from_iter(lines);
     let Some((seed, violation)) = violations.pop_first() else { return };
 
-    let (plan, violation) = shrink(start(seed).1, violation, further);
+    let (plan, violation) = shrink(start(seed).1, violation, |plan| {
+        Run::new(plan).ok()?.play(&plan.events, further).err()
+    });
     eprintln!("== GSLB_TEST_SEEDS={seed}..{}\n# {violation}\n{plan}", seed + 1);
     panic!("these seeds break a promise:\n{lines}");
 }
 
 /// Removes events, objects and fields for as long as the same promise stays broken.
-fn shrink(mut plan: Plan, mut violation: Violation, further: FurtherCheck) -> (Plan, Violation) {
+fn shrink(
+    mut plan: Plan,
+    mut violation: Violation,
+    find_violation: impl Fn(&Plan) -> Option<Violation>,
+) -> (Plan, Violation) {
     // Continue behind the last removal, because the earlier attempts would mostly fail again.
     let mut start = 0;
     loop {
@@ -125,7 +134,7 @@ fn shrink(mut plan: Plan, mut violation: Violation, further: FurtherCheck) -> (P
             smaller(&plan.service).into_iter().map(|service| Plan { service, ..plan.clone() });
         let all = events.chain(services).enumerate();
         let found = all.clone().skip(start).chain(all.take(start)).find_map(|(at, plan)| {
-            let found = Run::new(&plan).ok()?.play(&plan.events, further).err()?;
+            let found = find_violation(&plan)?;
             (found.promise == violation.promise).then_some((at, plan, found))
         });
         let Some(found) = found else { return (plan, violation) };

@@ -57,7 +57,7 @@ pub(super) struct Evaluation<'s, 'v> {
     /// The number of names that were decided behind the current outermost alias.
     pub(super) steps: usize,
     /// Whether the name that is being decided, or an outer name, has manual failback.
-    serves_manual_failback: bool,
+    pub(super) serves_manual_failback: bool,
     pub(super) holds: ActiveHolds<'s>,
     /// Whether the facts include the settings that reports name as causes.
     pub(super) needs_causes: bool,
@@ -139,7 +139,7 @@ impl<'s, 'v> Evaluation<'s, 'v> {
                 pool: pool.id.clone(),
                 is_resolved: group.is_resolved,
                 ipv6,
-                rulings: rulings(&candidates, pool, group.is_resolved),
+                rulings: rulings(&candidates, pool, group.is_resolved, order.is_some()),
                 chosen: chosen_regions(state, pool, order),
                 long_failed: match outage_ms {
                     Some(outage_ms) => state.long_failed_regions(pool, outage_ms),

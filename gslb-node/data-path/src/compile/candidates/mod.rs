@@ -104,5 +104,5 @@ pub(super) fn rulings_of_pool(state: &State, pool: &Pool, is_resolved: bool) -> 
     let pools = [UsedPool { pool, role: Role::Regular, is_canary: false }];
     let mut views = Views::default();
     let candidates = Evaluation::new(state, &mut views).candidates(&pools, None, None, is_resolved);
-    rulings::rulings(&candidates, pool, is_resolved)
+    rulings::rulings(&candidates, pool, is_resolved, false)
 }

@@ -14,7 +14,12 @@ use std::net::IpAddr;
 
 /// Returns the rulings for one pool of a name. `candidates` has those of all its pools, and the candidates of one
 /// endpoint are adjacent. `is_resolved` is set if the name replaces aliases with their addresses.
-pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bool) -> Rulings {
+pub(super) fn rulings(
+    candidates: &[Candidate<'_>],
+    pool: &Pool,
+    is_resolved: bool,
+    has_manual_failback: bool,
+) -> Rulings {
     let name_has_ipv4 = candidates.iter().any(is_served_over_ipv4);
 
     let mut rulings = BTreeMap::new();
@@ -30,8 +35,13 @@ pub(super) fn rulings(candidates: &[Candidate<'_>], pool: &Pool, is_resolved: bo
             whole.state = first.entry_state;
         }
         let nesting = nesting(behind, is_resolved);
-        let mut ruling =
-            Ruling { whole, addresses: BTreeMap::new(), weights: BTreeMap::new(), nesting };
+        let mut ruling = Ruling {
+            whole,
+            addresses: BTreeMap::new(),
+            weights: BTreeMap::new(),
+            nesting,
+            has_manual_failback,
+        };
         if is_resolved {
             ruling.addresses = grades_of_addresses(behind, first.is_nested);
             ruling.weights = weights_of_addresses(behind);

@@ -84,7 +84,7 @@ impl PoolView {
         // Degraded endpoints must not make a name spill over to a maintenance page, or to a standby with manual failback.
         let counts_degraded = rulings.0.values().all(|it| it.whole.avoidance == Avoidance::None)
             || pool.endpoints.iter().any(|it| it.monitor == EndpointMonitor::Off)
-            || state.has_manual_failback(&pool.id);
+            || rulings.0.values().any(|ruling| ruling.has_manual_failback);
         let status = |(region, members): (&Arc<Region>, &Vec<usize>)| {
             let here = endpoints_at(pool, &states, members);
             Some(region_status(

@@ -92,6 +92,8 @@ pub(crate) struct Ruling {
     /// The weights of those `addresses` whose weight is not [`AddressWeight::FULL`].
     pub(crate) weights: BTreeMap<IpAddr, AddressWeight>,
     pub(crate) nesting: Nesting,
+    /// Whether the name uses the pool under a policy with manual failback.
+    pub(crate) has_manual_failback: bool,
 }
 
 /// Where the clients of an endpoint arrive. Only counts and forecasts read it.

@@ -61,7 +61,10 @@ impl<'s> Evaluation<'s, '_> {
             }
         }
 
-        let inner_name = InnerName::new(state, alias, &decided.candidates, flattens);
+        // A name that only shares the pool of the alias has no active site.
+        let is_behind_manual_failback =
+            self.serves_manual_failback && state.has_manual_failback(&alias.pool.id);
+        let inner_name = InnerName::new(&decided.candidates, flattens, is_behind_manual_failback);
         let by_entry = decided.candidates.chunk_by(|a, b| a.facts().entry.id == b.facts().entry.id);
 
         // A CNAME without IPv6 keeps its dual-stack clients. Once flattened, it would lose them to the other CNAMEs.
@@ -160,10 +163,9 @@ struct InnerName<'s> {
 
 impl<'s> InnerName<'s> {
     fn new(
-        state: &State,
-        alias: &Facts<'_>,
         candidates: &[Candidate<'s>],
         is_flattened: bool,
+        is_behind_manual_failback: bool,
     ) -> Self {
         let mut pools_with_avoided = BTreeSet::new();
         for candidate in candidates {
@@ -171,11 +173,7 @@ impl<'s> InnerName<'s> {
                 pools_with_avoided.insert(candidate.facts().home.pool);
             }
         }
-        Self {
-            is_flattened,
-            is_behind_manual_failback: state.has_manual_failback(&alias.pool.id),
-            pools_with_avoided,
-        }
+        Self { is_flattened, is_behind_manual_failback, pools_with_avoided }
     }
 
     /// Adds what the inner name's policy does with a candidate in `region`. `share` is the largest share of any
