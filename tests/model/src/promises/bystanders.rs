@@ -5,7 +5,8 @@
 //! once the brake has ended, because manual failback commits the confirmed failures of a pool earlier.
 //!
 //! The property does not hold for two facts that the state keeps for a whole pool, so the plans omit them. If any name
-//! of a pool has manual failback, the pool sheds no failing requests, and the end of a degradation begins no slow start.
+//! of a pool has manual failback, the pool sheds no failing requests, and the end of a degradation begins no slow
+//! start.
 
 use super::judge::Promise;
 use super::plan::{Event, Mode, Plan};
