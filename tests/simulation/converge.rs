@@ -109,7 +109,10 @@ fn health_mismatch(lab: &Lab) -> Option<String> {
         let is_true = |cause: Degradation| has_flapped && cause == Degradation::RareErrors;
         let votes_correctly = |node: &u64| {
             let vote = votes.and_then(|votes| votes.get(node));
-            vote.is_some_and(|vote| vote.up == is_up && vote.degraded.is_none_or(is_true))
+            vote.is_some_and(|vote| {
+                vote.up == is_up
+                    && vote.degraded.is_none_or(|cause| cause.degradation().is_some_and(is_true))
+            })
         };
         let mut assigned = lab.clusters().map(|(node, _)| node).filter(|node| {
             state.nodes.contains_key(node) && probing_nodes.probes(*node, id, monitor)

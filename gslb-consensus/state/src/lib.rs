@@ -98,9 +98,9 @@ pub use formats::{Encoding, UnknownFormat, decode_message, encode_message, optio
 pub use geo::Continent;
 pub use gslb_model::{Feature, Generation};
 pub use health::{
-    AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, Health,
+    AvoidedEndpoints, Brake, Brakes, CheckResult, Checks, Degradation, Degraded, DownCause, Health,
     HealthTable, HealthTransition, HealthTransitions, ProbePause, ProbingNode, ProbingNodes,
-    Report, Severity, UndoMoves, UndoneMove, Unsettled, Vote,
+    Report, Severity, UndoMoves, UndoneMove, Unsettled, Vote, VoteCause,
 };
 pub use health::{LeaderProblem, UnclearLeader};
 pub use history::Revert;

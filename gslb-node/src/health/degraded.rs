@@ -103,7 +103,7 @@ pub(crate) fn reason(state: &State, id: &EndpointId, cause: Degradation) -> Stri
     let host = state.address_health.get(id);
     let addresses = host.into_iter().flat_map(|host| host.addresses.values());
     let on_addresses = addresses.flat_map(|address| address.votes.values());
-    let vote = on_endpoint.chain(on_addresses).find(|vote| vote.degraded == Some(cause));
+    let vote = on_endpoint.chain(on_addresses).find(|vote| vote.degradation() == Some(cause));
     let reason = vote.map_or_else(|| cause.to_string(), |vote| vote.reason.clone());
 
     match state.config.endpoint(id).and_then(|(pool, _)| state.undone_move(&pool.id, cause)) {

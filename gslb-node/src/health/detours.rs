@@ -6,7 +6,7 @@ use gslb_api::WarningCode;
 use gslb_data_path::compile::changed_pools;
 use gslb_data_path::outlook::{Detour, DetourEffect, detours};
 use gslb_model::EndpointId;
-use gslb_state::{Degradation, ServedState, State};
+use gslb_state::{DownCause, ServedState, State};
 
 /// Returns the warnings, followed by the notes on paths that move no client to another region.
 pub(crate) fn findings(state: &ServedState) -> Vec<Finding> {
@@ -58,7 +58,7 @@ fn with_obstacle(finding: Finding, state: &State, detour: &Detour<'_>) -> Findin
 /// Returns the error of a node that cannot reach an endpoint. An observer has none.
 fn error<'s>(state: &'s State, id: &EndpointId) -> Option<&'s str> {
     let mut votes = state.health.votes.get(id)?.values();
-    Some(&votes.find(|vote| vote.degraded == Some(Degradation::Unreachable))?.reason)
+    Some(&votes.find(|vote| vote.degraded == Some(DownCause::Unreachable.into()))?.reason)
 }
 
 fn describe(state: &State, detour: &Detour<'_>) -> String {

@@ -106,7 +106,7 @@ mod tests {
         let mut scene = Scene::with_election(0);
         scene.0.time_ms += MINUTE_MS;
         let since_ms = scene.0.time_ms;
-        let degraded = Some(Degraded { cause: Degradation::Standby, since_ms });
+        let degraded = Some(Degraded { cause: Degradation::StandbyVotes, since_ms });
         let demoted = Health { degraded, ..Health::new(true, since_ms) };
         Arc::make_mut(&mut scene.0.health).agreed.insert("db-fra".parse().unwrap(), demoted);
         scene.0.time_ms += 3_000;

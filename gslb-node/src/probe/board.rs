@@ -6,7 +6,7 @@ use gslb_model::{Check, EndpointId, MonitorId, PoolId, RegionId};
 use gslb_state::health::{CheckOutcome, Relearned};
 use gslb_state::hosts::PreviousTargets;
 use gslb_state::served::{Failure, OwnResult, OwnResults};
-use gslb_state::{Degradation, Revision, State, Subject};
+use gslb_state::{Degradation, DownCause, Revision, State, Subject, VoteCause};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -24,13 +24,13 @@ pub struct OwnVerdict {
     /// The strongest evidence among the failures since the endpoint went down, or last kept replying. Only meaningful
     /// while it is down.
     pub evidence: Evidence,
-    /// The cause, if the endpoint is up but degraded, or down because it is unreachable.
-    pub degraded: Option<Degradation>,
+    /// The cause, if the endpoint is degraded, a standby or unreachable.
+    pub degraded: Option<VoteCause>,
 }
 
 impl OwnVerdict {
     fn abstains(&self) -> bool {
-        self.degraded == Some(Degradation::NoVerdict)
+        self.degraded == Some(Degradation::NoVerdict.into())
     }
 }
 
@@ -89,21 +89,28 @@ impl Rule {
             && probes.values().all(|verdict| verdict.up || verdict.evidence.is_rejection());
         let evidence = evidence.or(has_only_rejections.then_some(Evidence::Rejection));
         // The endpoint is degraded if it would be down without its degraded probes.
-        let causes = probes.values().filter_map(|verdict| verdict.degraded.filter(|_| verdict.up));
+        let causes = probes
+            .values()
+            .filter(|verdict| verdict.up)
+            .filter_map(|verdict| verdict.degraded?.degradation());
         let needs_degraded =
             up && !self.invert && decides(ups - causes.clone().count()) == Some(false);
-        let reached =
-            probes.values().filter(|it| it.degraded != Some(Degradation::Unreachable)).count();
+        let reached = probes
+            .values()
+            .filter(|probe| probe.degraded != Some(DownCause::Unreachable.into()))
+            .count();
         let unreachable =
-            (!self.invert && decides(reached) == Some(false)).then_some(Degradation::Unreachable);
-        let seen =
-            probes.values().filter(|it| it.degraded != Some(Degradation::NeverReached)).count();
-        let unseen = (!self.invert && seen == 0).then_some(Degradation::NeverReached);
+            (!self.invert && decides(reached) == Some(false)).then_some(DownCause::Unreachable);
+        let seen = probes
+            .values()
+            .filter(|probe| probe.degraded != Some(DownCause::NeverReached.into()))
+            .count();
+        let unseen = (!self.invert && seen == 0).then_some(DownCause::NeverReached);
         let degraded = causes
             .max_by_key(Degradation::rank)
             .filter(|_| needs_degraded)
-            .or(unseen)
-            .or(unreachable);
+            .map(VoteCause::from)
+            .or(unseen.or(unreachable).map(VoteCause::Down));
         let reason = self.reason(probes, up, degraded.is_some());
         Some(OwnVerdict { up, reason, evidence: evidence.unwrap_or_default(), degraded })
     }
@@ -339,7 +346,7 @@ impl Board {
             let outcome = if up {
                 state.outcome_if_up(&subject.endpoint, degraded)
             } else {
-                CheckOutcome::Fails(failure, degraded)
+                CheckOutcome::Fails(failure, degraded.and_then(VoteCause::down_cause))
             };
             (subject, OwnResult { outcome, reason })
         };

@@ -4,7 +4,7 @@ use super::failure::Evidence;
 use super::observation::Observation;
 use super::verdict::Verdict;
 use gslb_model::Monitor;
-use gslb_state::Degradation;
+use gslb_state::DownCause;
 use std::time::Instant;
 
 /// The timeouts beyond `fall` that a path needs if its probes were already bad.
@@ -34,8 +34,8 @@ impl PathWatch {
     }
 
     /// Returns the cause that a down verdict has.
-    pub(super) fn cause(&self) -> Option<Degradation> {
-        self.is_broken.then_some(Degradation::Unreachable)
+    pub(super) fn cause(&self) -> Option<DownCause> {
+        self.is_broken.then_some(DownCause::Unreachable)
     }
 
     /// Records a probe with its start, and the start of the latest passed probe of any target. The path is broken if

@@ -11,7 +11,7 @@ use super::verdict::{Surroundings, Verdict};
 use gslb_api::BalancerLoad;
 use gslb_model::{Check, EndpointId, Monitor, MonitorId};
 use gslb_state::command::ReportProbes;
-use gslb_state::{Command, Degradation, Report, State, Subject};
+use gslb_state::{Command, Report, State, Subject, Vote, VoteCause};
 use gslb_tools::random::Random;
 use std::f64::consts::TAU;
 use std::sync::Arc;
@@ -60,7 +60,7 @@ pub(crate) fn vote(
     node: usize,
     id: &EndpointId,
     up: bool,
-    cause: Option<Degradation>,
+    cause: Option<VoteCause>,
 ) -> Command {
     let (node, changes) = (node as u64 + 1, vec![(id.clone(), up, String::new())]);
     let seq = state.health.probing_nodes.get(&node).map_or(1, |it| it.seq + 1);
@@ -144,7 +144,7 @@ impl Probers {
         let now = self.start + Duration::from_secs(second);
         for task in self.tasks.iter_mut().filter(|it| it.node == node) {
             task.verdict = Verdict::with_history(task.verdict.learned(), now);
-            let own = state.vote_on(&task.subject, node as u64 + 1).and_then(|it| it.degraded);
+            let own = state.vote_on(&task.subject, node as u64 + 1).and_then(Vote::degradation);
             if let Some(cause) = own.or(state
                 .degradation_of(&task.subject)
                 .filter(|it| super::symptoms::is_measured_by(*it, &task.monitor)))
@@ -212,7 +212,8 @@ impl Probers {
             .iter()
             .filter(|it| has_changed && (it.node, it.endpoint) == (node, endpoint));
         let verdicts = own.filter_map(|it| {
-            let (up, degraded) = (it.verdict.phase().up()?, it.verdict.degradation());
+            let (up, degraded) =
+                (it.verdict.phase().up()?, it.verdict.degradation().map(VoteCause::from));
             let (reason, evidence) = (String::new(), result.evidence);
             Some((it.monitor.id.clone(), OwnVerdict { up, reason, evidence, degraded }))
         });

@@ -13,7 +13,7 @@ use gslb_data_path::outlook::MoveWatch;
 use gslb_state::Continent;
 use gslb_state::command::{PassTime, PutConfig};
 use gslb_state::sites::PathState;
-use gslb_state::{Command, Generation, NodeRecord, State};
+use gslb_state::{Command, Generation, NodeRecord, State, VoteCause};
 use gslb_tools::random::{Random, seeds};
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
@@ -251,8 +251,9 @@ fn simulate(mut app: App, setting: &str, counted: Range<f64>) -> (Vec<Cause>, us
         let up = verdict
             .observe(&result, &monitor, around, now)
             .or((was_down && before != after).then_some(false));
-        let command =
-            up.map(|up| vote(&state, site, id, up, if up { verdict.degradation() } else { after }));
+        let if_up = verdict.degradation().map(VoteCause::from);
+        let if_down = after.map(VoteCause::Down);
+        let command = up.map(|up| vote(&state, site, id, up, if up { if_up } else { if_down }));
         path.take_if(|_| result.ok && verdict.phase().up() == Some(true));
         let earliest = began[n] + 3.3;
         due[n] = match verdict.needs_confirmation() || verdict.extra_pause(&monitor, now).is_some()

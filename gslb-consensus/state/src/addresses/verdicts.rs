@@ -3,7 +3,7 @@
 use super::{Exclusion, Exclusions};
 use crate::health::ProbedTarget;
 use crate::schedule::Trigger;
-use crate::{Degradation, OldFeature, ProbingNodes, State, Vote};
+use crate::{OldFeature, ProbingNodes, State, Vote, VoteCause};
 use gslb_model::{EndpointId, Monitor};
 use serde::{Deserialize, Serialize};
 use std::cell::LazyCell;
@@ -51,12 +51,12 @@ pub struct AddressReport {
     pub up: bool,
     pub reason: String,
     #[serde(with = "crate::formats::optional")]
-    pub degraded: Option<Degradation>,
+    pub degraded: Option<VoteCause>,
 }
 
 impl AddressHealth {
     /// Returns whether the verdict and all votes are `up`, with the same degradation.
-    pub(crate) fn is_unanimous(&self, up: bool, degraded: Option<Degradation>) -> bool {
+    pub(crate) fn is_unanimous(&self, up: bool, degraded: Option<VoteCause>) -> bool {
         let verdict = if up { AddressVerdict::Up } else { AddressVerdict::Down };
         self.verdict == verdict
             && self.votes.values().all(|vote| (vote.up, vote.degraded) == (up, degraded))

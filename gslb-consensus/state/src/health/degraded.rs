@@ -7,6 +7,7 @@
 
 use super::RoughTime;
 use super::Vote;
+use super::stored_cause::StoredCause;
 use crate::schedule::Scheduled;
 use crate::{EndpointState, Health, OldFeature, State, StateSource, Subject};
 use gslb_model::{Endpoint, EndpointId, Monitor, Pool};
@@ -15,8 +16,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// The cause of a degradation. The order is part of the stored formats.
+/// The cause of a degradation. `apply` uses the order of the variants, so it must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "StoredCause", into = "StoredCause")]
 pub enum Degradation {
     /// The endpoint has recovered from a failure, and its cooldown has not ended.
     Cooldown,
@@ -34,14 +36,9 @@ pub enum Degradation {
         monitor: [u8; 2],
     },
     RareErrors,
-    /// The node gets no reply, although it reaches other endpoints. Only down votes have this cause.
-    Unreachable,
-    /// The node has had no reply since it started. Only down votes in pools with `single_site` have this cause.
-    NeverReached,
-    /// The endpoint replies, but does not pass its check. Only votes in pools with `expect = "one"` have this cause.
-    Standby,
-    /// Only the local changes of 0.9 have this cause, and `served/previous_release.rs` converts it.
-    MarkedFailure,
+    /// The votes report a standby where no election counts them: on one address of a host name, or in a pool that has
+    /// just lost `expect = "one"`.
+    StandbyVotes,
 }
 
 /// The harm that a degradation does to clients, from least to most.
@@ -60,8 +57,7 @@ impl Degradation {
             Self::SlowProbes | Self::SlowerThanUsual { .. } => Severity::Slow,
             Self::RareErrors => Severity::RareErrors,
             Self::Cooldown | Self::RequestErrors | Self::FailedProbes => Severity::Errors,
-            Self::NoVerdict | Self::Standby => Severity::Unknown,
-            Self::Unreachable | Self::NeverReached | Self::MarkedFailure => Severity::Unreachable,
+            Self::NoVerdict | Self::StandbyVotes => Severity::Unknown,
         }
     }
 
@@ -76,17 +72,6 @@ impl Degradation {
         (*self != Self::Cooldown, self.severity(), *self)
     }
 
-    /// Returns whether a vote with the verdict `up` can carry this cause.
-    pub fn fits(self, up: bool) -> bool {
-        let is_cause_of_down_vote = matches!(self, Self::Unreachable | Self::NeverReached);
-        if up { !is_cause_of_down_vote } else { is_cause_of_down_vote }
-    }
-
-    /// Returns whether a single probe cannot disprove the cause: slowness, rare errors or a broken path.
-    pub(crate) fn needs_several_probes(self) -> bool {
-        matches!(self, Self::SlowerThanUsual { .. } | Self::RareErrors | Self::Unreachable)
-    }
-
     /// Returns whether load can be the cause, so that moving the clients could spread the problem.
     pub fn may_be_overload(self) -> bool {
         !matches!(self, Self::Cooldown | Self::NoVerdict)
@@ -99,10 +84,9 @@ impl fmt::Display for Degradation {
             Self::Cooldown => "cooldown",
             Self::RequestErrors => "failed requests",
             Self::SlowProbes => "slow probes",
-            Self::FailedProbes | Self::MarkedFailure => "failed probes",
+            Self::FailedProbes => "failed probes",
             Self::NoVerdict => "no verdict",
-            Self::Unreachable | Self::NeverReached => "unreachable",
-            Self::Standby => "standby",
+            Self::StandbyVotes => "standby",
             Self::RareErrors => "occasional errors",
             Self::SlowerThanUsual { usual, took, .. } => {
                 return write!(f, "slower than usual: {took} instead of {usual}");
@@ -122,7 +106,7 @@ pub type AvoidedEndpoints = BTreeMap<EndpointId, Degradation>;
 
 /// Returns whether a node finds an endpoint up, with at most a mild degradation.
 fn is_healthy_or_mild(vote: &Vote) -> bool {
-    vote.up && vote.degraded.is_none_or(Degradation::is_mild)
+    vote.up && vote.degradation().is_none_or(Degradation::is_mild)
 }
 
 impl State {
@@ -315,7 +299,7 @@ impl State {
         }
 
         // Choose one of the reported causes. Without `AutoDegrade`, the order of the variants decides.
-        let causes = up_votes.filter_map(|vote| vote.degraded);
+        let causes = up_votes.filter_map(Vote::degradation);
         let mut cause = causes.clone().max()?;
         if self.has(OldFeature::AutoDegrade) {
             // The errors of an outvoted node do not make a slow endpoint a failing one.

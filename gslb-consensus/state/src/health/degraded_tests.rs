@@ -5,13 +5,20 @@ use super::verdict_tests::{ALL, cluster, traffic};
 use crate::bench::Bench;
 use crate::command::ReportProbes;
 use crate::feed::Serving;
-use crate::{Command, Degradation, Generation, Report, State, Unsettled};
+use crate::{Command, Degradation, Generation, Report, State, Unsettled, VoteCause};
 use Degradation::{Cooldown, FailedProbes};
 
 impl Bench {
-    pub(super) fn vote_degraded(&mut self, node: u64, cause: Degradation, endpoints: &[&str]) {
+    pub(super) fn vote_degraded(
+        &mut self,
+        node: u64,
+        cause: impl Into<VoteCause>,
+        endpoints: &[&str],
+    ) {
+        let cause = cause.into();
+        let reason = cause.degradation().map_or_default(|degradation| degradation.to_string());
         let ids = || endpoints.iter().map(|id| id.parse().unwrap());
-        let changes = ids().map(|id| (id, cause.fits(true), cause.to_string())).collect();
+        let changes = ids().map(|id| (id, cause.fits(true), reason.clone())).collect();
         let report = Report { node, incarnation: 1, seq: self.state.index + 1, changes };
         let report = ReportProbes::new(&self.state, report, Default::default(), Vec::new());
         let degraded = ids().map(|id| (id, cause)).collect();

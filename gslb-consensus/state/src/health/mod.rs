@@ -15,6 +15,7 @@
 pub(crate) mod brake;
 pub(crate) mod disputed;
 pub(crate) mod probing_nodes;
+pub(crate) mod stored_cause;
 pub(crate) mod transitions;
 pub(crate) mod votes;
 
@@ -35,6 +36,7 @@ mod report_health;
 mod report_probes;
 mod rough_time;
 mod undone_moves;
+mod vote_cause;
 
 #[cfg(test)]
 mod degraded_tests;
@@ -72,4 +74,5 @@ pub use report_probes::{ProbedTarget, ReportProbes};
 pub use rough_time::RoughTime;
 pub use transitions::{HealthTransition, HealthTransitions};
 pub use undone_moves::{UndoMoves, UndoneMove};
+pub use vote_cause::{DownCause, VoteCause};
 pub use votes::{Health, HealthTable, ProbingNode, Vote, Votes};

@@ -2,7 +2,9 @@
 
 use super::degraded_tests::healthy;
 use super::verdict_tests::{ALL, traffic};
-use crate::Degradation::{Cooldown, Unreachable};
+use crate::Degradation::Cooldown;
+use crate::DownCause::Unreachable;
+use crate::VoteCause;
 use crate::bench::Bench;
 use crate::emergency::EmergencyView;
 use crate::feed::Serving;
@@ -54,9 +56,9 @@ fn path_needs_current_timeouts_and_has_a_cooldown() {
     bench.vote(1, false, &["fra-1"]);
     assert_eq!(from_asia(&bench), Some(PathState::Doubtful));
     for (cause, path) in [
-        (Cooldown, None),
-        (Unreachable, Some(PathState::JustBroken)),
-        (Cooldown, Some(PathState::Recovering)),
+        (VoteCause::Degraded(Cooldown), None),
+        (VoteCause::Down(Unreachable), Some(PathState::JustBroken)),
+        (VoteCause::Degraded(Cooldown), Some(PathState::Recovering)),
     ] {
         bench.vote_degraded(1, cause, &["fra-1"]);
         assert_eq!(from_asia(&bench), path);

@@ -164,7 +164,7 @@ impl State {
         for id in endpoints {
             let Some(votes) = health.votes.get_mut(id) else { continue };
             for vote in votes.values_mut() {
-                if vote.degraded.is_some_and(Degradation::is_mild) {
+                if vote.degradation().is_some_and(Degradation::is_mild) {
                     vote.degraded = None;
                 }
             }

@@ -1,6 +1,6 @@
 //! A node reports probe results that changed.
 
-use super::{Degradation, ProbingNode, ProbingNodes, Vote};
+use super::{ProbingNode, ProbingNodes, Vote, VoteCause};
 use crate::command::change::{Change, Sender};
 use crate::{Generation, Reply, State};
 use gslb_model::EndpointId;
@@ -26,7 +26,7 @@ pub(super) struct Details<'r> {
     /// The failures that the node's own network cannot have caused.
     pub(super) confirmed: &'r BTreeSet<EndpointId>,
     /// The causes of degraded or unreachable endpoints.
-    pub(super) degraded: &'r BTreeMap<EndpointId, Degradation>,
+    pub(super) degraded: &'r BTreeMap<EndpointId, VoteCause>,
     /// The failures with a reply that a broken check could explain.
     pub(super) replied: &'r BTreeSet<EndpointId>,
 }

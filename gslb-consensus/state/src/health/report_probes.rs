@@ -1,7 +1,7 @@
 //! A node reports changed probe results on endpoints and their addresses, together with the targets that it probed.
 
 use super::report_health::Details;
-use super::{Degradation, Report};
+use super::{Report, VoteCause};
 use crate::addresses::AddressReport;
 use crate::command::change::{Change, Sender};
 use crate::formats::optional;
@@ -29,7 +29,7 @@ pub struct ReportProbes {
     pub targets: BTreeMap<EndpointId, ProbedTarget>,
     /// The endpoints in the report that are degraded or unreachable.
     #[serde(with = "optional")]
-    pub degraded: BTreeMap<EndpointId, Degradation>,
+    pub degraded: BTreeMap<EndpointId, VoteCause>,
     /// The endpoints in the report that fail with a reply that a broken check could explain. It must be empty without
     /// [`Feature::RepliesFirst`](crate::Feature::RepliesFirst).
     #[serde(with = "optional")]

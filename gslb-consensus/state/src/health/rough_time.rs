@@ -47,5 +47,6 @@ mod tests {
             assert!(ms - RoughTime::from_ms(ms).ms() <= (ms / 8).max(9), "{ms}");
         }
         assert!(size_of::<Option<crate::Degradation>>() <= 5);
+        assert!(size_of::<Option<crate::VoteCause>>() <= 5);
     }
 }

@@ -1,6 +1,6 @@
 //! The latest health transitions, each with its reason.
 
-use super::{CheckOutcome, Degradation, Vote};
+use super::{CheckOutcome, Degradation, Vote, VoteCause};
 use crate::audit::push_newest;
 use crate::formats::optional;
 use crate::sites::Unprobed;
@@ -89,7 +89,7 @@ fn explaining_vote<'v>(
 ) -> Option<&'v Vote> {
     let supporting = votes.iter().filter(|(_, vote)| vote.up == up);
     let (_, vote) = supporting.max_by_key(|(node, vote)| {
-        (vote.degraded == degraded, !vote.abstains(), vote.since_ms, *node)
+        (vote.degraded == degraded.map(VoteCause::from), !vote.abstains(), vote.since_ms, *node)
     })?;
     Some(vote)
 }
@@ -224,9 +224,9 @@ mod tests {
             let state = State { generation, ..State::default() };
             state.transition_reason(&"db".parse().unwrap(), &vote)
         };
-        assert_eq!(reason(Generation::NEWEST, Some(Degradation::Standby)), "standby, HTTP 503");
+        assert_eq!(reason(Generation::NEWEST, Some(VoteCause::Standby)), "standby, HTTP 503");
         assert_eq!(reason(Generation::NEWEST, None), "HTTP 503");
-        assert_eq!(reason(Generation::FIFTEENTH, Some(Degradation::Standby)), "HTTP 503");
+        assert_eq!(reason(Generation::FIFTEENTH, Some(VoteCause::Standby)), "HTTP 503");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use super::brake::HealthChange;
 use super::degraded::{Degradation, Degraded};
 use super::elections::Election;
+use super::vote_cause::VoteCause;
 use crate::formats::optional;
 use crate::schedule::Trigger;
 use crate::sites::Paths;
@@ -34,9 +35,9 @@ pub struct Vote {
     /// Whether the node has been silent since it voted. The vote then loses ties, and changes no health by itself.
     #[serde(with = "optional")]
     pub is_old: bool,
-    /// The cause, if the node finds the endpoint up but degraded, or down because it is unreachable.
+    /// The cause, if the node finds the endpoint degraded, a standby or unreachable.
     #[serde(with = "optional")]
-    pub degraded: Option<Degradation>,
+    pub degraded: Option<VoteCause>,
     /// Whether the vote is a failure with a reply that a broken check could explain, such as HTTP 404.
     #[serde(with = "optional")]
     pub has_reply: bool,
@@ -45,7 +46,11 @@ pub struct Vote {
 impl Vote {
     /// Returns whether the node cannot probe the endpoint. Such a vote counts in no quorum.
     pub fn abstains(&self) -> bool {
-        self.degraded == Some(Degradation::NoVerdict)
+        self.degradation() == Some(Degradation::NoVerdict)
+    }
+
+    pub fn degradation(&self) -> Option<Degradation> {
+        self.degraded?.degradation()
     }
 
     pub fn is_healthy(&self) -> bool {

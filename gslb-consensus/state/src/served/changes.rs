@@ -1,5 +1,6 @@
 //! The differences between a node's copy of the state and the state that it started from.
 
+use super::previous_release::LocalHealth;
 use super::{Holds, Safeguards};
 use crate::Replica;
 use crate::UndoneMove;
@@ -56,6 +57,19 @@ impl<K: Ord + Clone, V: Clone + Eq> Table<K, V> for SharedMap<K, V> {
             Some(value) => self.insert(key.clone(), value),
             None => self.remove(key),
         };
+    }
+}
+
+impl Table<EndpointId, LocalHealth> for SharedMap<EndpointId, Health> {
+    fn delta_to(&self, new: &Self) -> Delta<EndpointId, LocalHealth> {
+        let changed = self.differing(new);
+        changed
+            .map(|entry| (entry.key.clone(), entry.new.cloned().map(LocalHealth::from)))
+            .collect()
+    }
+
+    fn put(&mut self, id: &EndpointId, own: Option<LocalHealth>) {
+        self.put(id, own.map(|own| own.health));
     }
 }
 
@@ -142,7 +156,7 @@ macro_rules! tables {
 // The parts of the state that a node may change alone. This list is part of feed 9 and of version 2 of `failovers`.
 // Only version 0.7 fills `unused`.
 tables! {
-    health: EndpointId, Health = health.agreed;
+    health: EndpointId, LocalHealth = health.agreed;
     votes: EndpointId, Votes = health.votes;
     probing_nodes: u64, ProbingNode = health.probing_nodes;
     awaiting_verdict: EndpointId, bool = awaiting_verdict;
@@ -195,6 +209,11 @@ impl LocalChanges {
         own
     }
 
+    /// Iterates over the changed entries of the health. `None` removes an entry.
+    pub(super) fn own_health(&self) -> impl Iterator<Item = (&EndpointId, Option<&Health>)> {
+        self.health.iter().map(|(id, own)| (id, own.as_ref().map(|own| &own.health)))
+    }
+
     /// Returns whether the node's own results have replaced the committed ones for an endpoint.
     pub(super) fn covers(&self, id: &EndpointId) -> bool {
         self.votes.contains_key(id)
@@ -210,7 +229,7 @@ impl LocalChanges {
 
     /// Returns whether the node's own health for an endpoint is down.
     pub(super) fn sets_down(&self, id: &EndpointId) -> bool {
-        matches!(self.health.get(id), Some(Some(own)) if !own.up)
+        matches!(self.health.get(id), Some(Some(own)) if !own.health.up)
     }
 
     /// Updates the manual failovers that a node remembers as its `own`.

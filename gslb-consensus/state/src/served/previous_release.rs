@@ -3,23 +3,107 @@
 //! That release stores a held failure as a *mark*: the endpoint is up, with a special degradation.
 
 use super::{HoldReason, LocalChanges};
-use crate::{Degradation, Feature, Health, State};
+use crate::formats::optional;
+use crate::health::Election;
+use crate::health::stored_cause::StoredCause;
+use crate::sites::Paths;
+use crate::{Degraded, Feature, Health, State};
+use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Returns the cause and the start of the failure that 0.9 has marked, or `None` if the health is true.
-fn mark(health: &Health) -> Option<(Degradation, u64)> {
-    let degraded = health.degraded?;
-    // No vote gives an endpoint that is up these causes.
-    let is_mark = matches!(degraded.cause, Degradation::Unreachable | Degradation::MarkedFailure);
-    (health.up && is_mark).then_some((degraded.cause, degraded.since_ms))
+/// The kind of failure that 0.9 has marked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mark {
+    Silent,
+    Failed,
+}
+
+/// The health of an endpoint in [`LocalChanges`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "StoredHealth", into = "StoredHealth")]
+pub(crate) struct LocalHealth {
+    /// With a mark, the endpoint is up, and has been degraded since the start of its failure.
+    pub(super) health: Health,
+    pub(super) mark: Option<Mark>,
+}
+
+impl From<Health> for LocalHealth {
+    fn from(health: Health) -> Self {
+        Self { health, mark: None }
+    }
+}
+
+/// The layout of [`Health`], with a cause that can be a mark.
+#[derive(Serialize, Deserialize)]
+struct StoredHealth {
+    up: bool,
+    since_ms: u64,
+    #[serde(with = "optional")]
+    degraded: Option<StoredDegraded>,
+    #[serde(with = "optional")]
+    unconfirmed_until_ms: Option<u64>,
+    #[serde(with = "optional")]
+    paths: Paths,
+    #[serde(with = "optional")]
+    election: Election,
+    #[serde(with = "optional")]
+    has_reply: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+struct StoredDegraded {
+    cause: StoredCause,
+    since_ms: u64,
+}
+
+impl From<StoredHealth> for LocalHealth {
+    fn from(stored: StoredHealth) -> Self {
+        let StoredHealth {
+            up,
+            since_ms,
+            degraded,
+            unconfirmed_until_ms,
+            paths,
+            election,
+            has_reply,
+        } = stored;
+        // No vote gives an endpoint that is up these causes.
+        let mark = match degraded.map(|degraded| degraded.cause) {
+            Some(StoredCause::Unreachable) if up => Some(Mark::Silent),
+            Some(StoredCause::MarkedFailure) if up => Some(Mark::Failed),
+            _ => None,
+        };
+
+        let degraded = degraded
+            .map(|StoredDegraded { cause, since_ms }| Degraded { cause: cause.into(), since_ms });
+        let health =
+            Health { up, since_ms, degraded, unconfirmed_until_ms, paths, election, has_reply };
+        Self { health, mark }
+    }
+}
+
+impl From<LocalHealth> for StoredHealth {
+    fn from(LocalHealth { health, mark }: LocalHealth) -> Self {
+        let Health { up, since_ms, degraded, unconfirmed_until_ms, paths, election, has_reply } =
+            health;
+        let degraded = degraded.map(|Degraded { cause, since_ms }| {
+            let cause = match mark {
+                Some(Mark::Silent) => StoredCause::Unreachable,
+                Some(Mark::Failed) => StoredCause::MarkedFailure,
+                None => cause.into(),
+            };
+            StoredDegraded { cause, since_ms }
+        });
+        Self { up, since_ms, degraded, unconfirmed_until_ms, paths, election, has_reply }
+    }
 }
 
 impl LocalChanges {
     /// Replaces the marks with the true health, and with safeguards that hold the same names.
     pub(crate) fn without_marks(&self, base: &State) -> Cow<'_, Self> {
-        let has_marks = self.health.values().flatten().any(|health| mark(health).is_some())
+        let has_marks = self.health.values().flatten().any(|own| own.mark.is_some())
             || self.slow_starts.values().flatten().any(|start| start.is_marked);
         if !has_marks {
             return Cow::Borrowed(self);
@@ -27,10 +111,10 @@ impl LocalChanges {
 
         let mut changes = self.clone();
         let mut pools = BTreeSet::new();
-        for (id, health) in &mut changes.health {
-            let Some(health) = health else { continue };
-            let Some((cause, since_ms)) = mark(health) else { continue };
-            health.degraded = None;
+        for (id, own) in &mut changes.health {
+            let Some(LocalHealth { health, mark }) = own else { continue };
+            let Some(mark) = mark.take() else { continue };
+            let Some(Degraded { since_ms, .. }) = health.degraded.take() else { continue };
             // The brake keeps an endpoint with a held failure up.
             let is_braked =
                 changes.held.get(id).map_or(base.held.contains_key(id), Option::is_some);
@@ -39,7 +123,7 @@ impl LocalChanges {
                 health.since_ms = since_ms;
             }
 
-            if cause == Degradation::Unreachable {
+            if mark == Mark::Silent {
                 changes.safeguards.silent.insert(id.clone());
             }
             pools.extend(base.config.endpoint(id).map(|(pool, _)| pool.id.clone()));

@@ -10,7 +10,7 @@ use super::{Connectivity, Facts, Failure, LocalChanges, OwnResults};
 use crate::addresses::AddressVerdict;
 use crate::health::CheckOutcome;
 use crate::is_nonempty_and_all;
-use crate::{Degradation, EndpointState, Hosts, OverrideTarget, State, StateSource};
+use crate::{DownCause, EndpointState, Hosts, OverrideTarget, State, StateSource};
 use gslb_model::{DnsName, Endpoint, EndpointId, Pool, PoolId, RegionId, SteeredName, Target};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,7 @@ impl Facts {
         self.results.retain(|subject, result| {
             result.outcome = match result.outcome {
                 CheckOutcome::Works(_) => CheckOutcome::Works(base.degradation_of(subject)),
-                CheckOutcome::Fails(failure, Some(Degradation::Unreachable)) => {
+                CheckOutcome::Fails(failure, Some(DownCause::Unreachable)) => {
                     CheckOutcome::Fails(failure, None)
                 }
                 other => other,

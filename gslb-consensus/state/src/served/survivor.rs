@@ -214,7 +214,8 @@ impl Survivor {
         let (mut changes, next_ms) = self.changes.advanced(base, facts);
         // Record even the unchanged health of alternatives, because a commit is served before the next update.
         for id in alternatives.into_iter().filter(|id| base.health.is_up(id)) {
-            changes.health.entry(id.clone()).or_insert_with(|| base.health.agreed.get(id).cloned());
+            let committed = base.health.agreed.get(id).cloned();
+            changes.health.entry(id.clone()).or_insert(committed.map(Into::into));
         }
         self.changes = Arc::new(changes);
         next_ms
@@ -283,8 +284,8 @@ impl LocalChanges {
     /// delay than the brake's window also occurs with a quorum.
     fn older_failures(&self, base: &State) -> BTreeMap<EndpointId, u64> {
         let mut older = BTreeMap::new();
-        for (id, own) in &self.health {
-            let Some(since_ms) = own.as_ref().and_then(failed_since_ms) else { continue };
+        for (id, own) in self.own_health() {
+            let Some(since_ms) = own.and_then(failed_since_ms) else { continue };
             let Some((pool, _)) = base.config.endpoint(id) else { continue };
             let committed_ms = base.health.agreed.get(id).and_then(failed_since_ms);
             if committed_ms.is_some_and(|at_ms| since_ms + base.window_ms(pool) < at_ms) {
@@ -307,11 +308,9 @@ impl LocalChanges {
             return false;
         }
 
-        for (id, own) in &self.health {
+        for (id, own) in self.own_health() {
             let committed = base.health.agreed.get(id);
-            if is_elected(own.as_ref()) != is_elected(committed)
-                || lacks_degradation(committed, own.as_ref())
-            {
+            if is_elected(own) != is_elected(committed) || lacks_degradation(committed, own) {
                 return false;
             }
         }

@@ -7,6 +7,7 @@ use crate::formats::Encoding;
 use crate::health::CheckOutcome;
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
+use crate::served::previous_release::{LocalHealth, Mark};
 use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
 use crate::{Command, Degradation, Degraded, Generation, Health, Subject};
 use crate::{decode_message, encode_message};
@@ -306,14 +307,24 @@ fn previous_release_gets_the_committed_health_of_a_held_site() {
 fn mark_of_the_previous_release_holds_its_names() {
     let base = &holding_node(Generation::FLOOR).bench.state;
     let id: EndpointId = "f".parse().unwrap();
-    for cause in [Degradation::Unreachable, Degradation::MarkedFailure] {
-        let degraded = Some(Degraded { cause, since_ms: 7 });
+    for (mark, cause_byte) in [(Mark::Silent, 7), (Mark::Failed, 10)] {
+        let degraded = Some(Degraded { cause: Degradation::FailedProbes, since_ms: 7 });
+        let health = Health { degraded, ..Health::new(true, 1) };
+        let marked = LocalHealth { health: health.clone(), mark: Some(mark) };
+
+        // A mark differs from an ordinary health only in the number of its cause, which is 3 for failed probes.
+        let mut bytes = encode_message(&health);
+        let position = bytes.iter().rposition(|byte| *byte == 3).unwrap();
+        bytes[position] = cause_byte;
+        assert_eq!(encode_message(&marked), bytes);
+        assert_eq!(decode_message::<LocalHealth>(&bytes).unwrap(), marked);
+
         let mut changes = LocalChanges::default();
-        changes.health.insert(id.clone(), Some(Health { degraded, ..Health::new(true, 1) }));
+        changes.health.insert(id.clone(), Some(marked));
 
         let served = changes.served_over(base);
         assert_eq!(served.health.agreed.get(&id), Some(&Health::new(false, 7)));
         assert_eq!(served.holds.sites().count(), 1);
-        assert_eq!(served.holds.safeguards.silent.contains(&id), cause == Degradation::Unreachable);
+        assert_eq!(served.holds.safeguards.silent.contains(&id), mark == Mark::Silent);
     }
 }

@@ -9,7 +9,7 @@ impl LocalChanges {
     /// Returns the endpoints and addresses that the node removes from the answers of `base`, or returns to them.
     pub fn verdicts(&self, base: &State) -> BTreeMap<Subject, bool> {
         let mut verdicts = BTreeMap::new();
-        for (id, health) in &self.health {
+        for (id, health) in self.own_health() {
             if let Some(health) = health
                 && health.up != base.health.is_up(id)
             {
@@ -50,7 +50,7 @@ impl LocalChanges {
                     exclusions.get_or_insert_default().insert(address, Exclusion::Down);
                 }
             } else if base.health.is_up(&endpoint) != up && !base.held.contains_key(&endpoint) {
-                changes.health.insert(endpoint, Some(Health::new(up, base.time_ms)));
+                changes.health.insert(endpoint, Some(Health::new(up, base.time_ms).into()));
             }
         }
         changes

@@ -2,7 +2,7 @@
 
 use crate::addresses::AddressVerdict;
 use crate::command::change::{Change, Sender};
-use crate::{Degradation, Generation, Health, Reply, State, Vote};
+use crate::{DownCause, Generation, Health, Reply, State, Vote};
 use geo::Continent;
 use gslb_model::EndpointId;
 use serde::{Deserialize, Serialize};
@@ -164,7 +164,7 @@ impl State {
         let was_broken = known.is_some_and(|it| it.state > PathState::Doubtful)
             && health.degraded.is_none_or(|it| it.cause.is_mild());
         let state = match () {
-            () if most_sites(|it| it.degraded == Some(Degradation::Unreachable)) => {
+            () if most_sites(|vote| vote.degraded == Some(DownCause::Unreachable.into())) => {
                 let since_ms = known
                     .filter(|it| it.state >= PathState::JustBroken)
                     .map_or(self.time_ms, |it| it.since_ms);
@@ -178,7 +178,9 @@ impl State {
 
             () if most_sites(|it| !it.up) => PathState::Doubtful,
             () if was_broken
-                && most_sites(|it| !it.up || it.degraded.is_some_and(|it| !it.is_mild())) =>
+                && most_sites(|vote| {
+                    !vote.up || vote.degradation().is_some_and(|cause| !cause.is_mild())
+                }) =>
             {
                 PathState::Recovering
             }

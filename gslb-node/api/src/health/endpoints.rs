@@ -1,7 +1,7 @@
 //! The health of endpoints, with the verdict of each probing node.
 
 use crate::{FrozenPool, HealthState, OverrideWord, ProbeLine, ReadLabel, RevisionText};
-use gslb_state::{Degradation, Revision, StateSource};
+use gslb_state::{Degradation, Revision, StateSource, VoteCause};
 use serde::{Deserialize, Serialize};
 
 /// The response to `GET /v1/health`.
@@ -186,16 +186,18 @@ string_enum! {
 impl From<Degradation> for DegradedCause {
     fn from(cause: Degradation) -> Self {
         match cause {
-            Degradation::FailedProbes
-            | Degradation::RareErrors
-            | Degradation::Unreachable
-            | Degradation::NeverReached
-            | Degradation::MarkedFailure => Self::FailedProbes,
+            Degradation::FailedProbes | Degradation::RareErrors => Self::FailedProbes,
             Degradation::SlowProbes | Degradation::SlowerThanUsual { .. } => Self::SlowProbes,
             Degradation::RequestErrors => Self::FailedRequests,
             Degradation::Cooldown => Self::Cooldown,
-            Degradation::NoVerdict | Degradation::Standby => Self::NoVerdict,
+            Degradation::NoVerdict | Degradation::StandbyVotes => Self::NoVerdict,
         }
+    }
+}
+
+impl From<VoteCause> for DegradedCause {
+    fn from(cause: VoteCause) -> Self {
+        cause.degradation().map_or(Self::FailedProbes, Self::from)
     }
 }
 

@@ -78,7 +78,8 @@ impl Outbox {
     }
 
     pub(super) fn add(&mut self, id: &TaskId, verdict: OwnVerdict) {
-        let is_good = verdict.up && verdict.degraded <= Some(Degradation::Cooldown);
+        let is_good = verdict.up
+            && verdict.degraded.is_none_or(|cause| cause == Degradation::Cooldown.into());
         if is_good {
             self.recoveries.open()
         } else {

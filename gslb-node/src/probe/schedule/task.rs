@@ -14,7 +14,7 @@ use gslb_api::Shortage;
 use gslb_clock as clock;
 use gslb_model::{Check, MonitorId};
 use gslb_state::sites::PathState;
-use gslb_state::{Degradation, State};
+use gslb_state::{Degradation, DownCause, State, Vote, VoteCause};
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 
@@ -35,7 +35,7 @@ pub(super) struct Task {
     /// The failures in a row whose reply a broken check could explain.
     replies: u8,
     /// The cause that the last down verdict had.
-    down_cause: Option<Degradation>,
+    down_cause: Option<VoteCause>,
     /// Whether the first results continue a committed degradation. It does not after a change of the check.
     pub(super) may_restore: bool,
     /// The inconclusive results in a row that count towards an abstention.
@@ -155,10 +155,10 @@ impl Task {
         if let Some(up) = verdict.observe(result, monitor, around, now).or(new_cause) {
             let (reason, degraded) = match up {
                 true if *purpose == Purpose::Election => (result.reason.clone(), None),
-                true => (verdict.reason(result), verdict.degradation()),
+                true => (verdict.reason(result), verdict.degradation().map(VoteCause::from)),
                 false => (verdict.reason(result), cause),
             };
-            let up = up || degraded == Some(Degradation::Standby);
+            let up = up || degraded == Some(VoteCause::Standby);
             outbox.add(id, OwnVerdict { up, reason, evidence: result.evidence, degraded });
         } else if !result.ok && is_whole && before.up() == Some(false) {
             outlets.board.confirm_failure(endpoint, &monitor.id, result.evidence);
@@ -206,18 +206,18 @@ impl Task {
     }
 
     /// Records a result, and returns the cause that a down verdict has afterwards.
-    fn cause_if_down(&mut self, reading: &Reading<'_>) -> Option<Degradation> {
+    fn cause_if_down(&mut self, reading: &Reading<'_>) -> Option<VoteCause> {
         let Observation { ok, evidence, .. } = *reading.result;
         // The first good probes after a broken link must not turn the silence before them into a known failure.
         self.has_reached |= self.verdict.phase().up() == Some(true)
             || (!ok && (evidence == Evidence::Refusal || evidence.is_reply()));
         let unreachable = self.watch_path(reading);
         match self.target.purpose {
-            Purpose::Election => (ok || evidence.is_reply()).then_some(Degradation::Standby),
+            Purpose::Election => (ok || evidence.is_reply()).then_some(VoteCause::Standby),
             Purpose::SingleSite if !self.has_reached && self.id.0.address.is_none() => {
-                Some(Degradation::NeverReached)
+                Some(VoteCause::Down(DownCause::NeverReached))
             }
-            _ => unreachable,
+            _ => unreachable.map(VoteCause::Down),
         }
     }
 
@@ -225,7 +225,7 @@ impl Task {
     fn watch_path(
         &mut self,
         &Reading { state, node, result, started, last_pass, .. }: &Reading<'_>,
-    ) -> Option<Degradation> {
+    ) -> Option<DownCause> {
         let Self {
             id: (subject, _), target: Target { endpoint, monitor, .. }, verdict, path, ..
         } = self;
@@ -252,8 +252,8 @@ impl Task {
     fn restore(&mut self, &Reading { state, node, .. }: &Reading<'_>) {
         let (monitor, committed) = (&*self.target.monitor, state.degradation_of(&self.id.0));
         // The votes of a node expire if it stays away for long.
-        let own = state.vote_on(&self.id.0, node).map_or(committed, |vote| vote.degraded);
-        let own = own.filter(|it| it.fits(true) && self.verdict.phase() == Phase::default());
+        let own = state.vote_on(&self.id.0, node).map_or(committed, Vote::degradation);
+        let own = own.filter(|_| self.verdict.phase() == Phase::default());
         if let Some(cause) = own.or_else(|| {
             state.recent_degradations(&self.id.0).find(|it| is_measured_by(*it, monitor))
         }) {
@@ -310,7 +310,7 @@ impl Task {
 
     fn abstain(&self, result: &Observation, outbox: &mut Outbox) {
         let (reason, degraded) =
-            (format!("no verdict: {}", result.reason), Some(Degradation::NoVerdict));
+            (format!("no verdict: {}", result.reason), Some(Degradation::NoVerdict.into()));
         outbox.add(&self.id, OwnVerdict { up: true, reason, evidence: result.evidence, degraded });
     }
 

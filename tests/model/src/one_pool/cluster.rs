@@ -224,7 +224,7 @@ impl Cluster {
 
         let probed = endpoint.addresses.iter().filter(|_| endpoint.is_host_name);
         let addresses = probed.map(|address| AddressReport {
-            degraded: endpoint.is_degraded.then_some(Degradation::FailedProbes),
+            degraded: endpoint.is_degraded.then_some(Degradation::FailedProbes.into()),
             endpoint: endpoint_id(index).parse().unwrap(),
             address: *address,
             up: endpoint.is_healthy && !endpoint.dead.contains(address),
@@ -237,7 +237,9 @@ impl Cluster {
         let mut report =
             ReportProbes::new(self.state(), report, BTreeSet::new(), addresses.collect());
         if endpoint.is_degraded {
-            report.degraded.insert(endpoint_id(index).parse().unwrap(), Degradation::FailedProbes);
+            report
+                .degraded
+                .insert(endpoint_id(index).parse().unwrap(), Degradation::FailedProbes.into());
         }
         self.fixture.apply_ok(Command::ReportProbes(report));
     }

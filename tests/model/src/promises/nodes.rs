@@ -18,8 +18,8 @@ use gslb_state::sites::{MarkSilent, ReportUplink};
 use gslb_state::takeover::{Author, TakeoverId, TakeoverRequest};
 use gslb_state::traffic::{LocalFailover, RecordFailovers};
 use gslb_state::{
-    Caller, Command, Degradation, Envelope, Feature, Hosts, NodeRecord, ProbingNode, Proof,
-    Proposal, Reply, Report, Sender, State, Subject, decode_message, encode_message,
+    Caller, Command, Degradation, DownCause, Envelope, Feature, Hosts, NodeRecord, ProbingNode,
+    Proof, Proposal, Reply, Report, Sender, State, Subject, decode_message, encode_message,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -75,13 +75,15 @@ impl Mode {
             Self::Errors => (None, Some(Degradation::RequestErrors)),
             Self::Flaky => (None, Some(Degradation::FailedProbes)),
             Self::Rejecting => (None, Some(Degradation::NoVerdict)),
-            Self::Unreachable => (Some(Failure::Timeout), Some(Degradation::Unreachable)),
+            Self::Unreachable => {
+                return CheckOutcome::Fails(Failure::Timeout, Some(DownCause::Unreachable));
+            }
             Self::Missing => (Some(Failure::Rejection), None),
             Self::Silent => (Some(Failure::Timeout), None),
             Self::Refusing => (Some(Failure::Refusal), None),
         };
         match failure {
-            Some(failure) => CheckOutcome::Fails(failure, degraded),
+            Some(failure) => CheckOutcome::Fails(failure, None),
             None => CheckOutcome::Works(degraded),
         }
     }

@@ -216,7 +216,7 @@ fn reports(random: &mut Random, state: &State, pool: &Pool, endpoint: &Endpoint)
         Degradation::SlowProbes,
         Degradation::FailedProbes,
     ];
-    let degraded = (up && one_in(random, 2)).then(|| pick(random, &causes));
+    let degraded = (up && one_in(random, 2)).then(|| pick(random, &causes).into());
     let is_confirmed = !up && one_in(random, 2);
     let mut addresses = Vec::new();
     for (endpoint, all) in state.probed_addresses().into_iter().filter(|(id, _)| ids.contains(id)) {

@@ -3,7 +3,7 @@
 
 use super::decision::{Choice, Order, Sites, Waiting};
 use super::{manual_failovers, tiers_of};
-use crate::{Degradation, Feature, OldFeature, PoolWeights, State, is_nonempty_and_all};
+use crate::{DownCause, Feature, OldFeature, PoolWeights, State, is_nonempty_and_all};
 use gslb_model::{EndpointId, Failover, PolicyId, Pool, PoolId, RegionId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -205,7 +205,7 @@ impl<'s> LinkedPools<'s> {
     fn was_never_reached(&self, id: &EndpointId) -> bool {
         let against = self.state.live_votes(id).filter(|(_, vote)| !vote.up);
         is_nonempty_and_all(
-            against.map(|(_, vote)| vote.degraded == Some(Degradation::NeverReached)),
+            against.map(|(_, vote)| vote.degraded == Some(DownCause::NeverReached.into())),
         )
     }
 }

@@ -7,9 +7,7 @@ use crate::health::CheckOutcome;
 use crate::served::{Contact, Facts, Failure, OwnResults, Survivor};
 use crate::sites::tests::{TRAFFIC, two_and_one};
 use crate::traffic::{LocalFailover, RecordFailovers};
-use crate::{
-    Command, Degradation, Generation, OverrideKind, Report, decode_message, encode_message,
-};
+use crate::{Command, DownCause, Generation, OverrideKind, Report, decode_message, encode_message};
 use gslb_model::EndpointId;
 use std::sync::Arc;
 
@@ -56,7 +54,7 @@ fn name_leaves_an_unseen_site_only_for_a_witness_of_its_failure_or_an_operator()
                 (vec![("f".parse().unwrap(), false, String::new())], bench.state.index + 1);
             let report = Report { node, incarnation: 1, seq, changes };
             let report = ReportProbes::new(&bench.state, report, [].into(), Vec::new());
-            let degraded = [("f".parse().unwrap(), Degradation::NeverReached)].into();
+            let degraded = [("f".parse().unwrap(), DownCause::NeverReached.into())].into();
             bench.done(Command::ReportProbes(ReportProbes { degraded, ..report }));
         }
         bench.done(Command::ExpireProbingNode(crate::command::ExpireProbingNode {

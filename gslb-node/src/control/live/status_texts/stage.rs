@@ -17,7 +17,7 @@ use gslb_consensus::raft::{Member, RaftStatus, Role};
 use gslb_data_path::demand::Cells;
 use gslb_model::{AppId, EndpointId};
 use gslb_state::command::{PassTime, PutConfig, ReportProbes, SetDesiredRole};
-use gslb_state::{Command, Degradation, Generation, NodeRecord, Report, State};
+use gslb_state::{Command, Degradation, Generation, NodeRecord, Report, State, VoteCause};
 use gslb_test_traffic::TrafficFile;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -158,12 +158,12 @@ impl Stage {
     pub(super) fn slow_down(&mut self, site: &'static str) {
         self.slow_site = Some(site);
         let reason = "5 of the last 8 probes took over 800ms";
-        self.report(&self.endpoints_in(site), true, reason, Some(Degradation::SlowProbes));
+        self.report(&self.endpoints_in(site), true, reason, Some(Degradation::SlowProbes.into()));
     }
 
     /// Lets servers reply that they are not the leader.
     pub(super) fn stand_by(&mut self, endpoints: &[&str], reply: &str) {
-        self.report(endpoints, true, reply, Some(Degradation::Standby));
+        self.report(endpoints, true, reply, Some(VoteCause::Standby));
     }
 
     /// Commits the same verdict on some endpoints from each running node.
@@ -172,7 +172,7 @@ impl Stage {
         endpoints: &[impl AsRef<str>],
         up: bool,
         reason: &str,
-        cause: Option<Degradation>,
+        cause: Option<VoteCause>,
     ) {
         let ids: Vec<EndpointId> =
             endpoints.iter().map(|id| id.as_ref().parse().unwrap()).collect();

@@ -7,7 +7,7 @@ use crate::probe::board::OwnVerdict;
 use crate::probe::failure::Evidence;
 use crate::probe::{Failure, Passed, parse_config};
 use gslb_state::command::PutConfig;
-use gslb_state::{Command, Degradation, Degraded, Generation, Health, NodeRecord};
+use gslb_state::{Command, Degradation, Degraded, DownCause, Generation, Health, NodeRecord};
 use gslb_test_traffic::TrafficFile;
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -289,7 +289,7 @@ async fn restart_keeps_a_degradation_until_enough_probes_pass() {
             Health { degraded: Some(Degraded { cause, since_ms: 0 }), ..Health::new(true, 0) };
         Arc::make_mut(&mut state.health).agreed.insert("fra0".parse().unwrap(), health);
         let lab = Lab::settled(state, Fra::Healthy).await;
-        assert_eq!(lab.nodes[0].board.all()["fra0"].degraded, Some(cause));
+        assert_eq!(lab.nodes[0].board.all()["fra0"].degraded, Some(cause.into()));
         pass(20_000).await;
         assert_eq!(lab.avoided(), 0);
     }
@@ -430,7 +430,7 @@ async fn node_abstains_on_rejected_handshakes() {
     lab.fra.send_replace(Fra::RejectingTls);
     pass(60_000).await;
     assert_eq!(lab.nodes[0].measures.all().values().filter(|it| it.passes_elsewhere).count(), 1);
-    assert_eq!(lab.count(|it| it.degraded == Some(Degradation::NoVerdict)), 1);
+    assert_eq!(lab.count(|it| it.degraded == Some(Degradation::NoVerdict.into())), 1);
     lab.fra.send_replace(Fra::Healthy);
     pass(10_000).await;
     assert_eq!(lab.avoided(), 0);
@@ -438,7 +438,7 @@ async fn node_abstains_on_rejected_handshakes() {
 
 #[tokio::test(start_paused = true)]
 async fn only_silence_of_some_targets_is_a_broken_path() {
-    let is_unreachable = |it: &OwnVerdict| it.degraded == Some(Degradation::Unreachable);
+    let is_unreachable = |it: &OwnVerdict| it.degraded == Some(DownCause::Unreachable.into());
     for (setting, count) in [("", 20), ("degrade = '20%'", 0)] {
         let mut state = state(1, 20, Layout::OwnAddresses, ("http", setting));
         state.continents = Arc::new([(1, geo::Continent::Asia)].into());
