@@ -10,7 +10,7 @@ use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, Degradation, OverrideKind, OverrideTarget, State};
+use gslb_state::{Command, Degradation, OverrideKind, OverrideTarget, RegionInPool, State};
 use std::collections::BTreeSet;
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
@@ -68,6 +68,24 @@ fn after_errors(state: &State, pool: &PoolId, region: &RegionId) -> NextStep {
         format!("Wait: the errors in {region} have stopped")
     };
     step(&advice, None, SLOW_REGION)
+}
+
+/// Returns whether the safety rules accept a `force down`, and each of its pools keeps a region that works.
+fn can_force_down(state: &State, target: OverrideTarget) -> bool {
+    let mut pools = state.config.pools.values().filter(|pool| match &target {
+        OverrideTarget::Pool(id, _) => pool.id == *id,
+        OverrideTarget::Region(region) => state.config.pool_reaches(&pool.id, region),
+        OverrideTarget::Endpoint(_) => false,
+    });
+    let force_down = SetOverride {
+        target: target.clone(),
+        kind: OverrideKind::ForceDown,
+        reason: "next step".to_owned(),
+        for_ms: Some(4 * 3_600_000),
+    };
+
+    let Ok(after) = state.dry_run(Command::SetOverride(force_down)) else { return false };
+    pools.all(|pool| after.regions_in(pool).values().any(RegionInPool::is_up))
 }
 
 impl Incident {
@@ -168,7 +186,7 @@ impl Incident {
         if self.is_of_site() { self.sites() } else { format!("{} in {}", self.cause, self.sites()) }
     }
 
-    /// Returns the step for a node without a quorum. A suggested `force down` must pass the safety rules.
+    /// Returns the step for a node without a quorum.
     fn without_quorum(&self, state: &State, main: &Failure) -> NextStep {
         let region = &main.region;
         let sites = state.holds.sites().filter(|site| site.region == *region);
@@ -184,13 +202,7 @@ impl Incident {
             let pool = &main.pool;
             (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"))
         };
-        let force_down = SetOverride {
-            target,
-            kind: OverrideKind::ForceDown,
-            reason: "next step".to_owned(),
-            for_ms: Some(4 * 3_600_000),
-        };
-        if !pools.contains(&main.pool) || state.dry_run(Command::SetOverride(force_down)).is_err() {
+        if !pools.contains(&main.pool) || !can_force_down(state, target) {
             let command = "doctor --no-delegation".to_owned();
             return step("Restore the quorum first", Some(command), "runbooks/lost-quorum.md");
         }

@@ -6,7 +6,7 @@ use super::difference::{
 use super::object::Object;
 use crate::addresses::Exclusions;
 use crate::health::HeldFailure;
-use crate::hosts::{Existence, KeptAddresses};
+use crate::hosts::{CnameTargets, Existence, KeptAddresses};
 use crate::{ActiveSite, Health, SlowStart, State, Structure, Traffic, UndoneMove};
 use gslb_model::zone::Records;
 use gslb_model::{DnsName, EndpointId, PoolId, RegionId};
@@ -56,6 +56,15 @@ pub(super) fn diff_structure(old: &State, new: &State, emit: &mut Emit<'_>) {
     }
 }
 
+fn diff_cname_targets(old: &Arc<CnameTargets>, new: &Arc<CnameTargets>, emit: &mut Emit<'_>) {
+    diff_arc_maps(
+        old,
+        new,
+        |name, found: &Existence| Object::CnameTarget(name.clone(), *found),
+        emit,
+    );
+}
+
 pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
     let Traffic {
         weights,
@@ -86,8 +95,7 @@ pub(super) fn diff_traffic(old: &State, new: &State, emit: &mut Emit<'_>) {
         error_shares,
         cname_targets,
     } = new.traffic();
-    let target = |name: &DnsName, found: &Existence| Object::CnameTarget(name.clone(), *found);
-    diff_arc_maps(&old.cname_targets, cname_targets, target, emit);
+    diff_cname_targets(&old.cname_targets, cname_targets, emit);
     let undone = |id: &PoolId, it: &UndoneMove| Object::UndoneMove(id.clone(), it.clone());
     diff_arc_maps(&old.undone_moves, undone_moves, undone, emit);
     diff_arc_maps(&old.error_shares, error_shares, |k, v| Object::ErrorShare(k.clone(), *v), emit);

@@ -74,7 +74,7 @@ pub(super) fn apply_table(truth: &Truth<'_>, name: &SteeredName, sites: &mut [Si
     let is_served =
         sites.iter().any(|site| site.row == Some(Row::ActiveSite) || can_serve(&site.servers));
     if policy.is_some_and(|policy| policy.all_down.is_declared()) && !is_served {
-        for site in sites.iter_mut().filter(|site| !can_serve(&site.servers)) {
+        for site in sites.iter_mut().filter(|site| site.row.is_none()) {
             if can_serve(&site.without_silence) {
                 site.hold(Row::SilentSite);
             }
@@ -106,7 +106,8 @@ fn hold_active_site(sites: &mut [&mut Site<'_>], is_active: impl Fn(&RegionId) -
 }
 
 impl Run {
-    /// Checks that a likely minority leaves an active site only after an operator has taken it out.
+    /// Checks that a likely minority leaves an active site only after an operator has taken it out, or for a
+    /// committed failure.
     pub(super) fn check_postponed_switches(&self, before: &Sites) -> Result<(), Violation> {
         if !self.world.is_likely_minority() {
             return Ok(());
@@ -116,15 +117,18 @@ impl Run {
         for (name, active) in sites(&self.world) {
             let Some(was) = before.get(&name).filter(|was| **was != active) else { continue };
             let linked = state.linked_pools(&self.world.config.names[&name].pool).pools;
-            let is_taken_out = linked.iter().any(|pool| {
+            let may_switch = linked.iter().any(|pool| {
                 let mut left =
                     pool.endpoints.iter().filter(|endpoint| was.contains(&endpoint.region));
-                left.any(|endpoint| state.endpoint_state(pool, endpoint).1.is_override())
+                left.any(|endpoint| {
+                    state.endpoint_state(pool, endpoint).1.is_override()
+                        || !self.world.committed().health.is_up(&endpoint.id)
+                })
             });
             // A region that the failover order omits is passed over without a switch.
             let order = self.world.config.manual_order(&self.world.config.names[&name]).unwrap();
             let is_listed = was.iter().any(|region| order.regions().any(|listed| listed == region));
-            require(is_taken_out || !is_listed, Promise::Held, || {
+            require(may_switch || !is_listed, Promise::Held, || {
                 format!("{name} has switched from {was:?} to {active:?} against a likely majority")
             })?;
         }

@@ -2,6 +2,7 @@
 
 use gslb_model::{Config, Pool, PoolId, RegionId, differing};
 use gslb_state::Replica;
+use gslb_state::served::Holds;
 use gslb_state::{OverrideTarget, Split, Splits, State, Structure, Traffic};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -46,7 +47,6 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     endpoints.extend(differing(&old.excluded_addresses, excluded_addresses));
     endpoints.extend(differing(&old.degraded_addresses, degraded_addresses));
     endpoints.extend(differing(&old.rescued, rescued));
-    endpoints.extend(old.holds.safeguards.demoted.symmetric_difference(&holds.safeguards.demoted));
     endpoints.extend(differing(&old.settling, settling));
     endpoints.extend(differing(&old.held, held));
 
@@ -63,9 +63,7 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     pools.extend(pairs.map(|(pool, _)| pool.clone()));
     pools.extend(differing(&old.active_sites, active_sites).into_iter().cloned());
     pools.extend(differing(&old.splits, splits).into_iter().cloned());
-    for group in differing(&old.holds.groups, &holds.groups) {
-        pools.extend(group.pools.iter().cloned());
-    }
+    pools.extend(pools_with_other_holds(&old.holds, holds, &new.config));
 
     for target in differing(&old.overrides, overrides) {
         match target {
@@ -85,6 +83,18 @@ pub fn changed_pools(old: &State, new: &State) -> Option<BTreeSet<PoolId>> {
     pools.extend(pools_with_other_shares(old, new, &regions));
     new.add_outer_pools(&mut pools);
     Some(pools)
+}
+
+/// Returns the pools whose names are held differently, or whose leader is demoted in only one of the states.
+fn pools_with_other_holds(old: &Holds, new: &Holds, config: &Config) -> Vec<PoolId> {
+    let mut pools = Vec::new();
+    for group in differing(&old.groups, &new.groups) {
+        pools.extend(group.pools.iter().cloned());
+    }
+    for leader in old.safeguards.demoted.symmetric_difference(&new.safeguards.demoted) {
+        pools.extend(config.endpoint(leader).map(|(pool, _)| pool.id.clone()));
+    }
+    pools
 }
 
 /// Returns the pools in which the host name of an endpoint has been deleted, or exists again.
