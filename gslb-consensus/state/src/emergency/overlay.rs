@@ -123,11 +123,7 @@ impl EmergencyView {
         let time_ms =
             self.changes.iter().map(|it| it.change.made_ms).fold(before.time_ms + 1, u64::max);
         let mut after = State { time_ms, ..State::clone(&before) };
-        // These switches follow from the committed health, so a majority would make them too.
-        let postponed = &mut Arc::make_mut(&mut after.holds).safeguards.postponed;
-        for pool in &self.undecided {
-            postponed.remove(pool);
-        }
+        after.allow_committed_switches(&self.state, &self.undecided);
         after.settle_ids(Trigger::FailuresKnown, &self.undecided);
         let new =
             after.awaiting_failback.keys().filter(|it| !before.awaiting_failback.contains_key(it));

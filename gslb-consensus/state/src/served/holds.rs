@@ -141,7 +141,8 @@ impl Finder<'_> {
         let order = policy.failover().filter(|failover| failover.is_manual());
         if let Some(order) = order {
             for pool in pools.iter().filter(|pool| self.postponed.contains(&pool.id)) {
-                let active = self.base.active_regions(pool, order);
+                // The `base` of an observer lacks the failovers that its upstream node remembers.
+                let active = self.own.active_regions(pool, order);
                 for region in &active {
                     hold.sites.extend(self.failed_active_site(pool, region));
                     hold.shares.extend(self.skipped_slow_starts(pool, region));

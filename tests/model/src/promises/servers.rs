@@ -261,11 +261,14 @@ impl<'w> Truth<'w> {
         }
     }
 
-    fn mode(&self, address: IpAddr, behaviour: Behaviour) -> Mode {
+    fn mode(&self, endpoint: &Endpoint, address: IpAddr, behaviour: Behaviour) -> Mode {
         let present = self.client.mode(self.world, address);
+        let brake = self.world.committed().held.get(&endpoint.id);
         match behaviour {
             Behaviour::Present => present,
             Behaviour::WithoutSilence if present != Mode::Silent => present,
+            // The cluster still served the endpoint, because its check may be broken.
+            _ if brake.is_some_and(|failure| !failure.is_confirmed) => Mode::Healthy,
             Behaviour::Committed | Behaviour::WithoutSilence => self.world.committed_mode(address),
         }
     }
@@ -322,7 +325,7 @@ impl<'w> Truth<'w> {
         ];
         let server = |address| Server {
             path: vec![step],
-            mode: self.mode(address, behaviour),
+            mode: self.mode(endpoint, address, behaviour),
             is_offline: endpoint.regions().any(|it| world.offline.contains(it.as_str())),
             is_forced_up: has_force_up(&overrides, now_ms)
                 && (lasts.is_none() || (step.name.single_site && !step.is_fallback)),

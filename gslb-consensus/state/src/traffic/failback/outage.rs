@@ -70,6 +70,23 @@ impl State {
         postponed
     }
 
+    /// Stops postponing the switches of those `pools` whose active sites have failed in `base` too, because a majority
+    /// makes these switches as well.
+    pub(crate) fn allow_committed_switches(&mut self, base: &Self, pools: &[PoolId]) {
+        for pool in pools.iter().filter_map(|id| base.config.pools.get(id)) {
+            if !self.holds.safeguards.postponed.contains(&pool.id) {
+                continue;
+            }
+            let active = self.active_regions_in(pool);
+            if active.into_iter().all(|region| base.site(pool, region).has_failed()) {
+                let postponed = &mut Arc::make_mut(&mut self.holds).safeguards.postponed;
+                for linked in base.linked_pools(&pool.id).pools {
+                    postponed.remove(&linked.id);
+                }
+            }
+        }
+    }
+
     /// Reverts the decisions since `before`, and postpones them until the nodes have had time to report.
     pub(crate) fn postpone_switches(&mut self, before: &Self) {
         let pools = self.revert_switches(before);
