@@ -74,6 +74,15 @@ pub(crate) fn check_decryptable(identity: &Identity, command: &Command) -> Resul
     Err(ApiError::conflict(reason))
 }
 
+/// Returns whether two encrypted secrets differ. Returns `false` if one cannot be decrypted, because no client can use
+/// such a secret.
+pub(crate) fn secrets_differ(cluster: &ClusterKey, old: &[u8], new: &[u8]) -> bool {
+    match (cluster.open(PURPOSE, old), cluster.open(PURPOSE, new)) {
+        (Ok(old), Ok(new)) => old != new,
+        _ => false,
+    }
+}
+
 /// The two cluster keys during a rotation.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyRotation<'a> {
@@ -137,4 +146,19 @@ fn seal_all(
         all.services.insert(owner, reseal(ClusterKey::SERVICE_SECRET, sealed)?);
     }
     Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_compared_after_decryption() {
+        let (cluster, lost) = (ClusterKey::create().unwrap(), ClusterKey::create().unwrap());
+        let new = seal(&cluster, b"one").unwrap();
+
+        assert!(secrets_differ(&cluster, &seal(&cluster, b"two").unwrap(), &new));
+        assert!(!secrets_differ(&cluster, &seal(&cluster, b"one").unwrap(), &new));
+        assert!(!secrets_differ(&cluster, &seal(&lost, b"two").unwrap(), &new));
+    }
 }

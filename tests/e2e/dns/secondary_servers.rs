@@ -77,13 +77,14 @@ fn bind_follows_after_restores_and_its_old_key_is_reported() {
     assert!(cluster.nodes[0].log().contains("advancing the serial"), "{}", cluster.logs());
 
     let other = cluster.write("other.key", key_file().replace("c2VjcmV0", "b3RoZXIg"));
-    cluster.operator.run("key add xfr --import", &[&other]);
+    cluster.operator.run("key add xfr --accept lost-answers --import", &[&other]);
     cluster.operator.run("drain fra --for 1h --reason test --wait", &[]);
     cluster.operator.wait_for("status --wide", "(BADSIG)");
     cluster.operator.wait_for("secondary list", "gslbctl status shows the cause");
     let metrics = cluster.nodes[0].get("/metrics").1;
     assert!(metrics.contains("gslb_secondaries_failing{problem=\"key\"} 1"), "{metrics}");
-    cluster.operator.run("key add xfr --import", &[&cluster.write("xfr.key", key_file())]);
+    let original = cluster.write("xfr.key", key_file());
+    cluster.operator.run("key add xfr --accept lost-answers --import", &[&original]);
     wait_for_region(&bind, 1);
     wait::until_true("the warning to end", || {
         !cluster.operator.run("status --wide", &[]).out.contains("secondary ns2")

@@ -129,9 +129,10 @@ fn knsupdate_works_with_imported_knot_key() {
     let cluster = shared();
     let mut keymgr = Command::new(programs::find("keymgr").unwrap());
     let text = keymgr.args(["-t", "knot", "hmac-sha384"]).output().unwrap().stdout;
-    cluster
-        .operator
-        .run("key add knot --zone shop.example --import", &[&cluster.write("knot", &text)]);
+    let file = cluster.write("knot", &text);
+    cluster.operator.run("key add knot --zone shop.example --type TXT --import", &[&file]);
+    // With the same secret, a new scope needs no acceptance.
+    cluster.operator.run("key add knot --zone shop.example --import", &[&file]);
     let text = String::from_utf8(text).unwrap();
     let key = text.lines().next().unwrap().trim_start_matches("# ");
     let (node, mail) = (cluster.nodes[0].dns(), Query::new("knot.shop.example.", "MX"));
@@ -231,11 +232,13 @@ fn updates_and_keys_can_be_undone(cluster: &Cluster) {
         let edits = ["v 0 ANY TXT", &format!("v 60 IN TXT {text}")];
         Message::update("shop.example", &[], &edits).sign(&key).over_tcp(node).code
     };
+    let repeated = operator.attempt("key add vendor --zone shop.example", &[]);
+    assert!(repeated.code == 1 && repeated.err.contains("--accept lost-answers"), "{repeated:?}");
     assert_eq!([set("one"), set("two")], ["NOERROR"; 2]);
     assert_eq!(undo("set v.shop.example. TXT").code, 0);
     assert_eq!(Query::new("v.shop.example.", "TXT").ask(node).data(), ["one"]);
 
-    Key::add(cluster, "vendor", "--zone shop.example --type A");
+    Key::add(cluster, "vendor", "--zone shop.example --type A --accept lost-answers");
     assert_eq!((set("replaced"), undo("key vendor.").code, set("back")), ("NOTAUTH", 0, "NOERROR"));
     operator.run("key remove vendor", &[]);
     assert_eq!((set("gone"), undo("remove key vendor.").code, set("x")), ("NOTAUTH", 0, "NOERROR"));

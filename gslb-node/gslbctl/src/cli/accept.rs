@@ -18,7 +18,7 @@ pub(super) fn add_to(command: Command) -> Command {
         "record" => command
             .mut_subcommand("set", |set| set.arg(option()))
             .mut_subcommand("remove", |remove| remove.arg(option())),
-        "secondary" => command.mut_subcommands(|inner| {
+        "key" | "secondary" => command.mut_subcommands(|inner| {
             if inner.get_name() == "add" { inner.arg(option()) } else { add_to(inner) }
         }),
         "finish-upgrade" => command.arg(option()),

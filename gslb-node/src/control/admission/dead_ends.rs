@@ -16,13 +16,14 @@ pub(super) async fn check(changes: &Changes, case: &mut Case) -> Result<()> {
     check_dangling_aliases(changes, case).await
 }
 
-/// Checks whether an apply moves clients to a server that already fails its health check. This needs no probes, so it
-/// also applies with `--no-probe`.
+/// Checks whether an apply or a record command moves clients to a server that already fails its health check. This
+/// needs no probes, so it also applies with `--no-probe`.
 async fn check_failing_servers(changes: &Changes, case: &mut Case) -> Result<()> {
     let is_waived = case.is_revert()
         || case.accepts(Risk::FailingEndpoints)
         || case.before.rule(&Rule::ProbeFirst).is_none();
-    if is_waived || case.put().is_none() || case.has_finding(Risk::FailingEndpoints) {
+    let is_checked = case.put().is_some() || case.edits_risky_records();
+    if is_waived || !is_checked || case.has_finding(Risk::FailingEndpoints) {
         return Ok(());
     }
     let Some([before, after]) = case.settled() else { return Ok(()) };
@@ -108,6 +109,11 @@ mod live {
         file.finish()
     }
 
+    fn monitored_file() -> String {
+        traffic_file().replace("id = \"web\"", "id = \"web\"\nmonitor = \"m\"")
+            + "[[monitors]]\nid = \"m\"\nkind = \"push\"\n"
+    }
+
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn move_to_a_missing_target_needs_acceptance_but_the_way_back_does_not() {
         let node = TestNode::start().await;
@@ -128,9 +134,7 @@ mod live {
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn apply_that_serves_a_failing_address_needs_acceptance() {
         let node = TestNode::start().await;
-        let monitored = traffic_file().replace("id = \"web\"", "id = \"web\"\nmonitor = \"m\"")
-            + "[[monitors]]\nid = \"m\"\nkind = \"push\"\n";
-        node.request_ok("PUT", "/v1/config", &monitored).await;
+        node.request_ok("PUT", "/v1/config", &monitored_file()).await;
         node.report_down(&["web-fra-1"]).await;
 
         let expected = "clients of www.g.example get 192.0.2.11, which fails its health check";
@@ -142,6 +146,35 @@ mod live {
 
         let (status, reply) =
             node.accepting("failing-endpoints", "PUT", "/v1/config", &traffic_file()).await;
+        assert_eq!(status, 200, "{reply}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn record_with_a_failing_address_needs_acceptance_if_it_is_in_use() {
+        const PATH: &str = "/v1/records/dyn.g.example";
+        let working = r#"{ "type": "A", "data": ["192.0.2.21"] }"#;
+        let failing = r#"{ "type": "A", "data": ["192.0.2.11"] }"#;
+
+        let node = TestNode::start().await;
+        let monitored = monitored_file().replace("www.g.example", "shop.g.example");
+        node.request_ok("PUT", "/v1/config", &monitored).await;
+        node.request_ok("PUT", PATH, working).await;
+        node.request_ok("PUT", "/v1/records/unused.g.example", working).await;
+
+        // Only `www` gets queries.
+        let mut file = TrafficFile::extending(monitored);
+        file.pool("front");
+        file.endpoint("front-1", "fra").alias("dyn.g.example");
+        file.name("www.g.example", "front");
+        node.request_ok("PUT", "/v1/config", &file.finish()).await;
+        node.report_down(&["web-fra-1"]).await;
+
+        let message = node.request_refused("PUT", PATH, failing, (409, "safety_rule")).await;
+        let expected = "clients of www.g.example get 192.0.2.11, which fails its health check";
+        assert!(message.contains(expected), "{message}");
+
+        node.request_ok("PUT", "/v1/records/unused.g.example", failing).await;
+        let (status, reply) = node.accepting("failing-endpoints", "PUT", PATH, failing).await;
         assert_eq!(status, 200, "{reply}");
     }
 }

@@ -21,6 +21,7 @@ mod probes;
 mod regrouping;
 mod removal;
 mod switches;
+mod tsig_keys;
 mod writers;
 
 use crate::capacity::loads::Demand;
@@ -68,6 +69,7 @@ enum Check {
     DeadEnds,
     Fences,
     Delegations,
+    TsigKeys,
     /// The drains and failovers that a change would end, and the servers that writers would get.
     RuntimeSettings,
     Capacity,
@@ -77,7 +79,7 @@ enum Check {
 
 /// The checks in their order. `Rules` applies the change with the results of `Probes`, and later checks read that
 /// state.
-const CHECKS: [Check; 18] = [
+const CHECKS: [Check; 19] = [
     Check::Rights,
     Check::Quorum,
     Check::PendingRollback,
@@ -92,6 +94,7 @@ const CHECKS: [Check; 18] = [
     Check::DeadEnds,
     Check::Fences,
     Check::Delegations,
+    Check::TsigKeys,
     Check::RuntimeSettings,
     Check::Capacity,
     Check::AbortCondition,
@@ -206,6 +209,7 @@ impl Case {
                 Check::DeadEnds => dead_ends::check(changes, self).await?,
                 Check::Fences => fences::check(changes, self).await?,
                 Check::Delegations => delegations::check(changes, self).await,
+                Check::TsigKeys => tsig_keys::check(changes, self),
                 Check::RuntimeSettings => {
                     let switching = answers::check_runtime_settings(self).await?;
                     writers::check(self, switching).await?
