@@ -1,4 +1,4 @@
-//! What a vote adds to up or down.
+//! The detail that a vote has besides its verdict.
 
 use super::Degradation;
 use super::stored_cause::StoredCause;

@@ -153,7 +153,7 @@ macro_rules! tables {
     };
 }
 
-// The parts of the state that a node may change alone. This list is part of feed 9 and of version 2 of `failovers`.
+// The parts of the state that a node may change alone. This list is part of the feed and of the file `failovers`.
 // Only version 0.7 fills `unused`.
 tables! {
     health: EndpointId, LocalHealth = health.agreed;

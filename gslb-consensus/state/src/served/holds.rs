@@ -81,7 +81,7 @@ impl Hold {
 }
 
 impl Holds {
-    /// Lists what is held. `own` is `base` with the node's local changes, and has its safeguards.
+    /// Lists the held names. `own` must be `base` with the node's local changes and safeguards.
     pub(super) fn find(base: &State, own: &State) -> Self {
         let safeguards = own.holds.safeguards.clone();
         let finder = Finder { base, own, postponed: own.postponed_pools() };
@@ -289,8 +289,13 @@ impl Finder<'_> {
         if !has_failure || !is_enough {
             return None;
         }
-        let (pool, region) = (pool.id.clone(), region.clone());
-        Some(HeldSite { pool, region, reason, endpoints, is_last_resort: false })
+        Some(HeldSite {
+            pool: pool.id.clone(),
+            region: region.clone(),
+            reason,
+            endpoints,
+            is_last_resort: false,
+        })
     }
 }
 

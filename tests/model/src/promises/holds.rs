@@ -47,8 +47,14 @@ fn can_serve(servers: &[Server<'_>]) -> bool {
 
 impl<'w> Site<'w> {
     pub(super) fn new(pool: &'w Pool, region: &'w RegionId, servers: Vec<Server<'w>>) -> Self {
-        let (committed, without_silence) = (Vec::new(), Vec::new());
-        Self { pool, region, servers, committed, without_silence, row: None }
+        Self {
+            pool,
+            region,
+            servers,
+            committed: Vec::new(),
+            without_silence: Vec::new(),
+            row: None,
+        }
     }
 
     fn hold(&mut self, row: Row) {
@@ -146,7 +152,10 @@ impl Run {
         for (question @ (name, client, is_ipv4), own) in answers {
             let truth = Truth { world: &self.world, settings: &view.served, client: *client };
             let servers = truth.servers(&self.world.config.names[name], false);
-            if !is_ipv4 || !truth.holds_itself(name) || servers.iter().any(|it| it.is_paused) {
+            if !is_ipv4
+                || !truth.holds_itself(name)
+                || servers.iter().any(|server| server.is_paused)
+            {
                 continue;
             }
 

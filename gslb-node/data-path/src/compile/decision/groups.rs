@@ -61,7 +61,7 @@ impl<'s> Group<'s> {
         self.pools(state).chain(fallback).any(|pool| pools.contains(pool))
     }
 
-    /// Returns what a node without a quorum holds for the names of this group, or `None` if they are not held.
+    /// Returns the sites at which a node without a quorum holds this group's names, or `None` if they are not held.
     pub fn hold(self, state: &'s State) -> Option<&'s Hold> {
         if state.holds.groups.is_empty() {
             return None;

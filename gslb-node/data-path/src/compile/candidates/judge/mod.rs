@@ -109,7 +109,7 @@ fn judge_family(
     ipv4: Ipv4Result,
     ranks_replies: bool,
 ) {
-    // Failures come first. The last resorts are last among them, because their rules depend on what is left.
+    // Failures come first. A last resort is judged after the others, because it stays only if nothing is left.
     let alternatives = Alternatives::new(family, rules);
     let must_not_switch = exceptions::manual_failback(family, rules, &alternatives);
     for candidate in family.iter_mut() {
