@@ -76,19 +76,16 @@ fn restart_as(member: &mut Node, programs: &Programs) -> Response {
     www().until(member.dns(), |answer| !answer.answers.is_empty())
 }
 
-/// Waits until the member and its observers answer `www` with the given regions. Asserts that `db` stays in fra on all
-/// of them meanwhile.
-fn wait_while_held(member: &Node, on_member: usize, observers: &[Node], on_observers: usize) {
-    let mut expected = vec![(member, on_member)];
-    expected.extend(observers.iter().map(|observer| (observer, on_observers)));
-
-    wait::until("each node to answer the automatic name with its region", || {
+/// Waits until the member and its observers answer `www` with iad. Asserts that `db` stays in fra on all of them
+/// meanwhile.
+fn wait_while_held(member: &Node, observers: &[Node]) {
+    wait::until("each node to answer the automatic name with iad", || {
         let mut result = Ok(());
-        for (node, region) in &expected {
+        for node in observers.iter().chain([member]) {
             let automatic = www().ask(node.dns());
             let held = db().ask(node.dns());
             assert_eq!(held.data(), [REGIONS[FRA].v4()], "{}: {}", node.name, node.log());
-            if !steers_to(*region)(&automatic) {
+            if !steers_to(IAD)(&automatic) {
                 result = Err(format!("{}: {automatic:?}", node.name));
             }
         }
@@ -113,14 +110,12 @@ fn name_stays_held_across_versions() {
     cluster.nodes[IAD].kill();
     servers[FRA].answer_with(500);
     let member = &mut cluster.nodes[SIN];
-    wait_while_held(member, IAD, &observers, IAD);
+    wait_while_held(member, &observers);
 
-    // The new version starts from the stored mark. It sends the committed health of the held site, for all names.
-    let first_answer = restart_as(member, &new.programs);
-    assert_eq!(first_answer.data(), [REGIONS[IAD].v4()], "{}", member.log());
-    wait_while_held(member, IAD, &observers, FRA);
-
-    // Version 0.9 starts from that health, and then finds the failure again.
-    restart_as(member, &old.programs);
-    wait_while_held(member, IAD, &observers, IAD);
+    // Each version starts from the mark that the other one has stored.
+    for programs in [&new.programs, &old.programs] {
+        let first_answer = restart_as(member, programs);
+        assert_eq!(first_answer.data(), [REGIONS[IAD].v4()], "{}", member.log());
+        wait_while_held(member, &observers);
+    }
 }

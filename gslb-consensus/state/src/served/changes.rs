@@ -287,10 +287,15 @@ impl LocalChanges {
     }
 
     /// Returns an endpoint to its committed health.
-    pub(super) fn forget(&mut self, id: &EndpointId) {
+    fn forget(&mut self, id: &EndpointId) {
         self.health.remove(id);
         self.votes.remove(id);
         self.held.remove(id);
+        self.forget_addresses(id);
+    }
+
+    /// Returns the addresses of an endpoint to their committed health.
+    pub(super) fn forget_addresses(&mut self, id: &EndpointId) {
         self.address_health.remove(id);
         self.excluded_addresses.remove(id);
         self.degraded_addresses.remove(id);

@@ -1,13 +1,16 @@
-//! Exchanges local changes with release 0.9, which has no [`Safeguards`](super::Safeguards).
+//! Exchanges local changes with release 0.9, which has no [`Safeguards`].
 //!
-//! That release stores a held failure as a *mark*: the endpoint is up, with a special degradation.
+//! That release stores a held failure as a *mark*: the endpoint is up, with a special degradation. Marks exist only in
+//! files and messages, and never in a state.
 
-use super::{HoldReason, LocalChanges};
+use super::{HoldReason, LocalChanges, Safeguards};
 use crate::formats::optional;
 use crate::health::Election;
 use crate::health::stored_cause::StoredCause;
 use crate::sites::Paths;
-use crate::{Degraded, Feature, Health, State};
+use crate::traffic::Outage;
+use crate::{Degradation, Degraded, Feature, Health, State};
+use gslb_model::{EndpointId, PoolId};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
@@ -143,30 +146,55 @@ impl LocalChanges {
 
     /// Returns the changes in the form that the node stores, and sends to members and observers.
     ///
-    /// Until the upgrade is finished, they must be readable by 0.9. The held sites then have their committed health,
-    /// for all names.
+    /// Until the upgrade is finished, they must be readable by 0.9, so marks take the place of the safeguards. The plain
+    /// committed health would return the names that are not held to a failed site.
     pub fn for_storage(self: &Arc<Self>, base: &State) -> Arc<Self> {
         if base.has(Feature::HeldNames) || self.safeguards.is_empty() {
             return Arc::clone(self);
         }
 
-        let served = self.served_over(base);
-        let mut changes = Self::clone(self);
-        changes.safeguards = Default::default();
-        for site in served.holds.sites() {
-            let Some(pool) = base.config.pools.get(&site.pool) else { continue };
-            for (own_pool, endpoint) in base.endpoints_behind(pool, &site.region) {
-                let is_held = site.reason == HoldReason::RecoveredStandby
-                    || site.endpoints.contains_key(&endpoint.id);
-                if is_held {
-                    changes.forget(&endpoint.id);
-                    changes.slow_starts.remove(&(own_pool.id.clone(), endpoint.region.clone()));
-                }
+        let own = self.served_over(base);
+        let mut changes = Self { safeguards: Safeguards::default(), ..Self::clone(self) };
+        for site in own.holds.sites() {
+            for id in site.endpoints.keys() {
+                changes.mark_failure(base, &own, id);
+            }
+            if site.reason == HoldReason::RecoveredStandby {
+                changes.hold_back_standbys(&own, &site.pool);
             }
         }
-        for key in served.holds.groups.values().flat_map(|hold| hold.shares.keys()) {
-            changes.slow_starts.remove(key);
+        for key in own.holds.groups.values().flat_map(|hold| hold.shares.keys()) {
+            if let Some(Some(start)) = changes.slow_starts.get_mut(key) {
+                start.is_marked = true;
+            }
         }
         Arc::new(changes)
+    }
+
+    /// Gives an endpoint its committed health and addresses, with a mark if it fails in the node's `own` state.
+    fn mark_failure(&mut self, base: &State, own: &State, id: &EndpointId) {
+        self.forget_addresses(id);
+        let Some(true_health) = own.health.agreed.get(id) else { return };
+        let since_ms = if true_health.up {
+            let Some(failure) = own.held.get(id) else { return };
+            failure.window_start_ms
+        } else {
+            true_health.since_ms
+        };
+
+        let mut health = base.health.agreed.get(id).cloned().unwrap_or(Health::new(true, since_ms));
+        health.degraded = Some(Degraded { cause: Degradation::FailedProbes, since_ms });
+        health.unconfirmed_until_ms = true_health.unconfirmed_until_ms;
+        let mark =
+            if own.holds.safeguards.silent.contains(id) { Mark::Silent } else { Mark::Failed };
+        self.health.insert(id.clone(), Some(LocalHealth { health, mark: Some(mark) }));
+    }
+
+    /// Keeps the names with manual failback from the standbys of a pool, until the next decision about its site.
+    fn hold_back_standbys(&mut self, own: &State, pool: &PoolId) {
+        if let Some(mut site) = own.active_sites.get(pool).cloned() {
+            site.outage.get_or_insert(Outage::Contested { until_ms: site.since_ms });
+            self.active_sites.insert(pool.clone(), Some(site));
+        }
     }
 }

@@ -3,7 +3,6 @@
 use super::*;
 use crate::Replica;
 use crate::bench::{Bench, drain, region};
-use crate::formats::Encoding;
 use crate::health::CheckOutcome;
 use crate::health::PauseProbes;
 use crate::hosts::PutHosts;
@@ -294,13 +293,18 @@ fn held_name_keeps_its_site_while_the_health_is_true() {
 }
 
 #[test]
-fn previous_release_gets_the_committed_health_of_a_held_site() {
+fn previous_release_gets_a_mark_that_holds_the_same_site() {
     let node = holding_node(Generation::FLOOR);
     let base = &node.bench.state;
-    let stored = node.survivor.changes.for_storage(base);
+    let bytes = encode_message(&node.survivor.changes.for_storage(base));
+    let stored: LocalChanges = decode_message(&bytes).unwrap();
+    let id: EndpointId = "f".parse().unwrap();
 
-    assert_eq!(Encoding::detect(&encode_message(&stored)).0, Encoding::Released);
-    assert!(stored.applied_to(base).health.is_up(&"f".parse().unwrap()));
+    assert!(stored.safeguards.is_empty());
+    assert_eq!(stored.health[&id].as_ref().unwrap().mark, Some(Mark::Silent));
+    let served = stored.served_over(base);
+    assert!(!served.health.is_up(&id));
+    assert_eq!(served.holds, node.survivor.changes.served_over(base).holds);
 }
 
 #[test]
