@@ -61,6 +61,12 @@ fn failed_site_warning(
     site: &ActiveSite,
     now_ms: u64,
 ) -> Option<Finding> {
+    // The warning about the hold has the real reason.
+    let holds = &state.holds;
+    if holds.safeguards.postponed.contains(id) && holds.sites().any(|held| held.pool == *id) {
+        return None;
+    }
+
     let pool = state.config.pools.get(id)?;
     let region = site.regions.iter().find(|region| {
         state.site(pool, region).has_failed() && !state.awaits_failback(id, region)

@@ -1,5 +1,6 @@
 //! Describes the names that a node holds, because it is probably cut off from a majority.
 
+use super::force_down::{ForceDown, leader_in};
 use crate::context::finding::Finding;
 use crate::context::text::first_and_more;
 use gslb_api::WarningCode;
@@ -35,31 +36,66 @@ pub(crate) fn reasons(state: &State, name: &DnsName, given: &BTreeSet<EndpointId
     reasons
 }
 
-/// Returns one warning for each region and reason, except for the held sites that no answer in `served` uses.
+/// Returns the endpoints that stay in the answers, because every name that uses them is held for all of its clients.
+pub(crate) fn kept_endpoints(state: &State) -> BTreeSet<&EndpointId> {
+    let mut kept: BTreeSet<_> =
+        state.holds.sites().flat_map(|site| site.endpoints.keys()).collect();
+    if kept.is_empty() {
+        return kept;
+    }
+
+    for name in state.config.names.values() {
+        for pools in name.pools_by_group() {
+            let hold =
+                name.policy.as_ref().and_then(|id| state.holds.of(id, pools.iter().copied()));
+            let sites = hold.into_iter().flat_map(|hold| &hold.sites);
+            let held: BTreeSet<_> = sites
+                .filter(|site| !site.is_last_resort)
+                .flat_map(|site| site.endpoints.keys())
+                .collect();
+
+            let pools = pools.into_iter().filter_map(|id| state.config.pools.get(id));
+            for endpoint in pools.flat_map(|pool| &pool.endpoints) {
+                if !held.contains(&endpoint.id) {
+                    kept.remove(&endpoint.id);
+                }
+            }
+        }
+    }
+    kept
+}
+
+/// The held sites that share a warning and its command.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Topic<'s> {
+    region: &'s RegionId,
+    reason: HoldReason,
+    /// An elected leader needs a command of its own.
+    leader: Option<&'s EndpointId>,
+}
+
+/// Returns one warning for each topic, except for the held sites that no answer in `served` uses.
 fn site_warnings<'s>(
     state: &State,
     sites: impl Iterator<Item = &'s HeldSite>,
     served: &BTreeSet<EndpointId>,
 ) -> Vec<Finding> {
-    let mut regions = BTreeMap::<(&RegionId, HoldReason), BTreeSet<&PoolId>>::new();
+    let mut topics = BTreeMap::<Topic<'_>, BTreeSet<&PoolId>>::new();
     for site in sites {
         let is_served = site.endpoints.keys().any(|id| served.contains(id));
         if is_served || site.reason == HoldReason::RecoveredStandby {
-            regions.entry((&site.region, site.reason)).or_default().insert(&site.pool);
+            let leader = leader_in(state, &site.pool, &site.region);
+            let topic = Topic { region: &site.region, reason: site.reason, leader };
+            topics.entry(topic).or_default().insert(&site.pool);
         }
     }
 
-    let warnings = regions.into_iter();
-    warnings.filter_map(|((region, reason), pools)| held(state, region, reason, &pools)).collect()
+    topics.into_iter().filter_map(|(topic, pools)| held(state, topic, &pools)).collect()
 }
 
 /// Returns the warning about one region, or `None` without any pool.
-fn held(
-    state: &State,
-    region: &RegionId,
-    reason: HoldReason,
-    pools: &BTreeSet<&PoolId>,
-) -> Option<Finding> {
+fn held(state: &State, topic: Topic<'_>, pools: &BTreeSet<&PoolId>) -> Option<Finding> {
+    let Topic { region, reason, leader } = topic;
     let first = *pools.first()?;
     let listed = first_and_more(pools);
     let fails = format!("{region} fails this node's probes in pool {listed}");
@@ -83,13 +119,23 @@ fn held(
             region
         }
     };
-    let advice =
-        format!("A majority of the nodes probably still serves it. If {kept} has really failed");
-    let scope = if pools.len() == 1 { format!(" --pool {first}") } else { String::new() };
-    let command = format!("gslbctl force {kept} down{scope} --for 4h --emergency --reason \"...\"");
-
+    let group = leader.map_or_else(|| kept.to_string(), ToString::to_string);
     let warning = Finding::warning(WarningCode::NamesStay, "guarded", problem).critical_if(true);
-    Some(warning.pool(first).region(kept).group(kept).command(advice, command))
+    let warning = warning.pool(first).region(kept).group(group);
+
+    let majority = "A majority of the nodes probably still serves it";
+    let Some(force_down) = ForceDown::rehearse(state, kept, pools) else {
+        return Some(warning.advice(format!("{majority}. Restore the quorum")));
+    };
+    let effect = if reason == HoldReason::SilentLastRegion {
+        ", force it down. Clients get the all_down once all of their silent regions are forced down"
+    } else if force_down.leaves_working_region {
+        ""
+    } else {
+        ", force it down, although some clients then have no working region"
+    };
+    let advice = format!("{majority}. If {kept} has really failed{effect}");
+    Some(warning.command(advice, format!("gslbctl {}", force_down.arguments())))
 }
 
 fn demoted_leader(pool: &Pool, leader: &EndpointId) -> Finding {

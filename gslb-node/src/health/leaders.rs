@@ -74,6 +74,8 @@ fn unclear_leader(state: &State, pool: &Pool, now_ms: u64) -> Option<Finding> {
         }
         LeaderProblem::NoLeader => {
             let effect = match state.leader(pool) {
+                // The warning about the demotion has the effect.
+                Some(last) if state.holds.safeguards.demoted.contains(&last.id) => return None,
                 Some(last) => {
                     format!("clients keep {}, unless their name declares an all_down", last.id)
                 }

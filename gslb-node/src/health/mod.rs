@@ -12,6 +12,7 @@ pub(crate) mod addresses;
 pub(crate) mod brake;
 pub(crate) mod degraded;
 pub(crate) mod detours;
+pub(crate) mod force_down;
 pub(crate) mod hints;
 pub(crate) mod holds;
 pub(crate) mod leaders;

@@ -5,12 +5,13 @@ use super::grouping::{Failure, FailureKind, Incident};
 use super::relapses::CALM_MS;
 use crate::context::text::{format_list, format_span};
 use crate::health::active_sites::switchover_from_unseen_site;
+use crate::health::force_down::ForceDown;
 use crate::outcomes::advice::{Advisor, ErrorPattern};
 use crate::outcomes::effect::Effect;
 use gslb_api::{NextStep, StayingNames};
 use gslb_model::{DnsName, Pool, PoolId, RegionId};
 use gslb_state::command::SetOverride;
-use gslb_state::{Command, Degradation, OverrideKind, OverrideTarget, RegionInPool, State};
+use gslb_state::{Command, Degradation, OverrideKind, OverrideTarget, State};
 use std::collections::BTreeSet;
 
 const REGION_DOWN: &str = "runbooks/region-down.md";
@@ -68,24 +69,6 @@ fn after_errors(state: &State, pool: &PoolId, region: &RegionId) -> NextStep {
         format!("Wait: the errors in {region} have stopped")
     };
     step(&advice, None, SLOW_REGION)
-}
-
-/// Returns whether the safety rules accept a `force down`, and each of its pools keeps a region that works.
-fn can_force_down(state: &State, target: OverrideTarget) -> bool {
-    let mut pools = state.config.pools.values().filter(|pool| match &target {
-        OverrideTarget::Pool(id, _) => pool.id == *id,
-        OverrideTarget::Region(region) => state.config.pool_reaches(&pool.id, region),
-        OverrideTarget::Endpoint(_) => false,
-    });
-    let force_down = SetOverride {
-        target: target.clone(),
-        kind: OverrideKind::ForceDown,
-        reason: "next step".to_owned(),
-        for_ms: Some(4 * 3_600_000),
-    };
-
-    let Ok(after) = state.dry_run(Command::SetOverride(force_down)) else { return false };
-    pools.all(|pool| after.regions_in(pool).values().any(RegionInPool::is_up))
 }
 
 impl Incident {
@@ -196,19 +179,17 @@ impl Incident {
         let pools: BTreeSet<&PoolId> =
             harmful.map(|failure| &failure.pool).filter(|pool| held.contains(pool)).collect();
 
-        let (target, scope) = if pools.len() > 1 {
-            (OverrideTarget::Region(region.clone()), String::new())
+        let force_down = if pools.contains(&main.pool) {
+            ForceDown::rehearse(state, region, &pools)
         } else {
-            let pool = &main.pool;
-            (OverrideTarget::Pool(pool.clone(), region.clone()), format!(" --pool {pool}"))
+            None
         };
-        if !pools.contains(&main.pool) || !can_force_down(state, target) {
+        let Some(force_down) = force_down.filter(ForceDown::is_safe) else {
             let command = "doctor --no-delegation".to_owned();
             return step("Restore the quorum first", Some(command), "runbooks/lost-quorum.md");
-        }
+        };
 
-        let command =
-            format!("force {region} down{scope} --for 4h --emergency --reason \"...\" --plan");
+        let command = format!("{} --plan", force_down.arguments());
         let advice = format!("If {region} has really failed, move its clients");
         step(&advice, Some(command), "no-quorum.md#against-a-likely-majority")
     }

@@ -280,7 +280,11 @@ impl Condition {
     pub(crate) fn effect(&self) -> Effect {
         let of_answer =
             if self.is_drilling_fallback { Effect::Served } else { Effect::of_answer(&self.state) };
-        of_answer.min(self.harm.unwrap_or(Effect::Served))
+        match (of_answer, self.harm) {
+            // The fallback has replaced the last leader.
+            (Effect::Fallback, Some(Effect::NoLeader)) | (_, None) => of_answer,
+            (_, Some(harm)) => of_answer.min(harm),
+        }
     }
 
     /// Returns the condition of a name before any of its groups is added.

@@ -28,6 +28,7 @@ use crate::compiling::SharedCompiler;
 use crate::dnssec::keyring::Keyring;
 use crate::fallback::Fallback;
 use crate::geoip::tables::GeoipTables;
+use crate::health::holds::kept_endpoints;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::{Published, ZoneKeys};
 use gslb_serve::Publication;
@@ -74,7 +75,10 @@ impl Serving {
 
 /// Lists the endpoints and addresses that the node has removed from its answers by itself, and those that it has returned.
 pub(crate) fn removed_and_returned(view: &EmergencyView) -> [Vec<String>; 2] {
-    let verdicts = view.local.verdicts(&view.state);
+    let kept = kept_endpoints(&view.served);
+    let mut verdicts = view.local.verdicts(&view.state);
+    verdicts.retain(|subject, is_up| *is_up || !kept.contains(&subject.endpoint));
+
     [false, true].map(|wanted| {
         verdicts.iter().filter(|(_, up)| **up == wanted).map(|(it, _)| it.to_string()).collect()
     })

@@ -11,7 +11,7 @@ use gslb_test_model::promises::world::World;
 
 /// Checks that the node accepts the next step of an incident, without any `--accept`.
 pub(super) fn check_next_step(run: &Run, line: &str) -> Result<(), Violation> {
-    let Some(command) = parse_step(line) else { return Ok(()) };
+    let Some(command) = parse_step(&run.world.served(), line) else { return Ok(()) };
     check_quorum_is_mentioned(run, line)?;
 
     let Err(Reply::Refused { message, .. }) = served_after(&run.world, command) else {
@@ -92,11 +92,11 @@ fn check_changed_names(
 }
 
 /// Parses the next step of an incident, which must not change anything without `--plan`.
-fn parse_step(line: &str) -> Option<Command> {
+fn parse_step(state: &State, line: &str) -> Option<Command> {
     let reason = "test".to_owned();
     Some(match *Vec::from_iter(line.split(' ').skip(1)) {
         ["health", "--pool", _] | ["doctor", "--no-delegation"] => return None,
-        ["force", ref arguments @ .., "--plan"] => parse_force(arguments),
+        ["force", ref arguments @ .., "--plan"] => parse_force(state, arguments),
         // The node suggests the end of a change only after a dry run of that command.
         ["clear", .., "--plan"]
         | ["drill", "stop", _, "--plan"]
@@ -144,7 +144,7 @@ fn parse(state: &State, text: &str) -> Option<Command> {
                 reason,
             })
         }
-        ["force", ref arguments @ ..] => parse_force(arguments),
+        ["force", ref arguments @ ..] => parse_force(state, arguments),
         ["unfreeze", pool, "--reason", ..] => {
             Command::AcceptBrake(AcceptBrake { pool: pool.parse().unwrap(), reason })
         }
@@ -172,9 +172,9 @@ fn parse(state: &State, text: &str) -> Option<Command> {
 }
 
 /// Parses the arguments of `gslbctl force`.
-fn parse_force(arguments: &[&str]) -> Command {
+fn parse_force(state: &State, arguments: &[&str]) -> Command {
     let target = match *arguments {
-        [region, "down", "--for", "4h", ..] => OverrideTarget::Region(region.parse().unwrap()),
+        [id, "down", "--for", "4h", ..] => state.override_target(id).unwrap(),
         [region, "down", "--pool", pool, "--for", "4h", ..] => {
             OverrideTarget::Pool(pool.parse().unwrap(), region.parse().unwrap())
         }

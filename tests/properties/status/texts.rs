@@ -148,6 +148,35 @@ fn broken_path_is_reported_with_its_clients() {
     }
 }
 
+/// Returns the messages of `status` on a node that is probably cut off from a majority.
+fn messages_of_minority(file: &str, events: &str) -> String {
+    let text = format!("== hold{file}-- three-sites\nlose-quorum\n{events}");
+    let (_, plan) = read(&text).unwrap().remove(0);
+    let mut run = Run::new(&plan).unwrap();
+    plan.events.iter().for_each(|event| run.world.play(event));
+    Fuzzing::diagnose(&run.world.served(), run.world.nodes.own_verdicts()).1.join("\n")
+}
+
+#[test]
+fn held_site_has_only_the_reason_of_its_hold() {
+    let manual = ONE_POOL.replace(r#""iad"] }"#, r#""iad"], resume = "manual" }"#);
+    let single = manual.replace(r#"pool = "a""#, r#"pool = "a", single_site = true"#);
+    for file in [manual, single] {
+        let text = messages_of_minority(&file, "silent site=fra");
+        assert!(text.contains("gslbctl force fra down --pool a --for 4h"), "{text}");
+        assert!(!text.contains("the active site fra has failed"), "{text}");
+    }
+}
+
+#[test]
+fn command_for_the_last_silent_region_accepts_its_risk() {
+    let file = ONE_POOL.replace("}] }]", r#"}], all_down = "servfail" }]"#);
+    let text = messages_of_minority(&file, "silent\nforce-down site=fra");
+    let command =
+        r#"force iad down --pool a --for 4h --emergency --reason "..." --accept last-region"#;
+    assert!(text.contains(command), "{text}");
+}
+
 const ONE_POOL: &str = r#"
 pools = [{ id = "a", monitor = "http", endpoints = [
     { id = "e1", region = "fra", address = "192.0.2.1" },

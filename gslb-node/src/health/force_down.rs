@@ -1,0 +1,93 @@
+//! Chooses the emergency change that moves clients away from a held site.
+
+use gslb_model::{EndpointId, PoolId, RegionId};
+use gslb_state::command::SetOverride;
+use gslb_state::safety::Risk;
+use gslb_state::{
+    Command, Memo, OverrideKind, OverrideTarget, Proposal, RegionInPool, Sender, State,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The risks that follow from the loss of a site. A suggested command never overrides a safety rule or a drill.
+const INHERENT_RISKS: [Risk; 3] = [Risk::LastRegion, Risk::StandbyOnly, Risk::NothingMoves];
+
+/// A rehearsed `force down`.
+pub(crate) struct ForceDown {
+    target: OverrideTarget,
+    risks: BTreeSet<Risk>,
+    /// Whether each pool of the target keeps a region that works.
+    pub(crate) leaves_working_region: bool,
+}
+
+impl ForceDown {
+    /// Rehearses the command that takes a region out of `pools`. Returns `None` if no `--accept` permits it.
+    pub(crate) fn rehearse(
+        state: &State,
+        region: &RegionId,
+        pools: &BTreeSet<&PoolId>,
+    ) -> Option<Self> {
+        let first = *pools.first()?;
+        let target = match leader_in(state, first, region) {
+            _ if pools.len() > 1 => OverrideTarget::Region(region.clone()),
+            Some(leader) => OverrideTarget::Endpoint(leader.clone()),
+            None => OverrideTarget::Pool(first.clone(), region.clone()),
+        };
+        let proposal = Proposal::from(Command::SetOverride(SetOverride {
+            target: target.clone(),
+            kind: OverrideKind::ForceDown,
+            reason: "next step".to_owned(),
+            for_ms: Some(4 * 3_600_000),
+        }));
+        let sender = Sender { name: "", caller: None };
+        let (after, violations) = state.rehearse(sender, &proposal, state.time_ms).ok()?;
+        let mut risks: BTreeSet<Risk> = violations.iter().map(|found| found.risk).collect();
+
+        let mut affected = state.config.pools.values().filter(|pool| {
+            pool.id == *first || (pools.len() > 1 && state.config.pool_reaches(&pool.id, region))
+        });
+        let leaves_working_region =
+            affected.all(|pool| after.regions_in(pool).values().any(RegionInPool::is_up));
+
+        // An emergency change is also judged without the health, because the last region may work for other nodes.
+        if !leaves_working_region {
+            let healthy = State { health: Arc::default(), memo: Memo::default(), ..state.clone() };
+            let (_, violations) = healthy.rehearse(sender, &proposal, state.time_ms).ok()?;
+            let found = violations.iter().map(|found| found.risk);
+            risks.extend(found.filter(|risk| *risk == Risk::LastRegion));
+        }
+        Some(Self { target, risks, leaves_working_region })
+    }
+
+    /// Returns whether the clients get a working region, and no check objects.
+    pub(crate) fn is_safe(&self) -> bool {
+        self.leaves_working_region && self.risks.is_empty()
+    }
+
+    /// Returns the arguments of `gslbctl`.
+    pub(crate) fn arguments(&self) -> String {
+        let subject = match &self.target {
+            OverrideTarget::Region(region) => format!("{region} down"),
+            OverrideTarget::Pool(pool, region) => format!("{region} down --pool {pool}"),
+            OverrideTarget::Endpoint(id) => format!("{id} down"),
+        };
+        let mut arguments = format!("force {subject} --for 4h --emergency --reason \"...\"");
+
+        let accepted = self.risks.iter().filter(|risk| INHERENT_RISKS.contains(risk));
+        let codes: Vec<&str> = accepted.map(|risk| risk.code()).collect();
+        if !codes.is_empty() {
+            arguments += &format!(" --accept {}", codes.join(","));
+        }
+        arguments
+    }
+}
+
+/// Returns the elected leader of a pool if it is in `region`. Only an override of the endpoint itself excludes it.
+pub(super) fn leader_in<'s>(
+    state: &'s State,
+    pool: &PoolId,
+    region: &RegionId,
+) -> Option<&'s EndpointId> {
+    let pool = state.config.pools.get(pool).filter(|pool| pool.expects_one())?;
+    state.leader(pool).filter(|leader| leader.region == *region).map(|leader| &leader.id)
+}
