@@ -142,7 +142,8 @@ mod tests {
         file.pool("web").monitor("m");
         file.endpoint("a", "eu").alias("lb.example.net");
         let mut state = State { config: parse_config(&file.finish()), ..State::default() };
-        let both = vec!["192.0.2.1".parse().unwrap(), "2001:db8::1".parse().unwrap()];
+        // No machine has a route to the broadcast address, so the failure `NoRoute` is the same on all of them.
+        let both = vec!["255.255.255.255".parse().unwrap(), "2001:db8::1".parse().unwrap()];
         Arc::make_mut(&mut state.hosts).insert("lb.example.net".parse().unwrap(), both);
         let target = targets(&state, &|_, _| true).into_values().next().unwrap();
         assert!(target.is_dual_stack_alias(&state));

@@ -335,7 +335,12 @@ impl State {
     /// Returns whether a site has enough endpoints that are up, have no failure that the brake holds, and pass the
     /// pool's election if there is one.
     fn has_working_site(&self, pool: &Pool, region: &RegionId) -> bool {
-        self.site(pool, region).has_enough(&|endpoint: &Endpoint| {
+        let site = self.site(pool, region);
+        // The failures can also be those of a nested name.
+        if site.is_held_up() {
+            return false;
+        }
+        site.has_enough(&|endpoint: &Endpoint| {
             self.endpoint_state(pool, endpoint).0 == EndpointState::Up
                 && !self.held.contains_key(&endpoint.id)
                 && (!pool.expects_one() || self.election(endpoint).passes())

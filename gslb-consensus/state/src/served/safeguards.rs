@@ -176,10 +176,13 @@ fn active_sites_return_errors(
     })
 }
 
-/// Returns whether a region of a pool awaits failback, or an active site that is up in `base` is down in `served`.
+/// Returns whether a region of a pool awaits failback, or the node has left an active site that is up in `base`.
 fn has_failed_over(base: &State, served: &State, pool: &Pool) -> bool {
     if pool.endpoints.iter().any(|endpoint| base.awaits_failback(&pool.id, &endpoint.region)) {
         return true;
+    }
+    if served.holds.safeguards.postponed.contains(&pool.id) {
+        return false;
     }
     let active = base.active_regions_in(pool);
     active

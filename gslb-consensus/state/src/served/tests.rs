@@ -11,6 +11,7 @@ use crate::sites::tests::{TRAFFIC, two_and_one, with_monitor};
 use crate::{Command, Degradation, Degraded, Generation, Health, Subject};
 use crate::{decode_message, encode_message};
 use gslb_model::{DnsName, EndpointId};
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// Node 3, which is alone in iad.
@@ -33,7 +34,7 @@ impl Node {
         Self::new(&TRAFFIC.replace("manual", "auto"))
     }
 
-    /// Lets time pass and the `failing` endpoints fail. Returns the endpoints in service.
+    /// Lets time pass and the `failing` endpoints fail. Returns the endpoints that are in service or held.
     fn after(&mut self, ms: u64, failing: &str) -> String {
         let result = |id: &str| {
             let failure = failing.contains(id).then_some(self.failure);
@@ -45,8 +46,11 @@ impl Node {
         if !self.survivor.hand_over(base, &self.facts.contact, self.facts.now_ms) {
             self.survivor.advance(base, self.facts.clone());
         }
-        let served = self.survivor.changes.applied_to(base);
-        served.in_service(&base.config.pools["db"]).iter().map(|it| it.id.as_str()).collect()
+        let served = self.survivor.changes.served_over(base);
+        let in_service = served.in_service(&base.config.pools["db"]);
+        let mut ids = BTreeSet::from_iter(in_service.iter().map(|endpoint| &endpoint.id));
+        ids.extend(served.holds.sites().flat_map(|site| site.endpoints.keys()));
+        ids.into_iter().map(EndpointId::as_str).collect()
     }
 
     fn hear_leader(&mut self, term: u64, overdue: &[&str]) {
@@ -235,7 +239,11 @@ fn only_a_5xx_switches_against_a_likely_majority_and_never_a_single_site() {
             let served = node.survivor.changes.served_over(&node.bench.state);
             (in_service, served.holds.sites().any(|site| site.region.as_str() == "fra"))
         };
-        assert_eq!(after("f"), ("i".to_owned(), !switches), "{failure:?}");
+        assert_eq!(
+            after("f"),
+            (if switches { "i" } else { "fi" }.to_owned(), !switches),
+            "{failure:?}"
+        );
         assert!(!after("").1);
     }
 }

@@ -39,6 +39,15 @@ fn service() -> impl Strategy<Value = Service> {
     };
     (0..FILTERS.len(), option::of(weights()), weights(), option::of(0..REGIONS.len()))
         .prop_map(|(filter, declared, split, failed)| Service { filter, declared, split, failed })
+        .prop_filter("with manual failback, only the file's weight 0 makes a standby", |service| {
+            let has_weight_0 = service
+                .declared
+                .iter()
+                .chain([&service.split])
+                .flatten()
+                .any(|weight| *weight == 0);
+            !(has_weight_0 && FILTERS[service.filter].contains("manual"))
+        })
 }
 
 fn file(services: &[Service], ttl: u32, weights: fn(&Service) -> Option<[u16; 3]>) -> String {

@@ -68,11 +68,11 @@ impl<'w> Site<'w> {
 /// Marks the servers that a name holds among the `sites` that one client may get. Returns whether there are any.
 pub(super) fn apply_table(truth: &Truth<'_>, name: &SteeredName, sites: &mut [Site<'_>]) -> bool {
     let config = &truth.world.config;
-    if config.manual_order(name).is_some() {
+    if let Some(order) = config.manual_order(name) {
         for pool in name.pool_ids() {
             let mut of_pool = Vec::from_iter(sites.iter_mut().filter(|site| site.pool.id == *pool));
-            let active = &truth.settings.active_sites[pool].regions;
-            hold_active_site(&mut of_pool, |region| active.contains(region));
+            let active = truth.settings.active_regions(&config.pools[pool], order);
+            hold_active_site(&mut of_pool, |region| active.contains(&region));
         }
     }
 

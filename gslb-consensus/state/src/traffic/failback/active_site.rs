@@ -58,7 +58,7 @@ impl State {
     }
 
     /// Returns the active regions of a pool under one failover order. Drains are ignored, because they end.
-    pub(crate) fn active_regions<'s>(&'s self, pool: &'s Pool, failover: &Failover) -> Regions<'s> {
+    pub fn active_regions<'s>(&'s self, pool: &'s Pool, failover: &Failover) -> Vec<&'s RegionId> {
         let alone = self.pool_alone(pool);
         alone.choice_of(pool).active_tier(&alone, &alone.order(failover)).regions
     }

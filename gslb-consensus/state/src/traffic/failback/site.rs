@@ -104,7 +104,7 @@ impl<'s> SiteFacts<'s> {
     }
 
     /// Returns whether the site is up only because the brake holds back its failures.
-    pub(super) fn is_held_up(self) -> bool {
+    pub(crate) fn is_held_up(self) -> bool {
         let held = &self.state.held;
         !held.is_empty()
             && self.is_up()
