@@ -1,6 +1,6 @@
 //! Queries every name at every node throughout a day, and compares the answers with what the world expects.
 
-use crate::rows::{Client, Row};
+use crate::rows::{Client, Row, Service};
 use crate::verdict::{Aspect, Verdict};
 use crate::world::{Addresses, Audience, World};
 use gslb_slowdown::scaled;
@@ -43,6 +43,10 @@ struct Expectation {
     /// The addresses from before a move that is still under way.
     earlier: Addresses,
     when_isolated: Addresses,
+    /// Whether a node that is cut off may return no address, because it has seen only the demotion of a leader.
+    follows_election: bool,
+    /// Whether such a node has just returned.
+    was_isolated: bool,
 }
 
 #[derive(Clone)]
@@ -103,6 +107,18 @@ impl Rules {
             {
                 Grade::Right
             }
+            (Duty::Isolated | Duty::Booting, Some(answer))
+                if answer.is_empty() && expectation.follows_election =>
+            {
+                Grade::Right
+            }
+            (_, Some(answer))
+                if answer.is_empty()
+                    && expectation.follows_election
+                    && expectation.was_isolated =>
+            {
+                Grade::Outdated
+            }
             (_, Some(answer))
                 if is_among(answer, &(&expectation.present | &expectation.earlier)) =>
             {
@@ -149,6 +165,7 @@ impl Clients {
             let previous = std::mem::replace(&mut expectation.present, world.expected(audience));
             expectation.earlier.extend(previous);
             expectation.when_isolated = world.permitted(audience);
+            expectation.follows_election = audience.row.service == Service::ElectedLeader;
         }
     }
 
@@ -158,6 +175,7 @@ impl Clients {
         if matches!(previous, Duty::Isolated | Duty::Booting) {
             for expectation in &mut shared.rules.expectations {
                 expectation.earlier.extend(&expectation.when_isolated);
+                expectation.was_isolated = true;
             }
         }
     }
@@ -185,6 +203,7 @@ impl Clients {
         }
         for expectation in &mut shared.rules.expectations {
             expectation.earlier.clear();
+            expectation.was_isolated = false;
         }
     }
 

@@ -36,35 +36,6 @@ pub(crate) fn reasons(state: &State, name: &DnsName, given: &BTreeSet<EndpointId
     reasons
 }
 
-/// Returns the endpoints that stay in the answers, because every name that uses them is held for all of its clients.
-pub(crate) fn kept_endpoints(state: &State) -> BTreeSet<&EndpointId> {
-    let mut kept: BTreeSet<_> =
-        state.holds.sites().flat_map(|site| site.endpoints.keys()).collect();
-    if kept.is_empty() {
-        return kept;
-    }
-
-    for name in state.config.names.values() {
-        for pools in name.pools_by_group() {
-            let hold =
-                name.policy.as_ref().and_then(|id| state.holds.of(id, pools.iter().copied()));
-            let sites = hold.into_iter().flat_map(|hold| &hold.sites);
-            let held: BTreeSet<_> = sites
-                .filter(|site| !site.is_last_resort)
-                .flat_map(|site| site.endpoints.keys())
-                .collect();
-
-            let pools = pools.into_iter().filter_map(|id| state.config.pools.get(id));
-            for endpoint in pools.flat_map(|pool| &pool.endpoints) {
-                if !held.contains(&endpoint.id) {
-                    kept.remove(&endpoint.id);
-                }
-            }
-        }
-    }
-    kept
-}
-
 /// The held sites that share a warning and its command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Topic<'s> {

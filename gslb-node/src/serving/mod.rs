@@ -28,12 +28,13 @@ use crate::compiling::SharedCompiler;
 use crate::dnssec::keyring::Keyring;
 use crate::fallback::Fallback;
 use crate::geoip::tables::GeoipTables;
-use crate::health::holds::kept_endpoints;
 use gslb_data_path::answer::Staleness;
 use gslb_data_path::compile::{Published, ZoneKeys};
+use gslb_model::EndpointId;
 use gslb_serve::Publication;
 use gslb_state::emergency::EmergencyView;
 use gslb_state::{ServedState, State};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -82,4 +83,33 @@ pub(crate) fn removed_and_returned(view: &EmergencyView) -> [Vec<String>; 2] {
     [false, true].map(|wanted| {
         verdicts.iter().filter(|(_, up)| **up == wanted).map(|(it, _)| it.to_string()).collect()
     })
+}
+
+/// Returns the endpoints that stay in the answers, because every name that uses them is held for all of its clients.
+fn kept_endpoints(state: &State) -> BTreeSet<&EndpointId> {
+    let mut kept: BTreeSet<_> =
+        state.holds.sites().flat_map(|site| site.endpoints.keys()).collect();
+    if kept.is_empty() {
+        return kept;
+    }
+
+    for name in state.config.names.values() {
+        for pools in name.pools_by_group() {
+            let hold =
+                name.policy.as_ref().and_then(|id| state.holds.of(id, pools.iter().copied()));
+            let sites = hold.into_iter().flat_map(|hold| &hold.sites);
+            let held: BTreeSet<_> = sites
+                .filter(|site| !site.is_last_resort)
+                .flat_map(|site| site.endpoints.keys())
+                .collect();
+
+            let pools = pools.into_iter().filter_map(|id| state.config.pools.get(id));
+            for endpoint in pools.flat_map(|pool| &pool.endpoints) {
+                if !held.contains(&endpoint.id) {
+                    kept.remove(&endpoint.id);
+                }
+            }
+        }
+    }
+    kept
 }

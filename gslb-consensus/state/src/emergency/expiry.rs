@@ -37,7 +37,7 @@ impl SettingExpiry {
 }
 
 impl State {
-    /// Returns the first of the [expiries that need no leader](Self::local_expiries), in ms since 1970.
+    /// Returns the first of the expiries that need no leader, in ms since 1970.
     pub fn next_local_expiry(&self) -> Option<u64> {
         self.local_expiries().min()
     }
