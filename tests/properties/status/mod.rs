@@ -174,6 +174,7 @@ fn check_moved_share(run: &Run, state: &ServedState) -> Result<(), Violation> {
     let all_well = State {
         active_sites,
         shifts,
+        splits: Arc::clone(&state.splits),
         ..State::clone(state).with_traffic(State::default().traffic())
     };
     let (usual, now): (BTreeMap<_, f64>, _) = (regions(&all_well), regions(state));

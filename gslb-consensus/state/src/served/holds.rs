@@ -317,7 +317,8 @@ impl State {
         let id = &endpoint.id;
         let has_confirmed_failure = self.held.get(id).is_some_and(|failure| failure.is_confirmed);
         let is_standby = pool.expects_one() && !self.election(endpoint).passes();
-        if !self.health.is_up(id) || has_confirmed_failure || is_standby {
+        let is_down = !self.health.is_up(id) || self.is_offline(endpoint);
+        if is_down || has_confirmed_failure || is_standby {
             return None;
         }
 

@@ -152,10 +152,10 @@ impl Run {
         for (question @ (name, client, is_ipv4), own) in answers {
             let truth = Truth { world: &self.world, settings: &view.served, client: *client };
             let servers = truth.servers(&self.world.config.names[name], false);
-            if !is_ipv4
-                || !truth.holds_itself(name)
-                || servers.iter().any(|server| server.is_paused)
-            {
+            // The target of a CNAME is a name of its own, which may not be held.
+            let is_exempt =
+                servers.iter().any(|server| server.is_paused || server.any(|step| step.is_cname));
+            if !is_ipv4 || is_exempt || !truth.holds_itself(name) {
                 continue;
             }
 

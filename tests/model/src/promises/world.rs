@@ -236,7 +236,6 @@ impl World {
                 (self.blind, self.cut) = Default::default();
                 self.report();
                 self.committed_modes = self.modes.clone();
-                self.committed_modes.extend(self.unlisted.iter().map(|it| (*it, Mode::Refusing)));
                 self.nodes.stop_others(*event == Event::LoseQuorum);
             }
             Event::DeleteAddresses(scope) => self.publish(scope, false),
