@@ -264,7 +264,7 @@ fn survivor_keeps_clients_from_the_dead_site_through_a_restart_and_a_takeover() 
     let node = &mut lab.cluster.nodes[lab.iad];
     let (file, dns) = (node.directory.join("data/failovers"), node.dns());
     let stored = || std::fs::read_to_string(&file).unwrap_or_default();
-    wait::until_matches("the stored failure", stored, |text| text.contains("V2"));
+    wait::until_matches("the stored failure", stored, |text| text.contains("V3"));
     node.kill();
     node.start();
     std::thread::scope(|scope| {
