@@ -239,7 +239,8 @@ fn updates_and_keys_can_be_undone(cluster: &Cluster) {
     assert_eq!(Query::new("v.shop.example.", "TXT").ask(node).data(), ["one"]);
 
     Key::add(cluster, "vendor", "--zone shop.example --type A --accept lost-answers");
-    assert_eq!((set("replaced"), undo("key vendor.").code, set("back")), ("NOTAUTH", 0, "NOERROR"));
+    let replacement = "key vendor., with --accept lost-answers";
+    assert_eq!((set("replaced"), undo(replacement).code, set("back")), ("NOTAUTH", 0, "NOERROR"));
     operator.run("key remove vendor", &[]);
     assert_eq!((set("gone"), undo("remove key vendor.").code, set("x")), ("NOTAUTH", 0, "NOERROR"));
 

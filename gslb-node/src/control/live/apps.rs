@@ -20,8 +20,6 @@ async fn an_app_is_read_listed_undone_and_removed_by_itself() {
     node.request_ok("PUT", "/v1/apps/pay", &app("pay", 3).to_string()).await;
     assert_eq!(node.request_ok("PUT", "/v1/config", &traffic_file()).await["changes"], json!([]));
     assert_eq!(node.request_ok("GET", "/v1/apps/shop", "").await, app("shop", 2));
-    let stale = format!("/v1/apps/shop?expect={}", text(&first["revision"]));
-    node.request_refused("PUT", &stale, &app("shop", 4).to_string(), (409, "conflict")).await;
 
     for (path, key, count) in [
         ("/v1/apps", "apps", 2),
@@ -51,6 +49,8 @@ async fn an_app_is_read_listed_undone_and_removed_by_itself() {
     );
     assert_eq!(node.request_ok("GET", "/v1/apps/pay", "").await, app("pay", 3));
 
+    let stale = format!("/v1/apps/shop?expect={}", text(&first["revision"]));
+    node.request_refused("PUT", &stale, &app("shop", 4).to_string(), (409, "conflict")).await;
     node.request_refused("PUT", "/v1/apps/shop", "", (422, "invalid")).await;
     node.request_ok("DELETE", "/v1/apps/shop", "").await;
     for path in ["/v1/apps/shop", "/v1/health?app=shop"] {
