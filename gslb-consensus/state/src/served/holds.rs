@@ -133,7 +133,7 @@ struct Finder<'s> {
 }
 
 impl Finder<'_> {
-    /// Returns what the names with this policy and these pools hold.
+    /// Returns the held sites and skipped slow starts of the names that use these pools under this policy.
     fn hold(&self, policy: &Policy, pools: &[&Pool]) -> Hold {
         let mut hold = Hold::default();
 

@@ -4,7 +4,7 @@
 //!   return, so a short drill would send clients to a region that is still under maintenance.
 //! - `clear` and `force up` end the overrides of all authors.
 //! - A new declared weight ends the runtime weights of its region.
-//! - A new endpoint lacks the drain of the address range in which it lies.
+//! - A new endpoint in a drained address range is not drained.
 
 use super::Case;
 use crate::context::finding::Finding;

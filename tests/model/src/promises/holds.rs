@@ -25,9 +25,9 @@ pub(super) struct Site<'w> {
     pub(super) pool: &'w Pool,
     pub(super) region: &'w RegionId,
     pub(super) servers: Vec<Server<'w>>,
-    /// The same servers, as they behaved when the node lost its quorum.
+    /// The servers, each with the behaviour that it had when the node lost its quorum.
     pub(super) committed: Vec<Server<'w>>,
-    /// The same servers, if only the silent ones still behaved as they did then.
+    /// The servers with their present behaviour, except that a silent one has its behaviour from `committed`.
     pub(super) without_silence: Vec<Server<'w>>,
     row: Option<Row>,
 }

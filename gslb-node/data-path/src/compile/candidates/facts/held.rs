@@ -1,4 +1,4 @@
-//! The facts of a name that a node without a quorum holds. `gslb_state::served::Holds` decides what is held.
+//! Gives the endpoints of held sites their committed health. `gslb_state::served::Holds` lists these sites.
 
 use super::endpoint::avoidance;
 use super::{Facts, Role, UnconfirmedFailure};

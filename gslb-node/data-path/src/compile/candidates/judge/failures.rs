@@ -84,7 +84,7 @@ impl<'s> Alternatives<'s> {
     }
 }
 
-/// What would remain without the candidates that are a last resort.
+/// The alternatives that clients have to the failed candidates which are kept as a last resort.
 pub(in crate::compile::candidates) struct Remainder<'r> {
     pub(in crate::compile::candidates) rules: &'r NameRules<'r>,
     /// Whether a candidate works, in this family or else in IPv4.
